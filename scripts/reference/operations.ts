@@ -1,5 +1,13 @@
 // docs/reference/operations.md.
 
+import { updateLimits } from '../../src/model/ha/update.ts';
+import {
+  type ClusterOperation,
+  type ClusterOutcome,
+  clusterOperations,
+  clusterOutcome,
+  clusterRules,
+} from '../../src/model/operations/cluster-conflicts.ts';
 import {
   type OperationKind,
   type Outcome,
@@ -7,6 +15,7 @@ import {
   operationRules,
   requestOutcome,
 } from '../../src/model/operations/conflicts.ts';
+import { formatDuration } from '../../src/model/quantities.ts';
 import { forwardingSection } from './forwarding.ts';
 import { page, table } from './markdown.ts';
 
@@ -40,9 +49,40 @@ function conflictRow(active: OperationKind): string[] {
   return [title, othersText(active), start, ...ofGuest];
 }
 
+const clusterVerbs: Readonly<Record<ClusterOutcome, string>> = { ...verbs, hold: 'holds it' };
+const commands: Readonly<Record<ClusterOperation, string>> = {
+  update: '`cluster update`',
+  networkChange: '`network apply`',
+  drill: '`drill`',
+  qualification: '`cluster qualify`',
+  caRotation: '`cluster rotate-ca finish`',
+  shutdown: '`cluster shutdown`',
+};
+
+function clusterSection(): string[] {
+  return [
+    '## Operations on the whole cluster',
+    'Each row is an operation that is under way, and each column a new request through any host. Of two requests at the same moment, one counts as the first.',
+    table(
+      ['operation under way', ...clusterOperations.map((kind) => commands[kind])],
+      clusterOperations.map((active) => [
+        clusterRules[active].title,
+        ...clusterOperations.map((wanted) => clusterVerbs[clusterOutcome(wanted, active)]),
+      ]),
+    ),
+    [
+      `- "Holds it": the shutdown goes ahead, and no host begins an update script, a reboot or the trial of a network. The operation goes on after \`cluster shutdown --cancel\`, and fails after ${formatDuration(updateLimits.faultMs)} without that. \`cluster shutdown\` [waits for a script](../operating/maintenance.md#shut-down-the-cluster) that has begun.`,
+      '- An update that is paused or has failed is not under way. `cluster update resume` counts as a new request.',
+      '- `cluster rotate-ca finish` is never refused by this table if it has `--force`, or completes a switch that has stopped halfway.',
+      '- Maintenance, the removal of a host and `cluster upgrade finish` go ahead beside all of these, if their own checks pass.',
+      '- Hosts that cannot reach each other do not see which operations the others have begun.',
+    ].join('\n'),
+  ];
+}
+
 export function operationsPage(): string {
   const cancellable = requested.map((kind) => operationRules[kind]).filter((it) => !it.neverWaits);
-  return page('Operations that exclude each other', 'src/model/operations/conflicts.ts', [
+  return page('Operations that exclude each other', 'src/model/operations/', [
     'A VM is busy with one operation at a time. Others wait, and `holdfast task list` shows for what. An evacuation goes first, then what users have asked for, then scheduled work. A failover waits for none of them.',
     'Each row is an operation that is under way, and each column a new request for the same VM. A cell says what becomes of the request: "ends it" means that the request ends the operation and then goes ahead. A dash marks a case that cannot occur.',
     table(
@@ -93,17 +133,12 @@ export function operationsPage(): string {
         .map(({ title, copiesMemory }) => [title, verbs[copiesMemory ? 'refuse' : 'overlap']]),
     ),
     'The restart by which such a VM leaves a host in maintenance waits for every operation but a merge. At the shutdown of its host it ends the operation, as a stop does.',
+    ...clusterSection(),
     '## With a qualification',
-    'A [qualification](../operating/qualification.md) works only on its own VMs, for which the table above holds.',
+    'A [qualification](../operating/qualification.md) works only on its own VMs, for which the first table holds.',
     table(
       ['other work', 'if it is under way first', 'if it is requested during a qualification'],
       [
-        ['another qualification, or a drill', 'The qualification is refused.', 'It is refused.'],
-        [
-          '`cluster update` or `network apply`',
-          'The qualification is refused.',
-          'It goes ahead, and the qualification ends as `interrupted`.',
-        ],
         [
           'the maintenance of a host',
           'That host gets no test guest, and no host is drilled.',

@@ -55,6 +55,8 @@ export interface HaMigrations {
   list(): Promise<Migration[]>;
   /** The queued and running ones, from this host's copy of the master's list. */
   active(): Migration[];
+  /** Whether the VM's migration waits for the voters that must decide its lock transfer, which may never return. */
+  awaitsVoters(vm: VmId): boolean;
   /** Rejects with `unknown-object`. */
   get(id: string): Promise<Migration>;
   /** Resolves when the migration has ended, in whatever phase, also if its source or the master fails. */

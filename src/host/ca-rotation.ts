@@ -29,7 +29,8 @@ export interface CaRotationParts {
   /** This host's CA or phase may have changed. */
   changed(): Promise<void>;
   presentsOtherCa(host: HostId): boolean;
-  isUpdating(): Promise<boolean>;
+  /** Runs the switch to the new CA as a task. Unless it is forced, other operations on the cluster can refuse it. */
+  switching<Result>(isForced: boolean, work: () => Promise<Result>): Promise<Result>;
   /** What must wait until no host accepts the old CA. It may be repeated. */
   afterwards(): Promise<void>;
 }
@@ -105,8 +106,18 @@ export class CaRotation {
     const reports = await this.#survey();
     const missing = reports.filter((report) => !hasConfirmed(report));
     assertExcused(missing, excused);
-    if (!force) await this.#assertHarmless(reports, missing);
+    if (!force) this.#assertHarmless(reports, missing);
     const others = reports.filter((it) => hasConfirmed(it) && it.name !== this.#self);
+    // A switch that has stopped halfway must be completed, whatever has begun since.
+    const isForced = force || this.#store.target.phase !== 'prepared';
+    return this.#parts.switching(isForced, () => this.#switch(fingerprint, others, excused));
+  }
+
+  async #switch(
+    fingerprint: string,
+    others: readonly Report[],
+    excused: readonly HostId[],
+  ): Promise<CaRotationReply> {
     for (const phase of ['switched', 'done'] as const) {
       await this.#enter(fingerprint, phase);
       for (const { name, state } of others) {
@@ -225,7 +236,7 @@ export class CaRotation {
     }
   }
 
-  async #assertHarmless(reports: readonly Report[], missing: readonly Report[]): Promise<void> {
+  #assertHarmless(reports: readonly Report[], missing: readonly Report[]): void {
     const refusal = (text: string, remedy: string) =>
       new HoldfastError('conflict', text, { hint: `${remedy}, or give --force.` });
     const running = missing.filter(({ name }) => this.#network.reaches(name));
@@ -238,8 +249,6 @@ export class CaRotation {
       const text = 'No host that answers has the key of the new CA';
       throw refusal(text, 'Bring back the host that has started the rotation');
     }
-    if (await this.#parts.isUpdating())
-      throw refusal('A cluster update is running', 'Wait for its end');
   }
 
   #enter(fingerprint: string, phase: CaPhase): Promise<void> {

@@ -3,6 +3,7 @@
 
 import type { Manager } from '../manager/api.ts';
 import { createLifetime } from '../manager/context/lifetime.ts';
+import { caSwitchTask } from '../manager/request-tasks/cluster-tasks.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
 import type { Levels } from '../model/feature-level.ts';
@@ -211,7 +212,7 @@ export class Host {
     return new CaRotation(this.#base, caRotation, {
       changed: () => caKey.refresh().then(() => this.#broadcastMembers()),
       presentsOtherCa: (host) => presentsOtherCa(this.#base.ports, host),
-      isUpdating: async () => (await this.manager.update.status()).state === 'running',
+      switching: (isForced, work) => caSwitchTask(this.manager, isForced, work),
       afterwards: async () => {
         if (caKey.holders().length === 0)
           throw new HoldfastError('unreachable', 'The host that has started the rotation is away');

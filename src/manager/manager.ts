@@ -125,12 +125,14 @@ function restores(context: ManagerContext, { backupJobs }: ReturnType<typeof cre
 }
 
 function plannedDowntime(context: ManagerContext, capacity: Capacity, downtime: PlannedDowntime) {
+  const { rivals } = context;
   return {
+    rivals,
     prepareRestart: (forMs: number) => context.runner.prepareRestart(forMs),
     maintenance: downtime.maintenance,
     shutdown: downtime.shutdown,
-    update: new ClusterUpdate(loggingAs(context, 'update'), capacity, downtime),
-    hostNetworks: new HostNetworks(loggingAs(context, 'network'), capacity, downtime),
+    update: new ClusterUpdate(loggingAs(context, 'update'), capacity, downtime, rivals),
+    hostNetworks: new HostNetworks(loggingAs(context, 'network'), capacity, downtime, rivals),
   };
 }
 

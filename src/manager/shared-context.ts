@@ -12,6 +12,7 @@ import { ImageSources } from './images/sources.ts';
 import { VmPower } from './power/power.ts';
 import type { HostInfo } from './replies.ts';
 import { Listings } from './repositories/listings.ts';
+import { Rivals } from './rivals/rivals.ts';
 import { createVmContext } from './vm/context.ts';
 
 export type ManagerContext = ReturnType<typeof createManagerContext>;
@@ -31,6 +32,7 @@ export function createManagerContext(host: HostContext) {
     listings: new Listings(context),
     imageSources: new ImageSources(context),
     dispatcher: new TaskDispatcher(context),
+    rivals: new Rivals(context),
     forwarding: new Forwarding(context),
   };
 }

@@ -79,7 +79,10 @@ export function addRotateCa(cluster: Command, session: Session): void {
       'hosts that need not confirm, separated by commas; they are cut off until you enrol them',
       accumulated((text) => text.split(',')),
     )
-    .option('--force', 'also if such a host is connected, the new key is lost, or an update runs')
+    .option(
+      '--force',
+      'also if such a host is connected, the new key is lost, or the cluster is busy',
+    )
     .note('This cannot be undone. If it is interrupted, run it again on any enrolled host.')
     .examples(`${command} finish`, `${command} finish --without h3`)
     .action(async ({ without = [], force = false }) => {

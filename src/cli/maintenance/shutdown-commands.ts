@@ -40,7 +40,7 @@ export function addHostShutdown(host: Command, session: Session): void {
         hostProgress(session, await client.call('GET /v1/host/shutdown')),
       );
       session.print(status, () => hostText(session.io, status));
-      if (status.vms.length > 0) throw new AlreadyReported();
+      if (status.vms.length > 0 || status.isInstalling) throw new AlreadyReported();
     });
 }
 
@@ -52,7 +52,7 @@ export function addClusterShutdown(cluster: Command, session: Session): void {
     .option('--cancel', 'start the guests again now')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
-      'Guests stop in the reverse of their start order, and start again when the hosts have rebooted. The command does not power the hosts off. The exit status is 1 if a guest still runs.',
+      'Guests stop in the reverse of their start order, and start again when the hosts have rebooted. The command does not power the hosts off. The exit status is 1 if a guest still runs, or a cluster update is still installing packages.',
     )
     .examples('holdfast cluster shutdown --timeout 2m', 'holdfast cluster shutdown --cancel')
     .action(async ({ timeout, cancel, yes }) => {
@@ -68,11 +68,12 @@ export function addClusterShutdown(cluster: Command, session: Session): void {
       }
       const work = client.call('POST /v1/cluster/shutdown', { body: { timeoutMs: timeout } });
       const status = await withProgress(session, work, async () => {
-        const { vms } = await client.call('GET /v1/cluster/shutdown');
-        return vms.length === 0 ? null : `shutting down: ${counted(vms.length, 'VM')} left`;
+        const { vms, installing } = await client.call('GET /v1/cluster/shutdown');
+        if (vms.length > 0) return `shutting down: ${counted(vms.length, 'VM')} left`;
+        return installing ? updateProgress(installing) : null;
       });
       session.print(status, () => clusterText(io, status));
-      if (status.vms.length > 0) throw new AlreadyReported();
+      if (status.vms.length > 0 || status.installing) throw new AlreadyReported();
     });
 }
 
@@ -102,16 +103,30 @@ async function withProgress<Value>(
   return work;
 }
 
-function hostProgress(session: Session, { host, phase, vms }: HostShutdownReply): string | null {
+const updateProgress = (hosts: readonly string[]): string =>
+  `waiting for the update script of ${hosts.join(', ')}`;
+
+const installingText = (hosts: readonly string[]): string =>
+  `Do not power off ${hosts.join(', ')} yet: a cluster update is still installing packages there. \`holdfast cluster update status\` shows when that has ended.`;
+
+function hostProgress(
+  session: Session,
+  { host, phase, vms, isInstalling }: HostShutdownReply,
+): string | null {
+  if (phase === 'waiting' && isInstalling) return updateProgress([host]);
   if (phase === 'waiting') return `waiting until the other hosts can do without ${host}`;
   if (vms.length === 0 || phase === 'none' || phase === 'done') return null;
   return `${phase === 'migrating' ? 'migrating' : 'shutting down'}: ${remainingText(session, vms)}`;
 }
 
-function hostText(io: Io, { host, vms, migrated, stopped }: HostShutdownReply): string {
+function hostText(
+  io: Io,
+  { host, vms, migrated, stopped, isInstalling }: HostShutdownReply,
+): string {
+  const ofEmpty = isInstalling ? installingText([host]) : `${host} can be powered off.`;
   const outcome =
     vms.length === 0
-      ? `${host} can be powered off.`
+      ? ofEmpty
       : `${host} still has guests: ${vms.map(({ name }) => name).join(', ')}`;
   const moved = migrated.length === 0 ? '' : `Migrated: ${migrated.join(', ')}\n`;
   const rows = stopped.map(({ name, reason }) => [name, reason]);
@@ -119,15 +134,17 @@ function hostText(io: Io, { host, vms, migrated, stopped }: HostShutdownReply): 
   return `${outcome}\n${moved}${table}`;
 }
 
-function clusterText(io: Io, { vms, unconfirmed }: ClusterShutdownReply): string {
+function clusterText(io: Io, { vms, unconfirmed, installing }: ClusterShutdownReply): string {
+  const update = installing ? `${installingText(installing)}\n` : '';
   const silent =
     unconfirmed.length === 0
       ? ''
       : `Not confirmed by ${unconfirmed.join(', ')}, where guests may still run.\n`;
   if (vms.length > 0) {
     const rows = vms.map(({ name, host }) => [name, host]);
-    return `${counted(vms.length, 'guest')} did not stop in time.\n${silent}\n${columns(io, ['VM', 'HOST'], rows)}`;
+    return `${counted(vms.length, 'guest')} did not stop in time.\n${update}${silent}\n${columns(io, ['VM', 'HOST'], rows)}`;
   }
   const next = 'They start again when the hosts have rebooted, or with `--cancel`.';
-  return `The guests are shut down, and the hosts can be powered off.\n${next}\n${silent}`;
+  const power = installing ? '' : ', and the hosts can be powered off';
+  return `The guests are shut down${power}.\n${next}\n${update}${silent}`;
 }

@@ -1,5 +1,6 @@
 // What the parts of the migration queue get from the rest of HA.
 
+import type { Migration } from '../../model/ha/migration.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
@@ -55,4 +56,9 @@ export function instanceOf(context: MigrationContext, host: HostId): string | nu
   if (host === context.self) return context.instance;
   const member = context.membership.member(host);
   return member?.condition === 'failed' ? null : (member?.list?.instance ?? null);
+}
+
+/** The source reports a guest as paused once its lock transfer has been undecided for as long as a lease lasts. */
+export function awaitsVoters({ membership }: MigrationContext, { vm, phase }: Migration): boolean {
+  return phase === 'switching' && membership.vms.report(vm)?.row.state === 'paused';
 }

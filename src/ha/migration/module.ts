@@ -17,7 +17,7 @@ import type { OrderedStart } from '../failover/io.ts';
 import type { FailoverState } from '../failover/state.ts';
 import { unknownOutcomes } from '../messages.ts';
 import type { HaMigrations, NetworkStay, RuleViolation } from '../migration-api.ts';
-import type { MigrationContext } from './context.ts';
+import { awaitsVoters, type MigrationContext } from './context.ts';
 import { GroupRelocation } from './group-relocation.ts';
 import { migrationLimits } from './limits.ts';
 import type { MigrationMessages, MigrationsUpdate } from './messages.ts';
@@ -127,6 +127,10 @@ export class MigrationModule implements HaMigrations {
 
   active(): Migration[] {
     return this.#table.active().map(({ migration }) => migration);
+  }
+
+  awaitsVoters(vm: VmId): boolean {
+    return this.active().some((it) => it.vm === vm && awaitsVoters(this.#context, it));
   }
 
   async get(id: string): Promise<Migration> {

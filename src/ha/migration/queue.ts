@@ -18,7 +18,7 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { noPayload } from '../../peer/frame.ts';
 import { unknownOutcomes } from '../messages.ts';
 import { backOffRefusal, causeOf, failedHostsOf } from './back-off.ts';
-import { instanceOf, type MigrationContext } from './context.ts';
+import { awaitsVoters, instanceOf, type MigrationContext } from './context.ts';
 import { migrationLimits } from './limits.ts';
 import type { OrderRequest } from './messages.ts';
 import { escapeOf, faultyPaths, pathsOf } from './network-escape.ts';
@@ -249,9 +249,8 @@ export class MigrationQueue {
 
   /** Whether it waits for its VM, or for the voters that must decide its lock transfer. It sends nothing then, and must
    * not hold up the others. */
-  #isWaiting({ migration: { vm, phase, waitReason } }: MigrationOrder): boolean {
-    const isPaused = this.#context.membership.vms.report(vm)?.row.state === 'paused';
-    return waitReason !== undefined || (phase === 'switching' && isPaused);
+  #isWaiting({ migration }: MigrationOrder): boolean {
+    return migration.waitReason !== undefined || awaitsVoters(this.#context, migration);
   }
 
   #isHaltedByDisarming(order: MigrationOrder): boolean {

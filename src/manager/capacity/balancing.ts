@@ -13,8 +13,10 @@ import { relocated, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { awaitedVotersText, type Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
+import { within } from '../../ports/clock.ts';
 import { inSlices, type Work } from '../../ports/slices.ts';
 import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
 import type { VmContext } from '../vm/context.ts';
@@ -23,6 +25,7 @@ import { snapshotSource } from './snapshot-source.ts';
 
 const maxMovesPerPlan = 10;
 const checkIntervalMs = 30_000;
+const votersCheckMs = 5000;
 /** How long an imbalance must last, and the same hosts must have been up, before the automatic mode acts. */
 const lastingMs = 3 * 60_000;
 /** How long the automatic mode leaves a VM alone after a migration, or an attempt at one. */
@@ -66,7 +69,7 @@ export class Balancing {
 
   async #move(vm: VmId, name: string, to: HostId, isWanted: () => boolean): Promise<void> {
     const { ha, clock } = this.#context;
-    const isBusy = (): boolean => ha.migrations.active().some(({ reason }) => reason === 'balance');
+    const isBusy = (): boolean => this.#migrations().some(({ reason }) => reason === 'balance');
     if (this.#isMoving || isBusy()) {
       throw new HoldfastError('conflict', 'Another migration for balancing is under way');
     }
@@ -81,13 +84,31 @@ export class Balancing {
       }
       if (!isWanted()) return;
       const accepted = await ha.migrations.request(vm, 'balance', { to });
-      const ended = await Promise.all(accepted.map(({ id }) => ha.migrations.wait(id)));
+      const ended = await Promise.all(accepted.map((it) => this.#outcome(it)));
       const failed = ended.find(({ phase }) => phase !== 'completed');
       if (failed === undefined) return;
       const text = `VM ${failed.name} was not migrated to ${to}: ${failed.error ?? failed.phase}`;
       throw new HoldfastError('conflict', text);
     } finally {
       this.#isMoving = false;
+    }
+  }
+
+  /** The active migrations, without those whose voters may never return. */
+  #migrations(): Migration[] {
+    const { migrations } = this.#context.ha;
+    return migrations.active().filter(({ vm }) => !migrations.awaitsVoters(vm));
+  }
+
+  async #outcome({ id, vm, name }: Migration): Promise<Migration> {
+    const { ha, clock } = this.#context;
+    const end = ha.migrations.wait(id);
+    for (;;) {
+      const ended = await within(clock, votersCheckMs, end);
+      if (ended) return ended;
+      if (!ha.migrations.awaitsVoters(vm)) continue;
+      const text = `The migration of VM ${name} is undecided: ${awaitedVotersText}`;
+      throw new HoldfastError('outcome-unknown', text);
     }
   }
 
@@ -156,7 +177,7 @@ export class Balancing {
       if (nowMs - atMs >= restMs) this.#triedAtMs.delete(vm);
     const isQuiet = (): boolean =>
       this.#isResponsible() &&
-      ha.migrations.active().length === 0 &&
+      this.#migrations().length === 0 &&
       !ha.waiting().some(({ reason }) => reason === 'lock' || reason === 'dependency');
     if (!lasts(hosts) || !isQuiet()) return;
     const mayMove: BalanceInput['mayMove'] = (vm, from, reason) =>

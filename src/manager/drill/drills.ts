@@ -5,6 +5,7 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { drillLimits, drillRefusal, subjectText } from '../../model/ha/drill.ts';
 import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
 import { formatDuration } from '../../model/quantities.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type {
   DrillList,
@@ -21,7 +22,7 @@ import type { TaskControl } from '../tasks/registry.ts';
 import { isOnline } from '../vm/views.ts';
 import { type DrillMessages, type Fault, requestTimeoutMs } from './messages.ts';
 import { DrillParticipant } from './participant.ts';
-import { faultOf, refusalsOf, shortestAwayMs } from './plan.ts';
+import { faultOf, refusalsOf, shortestAwayMs, wantedDrill } from './plan.ts';
 import {
   type DrillHead,
   isBack,
@@ -75,7 +76,7 @@ export class Drills {
     user: string | null,
     partOf?: string,
   ): Promise<Task<DrillReport>> {
-    const { tasks, random, members } = this.#context;
+    const { tasks, rivals, random, members } = this.#context;
     const fault = this.#confirmed(request);
     const turn = random.id();
     try {
@@ -91,8 +92,15 @@ export class Drills {
       const { timeoutMs = drillLimits.timeoutMs.default } = request;
       const drill = { turn, fault, victims: this.#victims(fault, request), timeoutMs, user };
       const spec = { kind: 'drill', title: `Drill ${subjectText(fault)}`, user };
-      const { id } = tasks.start(spec, (task) =>
-        this.#run(drill, task).finally(() => void this.#release(turn)),
+      const run = (task: TaskControl): Promise<DrillReport> => {
+        const cancel = (to: string) => task.control.cancel(`The drill has given way to ${to}`);
+        const work = this.#run(drill, task).finally(() => void this.#release(turn));
+        return rivals.givingWay('drill', cancel, work);
+      };
+      const { id } = await rivals.begin(
+        wantedDrill(partOf),
+        (reasons) => drillRefusal(reasons.map(capitalised)),
+        () => tasks.start(spec, run),
       );
       return (await tasks.get(id)) as Task<DrillReport>;
     } catch (error) {

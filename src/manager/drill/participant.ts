@@ -3,12 +3,14 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { drillLimits, drillRefusal } from '../../model/ha/drill.ts';
+import { clusterRefusals } from '../../model/operations/cluster-conflicts.ts';
 import { requestOutcome } from '../../model/operations/conflicts.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import type { DrillMessages, Fault } from './messages.ts';
-import { anotherDrill } from './plan.ts';
+import { wantedDrill } from './plan.ts';
 
 /** From the reservation, within which the fault must begin. */
 const strikeWithinMs = 10_000;
@@ -36,6 +38,8 @@ export class DrillParticipant {
   serve(): void {
     const context = this.#context;
     const peer = typedPeer<DrillMessages>(context.peer);
+    // The drill's task cannot be seen while the host that measures is itself cut off.
+    context.rivals.watch('drill', () => this.#turn !== null);
     peer.serve('drill.check', (fault) => this.#check(fault));
     peer.serve('drill.reserve', ({ turn, fault }, { from }) =>
       this.#reserve(turn, fault, from === context.self),
@@ -87,7 +91,8 @@ export class DrillParticipant {
 
   #reserve(id: string, fault: Fault, isOwn: boolean): null {
     const { self, clock, timers, runner } = this.#context;
-    if (this.#turn !== null) throw drillRefusal([anotherDrill]);
+    if (this.#turn !== null)
+      throw drillRefusal(clusterRefusals('drill', ['drill']).map(capitalised));
     const expiry = isOwn ? null : timers.after(turnMs, () => this.#release());
     this.#turn = { id, sinceMs: clock.now(), fault: fault.host === self ? fault : null, expiry };
     for (const { vm } of this.#turn.fault?.guests ?? []) runner.markForDrill(vm, true);
@@ -111,6 +116,7 @@ export class DrillParticipant {
     const { fault } = turn;
     const absent = members().filter((host) => !peers.every((peer) => peer.isConnected(host)));
     const obstacles = [
+      ...this.#context.rivals.knownRefusals(wantedDrill()).map(capitalised),
       ...this.#obstacles(fault),
       ...absent.map((host) => `${self} does not reach ${host}`),
     ];

@@ -6,7 +6,7 @@ import { drillLimits } from '../../model/ha/drill.ts';
 import { haService } from '../../model/ha/protection.ts';
 import { attemptsKey, readAttempts } from '../../model/ha/restart.ts';
 import { hasTaskEnded } from '../../model/operations/task.ts';
-import { qualificationKind } from '../../model/qualification/steps.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import type { WarningCode } from '../../model/warnings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { atOnce } from '../../ports/slices.ts';
@@ -14,18 +14,16 @@ import type { DrillPlan, DrillSubject } from '../../schema/cluster/drills.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import { findHost, stopBlockers } from '../maintenance/stop-check.ts';
 import { byName } from '../name-order.ts';
+import type { Wanted } from '../rivals/rivals.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { clusterStatus } from '../status.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { type DrillMessages, type Fault, requestTimeoutMs } from './messages.ts';
 
-export const anotherDrill = 'Another drill is under way';
-
 const degradations: readonly WarningCode[] = [
   'ha-disarmed',
   'settings-damaged',
   'no-master',
-  'cluster-shutdown',
   'host-maintenance',
   'host-shutting-down',
   'host-down',
@@ -75,6 +73,13 @@ export function faultOf(
   };
 }
 
+/** The reservation that this host has granted is the drill's own: `drill.reserve` excludes those of other drills. */
+export const wantedDrill = (partOf?: string): Wanted => ({
+  kind: 'drill',
+  isWatched: true,
+  partOf,
+});
+
 /** `partOf`: the qualification that orders the drill. */
 export async function refusalsOf(
   context: ManagerContext,
@@ -82,11 +87,10 @@ export async function refusalsOf(
   fault: Fault,
   partOf?: string,
 ): Promise<DrillPlan['refusals']> {
+  const rivals = await context.rivals.refusals(wantedDrill(partOf));
+  if (rivals.length > 0) return rivals.map(capitalised);
   const { tasks } = await context.tasks.list();
   const active = tasks.filter((task) => !hasTaskEnded(task) && task.id !== partOf);
-  if (active.some(({ kind }) => kind === 'drill')) return [anotherDrill];
-  if (active.some(({ kind }) => kind === qualificationKind))
-    return ['The cluster is being qualified'];
   const vms = context.views.infos();
   const status = atOnce(clusterStatus(context, vms));
   const degraded = [

@@ -11,6 +11,7 @@ import type { ClusterShutdownReply } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import type { ShutdownRequest } from './api.ts';
+import { installingHosts } from './installing.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import { pollIntervalMs } from './poller.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
@@ -106,7 +107,7 @@ export class ClusterShutdown {
         throw new HoldfastError('stopped', 'The cluster shutdown was cancelled');
       }
       const isConfirmed = !this.#up().some(({ host }) => status.unconfirmed.includes(host));
-      if ((status.vms.length === 0 && isConfirmed) || clock.now() >= deadlineMs) return status;
+      if ((status.phase !== 'stopping' && isConfirmed) || clock.now() >= deadlineMs) return status;
     }
   }
 
@@ -123,13 +124,15 @@ export class ClusterShutdown {
     const hosts = ha.hosts();
     const vms = hosts.flatMap(({ host, running }) => running.map(({ name }) => ({ name, host })));
     const isStarting = hosts.some(({ drain }) => drain === 'clusterStart');
+    const installing = installingHosts(this.#context);
     return {
-      phase: vms.length > 0 ? 'stopping' : isStarting ? 'starting' : 'stopped',
+      phase: vms.length + installing.length > 0 ? 'stopping' : isStarting ? 'starting' : 'stopped',
       since: order.since,
       vms,
       unconfirmed: hosts
         .filter(({ drain }) => drain === undefined || drain === 'maintenance')
         .map(({ host }) => host),
+      ...(installing.length > 0 && { installing }),
     };
   }
 

@@ -2,7 +2,7 @@
 // new master or a restarted daemon needs nothing from its predecessor. The master chooses the targets and limits the migrations.
 // Guests with PCI or USB devices are left to restarts.ts.
 
-import { hasEnded, type Migration } from '../../model/ha/migration.ts';
+import { awaitedVotersText, hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { RemainingVm } from '../../schema/cluster/maintenance.ts';
@@ -58,7 +58,7 @@ export class Drainer {
   }
 
   remaining(): RemainingVm[] {
-    const { runner } = this.#context;
+    const { runner, ha } = this.#context;
     const active = runner.migrations.list().filter((it) => !hasEnded(it));
     const here = runner.running().map((row): RemainingVm => {
       const { vm, name } = row;
@@ -76,7 +76,9 @@ export class Drainer {
     });
     // A migration that was admitted earlier may still complete, and that VM must leave again.
     const arriving = { state: 'pending', to: null, percent: null, problem: null } as const;
-    return [...here, ...runner.incoming().map(({ vm, name }) => ({ vm, name, ...arriving }))];
+    const all = [...here, ...runner.incoming().map(({ vm, name }) => ({ vm, name, ...arriving }))];
+    const undecided = { state: 'blocked', percent: null, problem: awaitedVotersText } as const;
+    return all.map((it) => (ha.migrations.awaitsVoters(it.vm) ? { ...it, ...undecided } : it));
   }
 
   #stateOf({ vm, state }: RunningVm): RemainingVm['state'] {

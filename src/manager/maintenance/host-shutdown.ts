@@ -10,6 +10,7 @@ import type { HostContext } from '../context/host.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import type { ShutdownRequest } from './api.ts';
 import type { Drainer } from './drainer.ts';
+import { installingHosts } from './installing.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import { stopBlockers } from './stop-check.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
@@ -104,6 +105,7 @@ export class HostShutdown {
       stopped: gone
         .filter(([vm]) => !run.migrated.has(vm))
         .map(([vm, name]) => ({ name, reason: run.problems.get(vm) ?? 'it was being stopped' })),
+      ...(installingHosts(this.#context).includes(host) && { isInstalling: true }),
     };
   }
 
@@ -121,7 +123,10 @@ export class HostShutdown {
     if (run.phase.name !== 'done') return true;
     const status = this.status();
     const guests = `${status.migrated.length} migrated, ${status.stopped.length} shut down`;
-    emit('host.drained', `${self} is ready to be powered off; its guests: ${guests}`);
+    const state = status.isInstalling
+      ? 'is still installing an update'
+      : 'is ready to be powered off';
+    emit('host.drained', `${self} ${state}; its guests: ${guests}`);
     for (const { resolve } of run.callers.splice(0)) resolve(status);
     return false;
   }
@@ -157,9 +162,10 @@ export class HostShutdown {
   }
 
   /** Whether this host has yet to step down as master, has votes and replicas that guests need which are shutting down
-   * elsewhere, or is the source of a resynchronisation. */
+   * elsewhere, is the source of a resynchronisation, or is installing an update. */
   #isNeeded(phase: Extract<Phase, { name: 'waiting' }>): boolean {
     const { self, ha, clock, timings } = this.#context;
+    if (installingHosts(this.#context).includes(self)) return true;
     const others = ha.hosts().filter((it) => it.host !== self && isOnHaNetwork(it, timings));
     const hasSuccessor = others.some((it) => it.memoryBytes > 0 && it.drain !== 'shutdown');
     if (hasSuccessor && (ha.master() ?? self) === self) return true;

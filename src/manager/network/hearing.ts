@@ -18,9 +18,9 @@ import { namesText } from '../../model/text/names-text.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { HostNetwork } from '../../ports/host-network.ts';
 import type { HostContext } from '../context/host.ts';
-import { changeProgressOf } from '../update/network-status.ts';
 import { daemonAddresses } from './facts.ts';
 import type { HostNetworkMessages } from './messages.ts';
+import { changeProgressOf } from './status.ts';
 
 export interface Contact {
   /** Such as `h2`, and `on the storage network`. */

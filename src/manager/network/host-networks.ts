@@ -18,9 +18,10 @@ import type {
 import type { Capacity } from '../capacity/capacity.ts';
 import type { HostContext } from '../context/host.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
-import { changeNextStep, changeProgressOf, changeStatusOf } from '../update/network-status.ts';
+import type { Rivals } from '../rivals/rivals.ts';
 import type { HostNetworkMessages } from './messages.ts';
-import { inspectAll, type NetworkContext, planChange, rivalsOf } from './plan.ts';
+import { inspectAll, type NetworkContext, planChange } from './plan.ts';
+import { changeNextStep, changeProgressOf, changeStatusOf, isNetworkChanging } from './status.ts';
 import { ChangeTurn } from './turn.ts';
 
 const detailTimeoutMs = 500;
@@ -36,11 +37,12 @@ const none = {
 export class HostNetworks {
   readonly #context: NetworkContext;
 
-  constructor(context: HostContext, capacity: Capacity, downtime: PlannedDowntime) {
+  constructor(context: HostContext, capacity: Capacity, downtime: PlannedDowntime, rivals: Rivals) {
     const network = new AnyNetwork<HostNetworkMessages>(context.peers);
-    this.#context = { ...context, capacity, network, maintenance: downtime.maintenance };
+    this.#context = { ...context, capacity, network, rivals, maintenance: downtime.maintenance };
+    rivals.watch('networkChange', () => isNetworkChanging(context));
     const { hostNetwork: port, self } = context;
-    const turn = port && new ChangeTurn(context, downtime, port);
+    const turn = port && new ChangeTurn(this.#context, downtime, port);
     // Each look starts several programs, so those who ask at the same time share one.
     let looking: Promise<NetworkReport> | null = null;
     network.serve('hostNetwork.inspect', () => {
@@ -96,11 +98,11 @@ export class HostNetworks {
     const { takeOver = false, allowDowntime = false } = request;
     const base = { id: random.id().slice(0, 16), since: clock.wallTime(), isCancelled: false };
     const order: NetworkOrder = { ...base, turns, addresses, takeOver, allowDowntime };
-    await settings.change('networkChange', (before) => {
-      const rivals = rivalsOf(context);
-      if (rivals.length > 0) throw changeRefusal(rivals);
-      if (before?.id !== last?.id) throw outdated;
-      return order;
+    const refusal = (reasons: readonly string[]) =>
+      changeRefusal(reasons.map((text) => ({ text })));
+    await context.rivals.begin({ kind: 'networkChange' }, refusal, (set) => {
+      if (settings.get('networkChange')?.id !== last?.id) throw outdated;
+      return set('networkChange', order);
     });
     return this.status();
   }

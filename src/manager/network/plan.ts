@@ -1,7 +1,6 @@
 // The plan of a change of the hosts' networks: what each host is to get, in which order, and the reasons to refuse it.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { isUpdating } from '../../model/ha/update.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { KnownAddress, NetworkTurn } from '../../model/network/host-change.ts';
 import { addressesIn, type HostLayout, mtuOf } from '../../model/network/host-layout.ts';
@@ -22,9 +21,7 @@ import type { NetworkPlan, NetworkRequest } from '../../schema/network/host-netw
 import type { HostContext } from '../context/host.ts';
 import { refused } from '../refused.ts';
 import { faultOf } from '../update/health.ts';
-import { isNetworkChanging, networkIsChanging } from '../update/network-status.ts';
 import { type AbsenceContext, maintenanceRefusals, planAbsence, turnsOf } from '../update/plan.ts';
-import { updateStatusOf } from '../update/status.ts';
 import { addressFacts, usedNetworks } from './facts.ts';
 import { checksumOf, type HostPlan, planHost, type UsedNetwork } from './host-plan.ts';
 import { type HostNetworkMessages, inspectTimeoutMs } from './messages.ts';
@@ -54,16 +51,6 @@ export async function inspectAll({ network, members }: NetworkContext): Promise<
 
 const plain = (text: string): FileProblem => ({ text, path: [] });
 
-/** What else keeps a change from beginning now. */
-export function rivalsOf(context: NetworkContext): FileProblem[] {
-  const isUpdate = isUpdating(updateStatusOf(context)?.state ?? 'none');
-  return [
-    ...(isNetworkChanging(context) ? [networkIsChanging] : []),
-    ...(isUpdate ? ['a cluster update is under way'] : []),
-    ...(context.settings.get('shutdown') === null ? [] : ['the cluster is shut down']),
-  ].map(plain);
-}
-
 export async function planChange(
   context: NetworkContext,
   request: NetworkRequest,
@@ -71,7 +58,8 @@ export async function planChange(
   const hosts = await hostsOf(context, request);
   const reports = await inspectAll(context);
   const facts = { used: await usedNetworks(context), takeOver: request.takeOver === true };
-  const refusals = [...rivalsOf(context), ...strangers(context, request)];
+  const rivals = await context.rivals.refusals({ kind: 'networkChange' });
+  const refusals = [...rivals.map(plain), ...strangers(context, request)];
   const plans = new Map<HostId, HostPlan>();
   const pace = pacing(context.clock);
   let isMeant = false;

@@ -11,13 +11,12 @@ import {
   type NetworkTurn,
 } from '../../model/network/host-change.ts';
 import type { HostNetwork } from '../../ports/host-network.ts';
-import type { HostContext } from '../context/host.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
 import { GuestMoves } from '../update/guest-moves.ts';
 import { type Obstacle, type Rollout, recoveryObstacle, stopObstacle } from '../update/health.ts';
-import { changeProgressOf, changeStatusOf } from '../update/network-status.ts';
 import { TurnLoop } from '../update/turn-loop.ts';
-import { isRepair } from './plan.ts';
+import { isRepair, type NetworkContext } from './plan.ts';
+import { changeProgressOf, changeStatusOf } from './status.ts';
 import { notKept, tryChange, type Verdict } from './trial.ts';
 
 type Job = { readonly order: NetworkOrder; readonly turn: NetworkTurn };
@@ -28,7 +27,7 @@ const startMs = 60_000;
 export class ChangeTurn {
   /** What the present step waits for. */
   detail: string | null = null;
-  readonly #context: HostContext;
+  readonly #context: NetworkContext;
   readonly #downtime: PlannedDowntime;
   readonly #port: HostNetwork;
   readonly #loop: TurnLoop;
@@ -39,7 +38,7 @@ export class ChangeTurn {
   /** Of a trial whose end could not be recorded yet. */
   #verdict: Verdict | null = null;
 
-  constructor(context: HostContext, downtime: PlannedDowntime, port: HostNetwork) {
+  constructor(context: NetworkContext, downtime: PlannedDowntime, port: HostNetwork) {
     this.#context = context;
     this.#downtime = downtime;
     this.#port = port;
@@ -84,10 +83,11 @@ export class ChangeTurn {
         own,
         `the daemon of ${self} has restarted long after the change was ordered`,
       );
-    if (isBefore && job?.turn.isEmptied === false) return this.#enter(own, 'trying');
+    const isHeld = isBefore && this.#context.rivals.holds('networkChange');
+    if (isBefore && !isHeld && job?.turn.isEmptied === false) return this.#enter(own, 'trying');
     const hosts = job?.order.turns.map(({ host }) => host) ?? [self];
     const rollout: Rollout = { hosts, allowDowntime: job?.order.allowDowntime ?? false };
-    const isLenient = isRepair(this.#context, hosts, rollout.allowDowntime);
+    const isLenient = !isHeld && isRepair(this.#context, hosts, rollout.allowDowntime);
     if (!isLenient) await storage.caughtUp();
     let obstacle: Obstacle | null;
     try {

@@ -3,13 +3,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { hasTaskEnded } from '../../model/operations/task.ts';
-import {
-  qualificationKind,
-  type StepName,
-  stepNames,
-  steps,
-} from '../../model/qualification/steps.ts';
+import { type StepName, stepNames, steps } from '../../model/qualification/steps.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { flatMapOf, inSlices } from '../../ports/slices.ts';
 import type { QualificationRequest } from '../../schema/cluster/qualification.ts';
@@ -20,8 +14,6 @@ import type { ManagerContext } from '../shared-context.ts';
 import type { VmInfo } from '../vm/info.ts';
 
 const needGuests: readonly StepName[] = ['migration', 'snapshot', 'backup', 'load', 'drills'];
-/** They take hosts or networks away, or would spoil the measurements. */
-const rivalTasks = [qualificationKind, 'drill', 'cluster.update', 'network.apply'];
 
 export function stepsOf(request: QualificationRequest): StepName[] {
   const { disruptive = false, pullPower, only, loadMs, networks = [] } = request;
@@ -92,7 +84,8 @@ export async function assertPossible(
   const { self, storage, upgrade, peers } = context;
   upgrade.require('qualification');
   await storage.caughtUp();
-  await assertNoRival(context, null);
+  const rivals = await context.rivals.refusals({ kind: 'qualification' });
+  if (rivals.length > 0) throw rivalRefusal(rivals);
   const bridges = new Set(context.hosts().flatMap((it) => it.capabilities?.bridges ?? []));
   const unknown = networks.find(({ bridge }) => !bridges.has(bridge));
   if (unknown) throw refused('networks', `no host has a bridge ${unknown.bridge}`);
@@ -117,21 +110,8 @@ export async function assertPossible(
   if (refusal !== null) throw refusal;
 }
 
-/** Each run looks again when its own task exists, so of two that begin at once, at least one ends. If they see each
- * other, the one with the smaller id gives the other a moment to end. */
-export async function assertNoRival(
-  context: ManagerContext,
-  own: string | null,
-  retries = 4,
-): Promise<void> {
-  const { tasks } = context;
-  const rival = (await tasks.list()).tasks.find(
-    (task) => task.id !== own && rivalTasks.includes(task.kind) && !hasTaskEnded(task),
-  );
-  if (rival === undefined) return;
-  if (own !== null && own < rival.id && rival.kind === qualificationKind && retries > 0)
-    return tasks.pause().then(() => assertNoRival(context, own, retries - 1));
-  const text = `The cluster cannot be qualified while task ${rival.id} runs (${rival.title})`;
-  const hint = advise`Wait for its end. ${action('GET /v1/tasks')} shows its progress.`;
-  throw new HoldfastError('conflict', text, { hint });
+export function rivalRefusal(reasons: readonly string[]): HoldfastError {
+  const text = `The cluster cannot be qualified while ${reasons.join(', and ')}`;
+  const hint = advise`Try again afterwards. ${action('GET /v1/tasks')} shows what is under way.`;
+  return new HoldfastError('conflict', text, { hint });
 }

@@ -2,7 +2,6 @@
 // docs/internals/protocols/qualification.md.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { isUpdating } from '../../model/ha/update.ts';
 import { recordKeyOf } from '../../model/qualification/power-record.ts';
 import { qualificationKind, type StepName } from '../../model/qualification/steps.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
@@ -20,14 +19,12 @@ import type { Drills } from '../drill/drills.ts';
 import { findDevice } from '../host/device-drains.ts';
 import { powerHistory, testedDevice } from '../records/power-records.ts';
 import type { ManagerContext } from '../shared-context.ts';
-import { hostOfTask } from '../tasks/registry.ts';
+import { hostOfTask, type TaskControl } from '../tasks/registry.ts';
 import type { TemporaryVms } from '../temporary/temporary-vms.ts';
-import { isNetworkChanging } from '../update/network-status.ts';
-import { updateStatusOf } from '../update/status.ts';
 import { Archive } from './archive.ts';
 import { type QualificationMessages, silenceMs } from './messages.ts';
 import { Participant } from './participant/participant.ts';
-import { assertNoRival, assertPossible, stepsOf } from './plan.ts';
+import { assertPossible, rivalRefusal, stepsOf } from './plan.ts';
 import { Run } from './run.ts';
 import { backUpAndCompare } from './steps/backup.ts';
 import { runDoctor } from './steps/doctor.ts';
@@ -56,12 +53,6 @@ function summaryOf({ id, user, report }: Qualification): QualificationSummary {
   return { id, user, outcome, startedAt, steps, failures, warnings: findings.length - failures };
 }
 
-/** These outlive their tasks. */
-function changeOfHosts(context: ManagerContext): string | null {
-  if (isUpdating(updateStatusOf(context)?.state ?? 'none')) return 'a cluster update';
-  return isNetworkChanging(context) ? "a change of the hosts' networks" : null;
-}
-
 export class Qualifications {
   readonly #context: ManagerContext;
   readonly #features: Features;
@@ -79,11 +70,6 @@ export class Qualifications {
     serve('qualify.list', async () => (await this.#own()).map(summaryOf));
     serve('qualify.get', async ({ id }) => (await this.#own()).find((it) => it.id === id) ?? null);
     if (context.machineTests) new Participant(context, context.machineTests).serve();
-    // They take hosts and networks away, which would look like faults of the hardware.
-    context.settings.onChange(() => {
-      const change = this.#active && changeOfHosts(context);
-      if (change) this.#active?.task.control.cancel(`The qualification has given way to ${change}`);
-    });
     context.onStop(() => this.#active?.task.control.cancel('The daemon is stopping'));
   }
 
@@ -94,22 +80,19 @@ export class Qualifications {
     const context = this.#context;
     const wanted = stepsOf(request);
     await assertPossible(context, request);
-    const change = changeOfHosts(context);
-    if (change !== null) {
-      const hint = 'Wait for its end.';
-      throw new HoldfastError('conflict', `The cluster cannot be qualified during ${change}`, {
-        hint,
-      });
-    }
-    if (this.#active !== null)
-      throw new HoldfastError('conflict', `Qualification ${this.#active.task.id} is under way`);
+    const { tasks, rivals } = context;
     const spec = { kind: qualificationKind, title: 'Qualify the cluster', user };
-    return context.tasks.begin(spec, (task) => {
+    const lead = (task: TaskControl): Promise<QualificationSummary> => {
+      const cancel = (to: string) =>
+        task.control.cancel(`The qualification has given way to ${to}`);
       this.#active = new Run(context, task, { request, wanted, user });
-      return this.#lead(this.#active).finally(() => {
+      return rivals.givingWay('qualification', cancel, this.#lead(this.#active)).finally(() => {
         this.#active = null;
       });
-    });
+    };
+    return tasks.stateOf(
+      await rivals.begin({ kind: 'qualification' }, rivalRefusal, () => tasks.start(spec, lead)),
+    );
   }
 
   async list(): Promise<QualificationList> {
@@ -164,7 +147,6 @@ export class Qualifications {
   async #lead(run: Run): Promise<QualificationSummary> {
     const { emit, members, timings } = this.#context;
     const { id, control } = run.task;
-    await assertNoRival(this.#context, id);
     emit('qualification.started', 'A qualification of the cluster has begun', undefined, { id });
     const [work] = await Promise.allSettled([this.#takeSteps(run)]);
     reportPowerHistory(run);

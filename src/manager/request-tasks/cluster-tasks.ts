@@ -3,6 +3,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { isUpdating, stepTexts } from '../../model/ha/update.ts';
 import { changeStepTexts } from '../../model/network/host-change.ts';
+import { caRotationKind } from '../../model/operations/cluster-conflicts.ts';
 import { counted } from '../../model/text/counted.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
@@ -166,6 +167,22 @@ export function removeHostTask(
   );
 }
 
+/** A forced switch takes no turn either, because whoever has stolen the old key could hold that up. */
+export async function caSwitchTask<Result>(
+  { tasks, rivals }: Manager,
+  isForced: boolean,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const finalStep = 'the hosts are being told';
+  const spec = { kind: caRotationKind, title: 'Switch the hosts to the new CA', finalStep };
+  const start = () => tasks.start(spec, work, () => null);
+  const refusal = (reasons: readonly string[]): HoldfastError =>
+    new HoldfastError('conflict', `The CA cannot be switched while ${reasons.join(', and ')}`, {
+      hint: 'Wait for its end, or give --force.',
+    });
+  return (isForced ? start() : await rivals.begin({ kind: 'caRotation' }, refusal, start)).done;
+}
+
 export function hostShutdownTask(
   { tasks, shutdown }: Manager,
   user: User,
@@ -196,9 +213,14 @@ export function clusterShutdownTask(
     { kind: 'cluster.shutdown', title: 'Shut down all guests', user, cancel },
     (task) =>
       tasks.during(shutdown.cluster(request), () => {
-        const { vms } = shutdown.clusterStatus();
-        show(task, vms.length, `${counted(vms.length, 'guest')} left`);
+        const { vms, installing } = shutdown.clusterStatus();
+        const update = installing ? `; an update is installing on ${installing.join(', ')}` : '';
+        show(task, vms.length, `${counted(vms.length, 'guest')} left${update}`);
       }),
-    ({ vms, unconfirmed }) => ({ stillRunning: vms.length, unconfirmed }),
+    ({ vms, unconfirmed, installing }) => ({
+      stillRunning: vms.length,
+      unconfirmed,
+      ...(installing && { installing }),
+    }),
   );
 }

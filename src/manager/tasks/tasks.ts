@@ -50,7 +50,16 @@ export class Tasks {
 
   /** In no particular order. */
   async list(): Promise<TaskList> {
-    const { self, ha } = this.#context;
+    const [migrations, { tasks, missing }] = await Promise.all([
+      this.#context.ha.migrations.list(),
+      this.ofHosts(),
+    ]);
+    return { tasks: [...tasks, ...migrations.map(migrationTask)], missing };
+  }
+
+  /** The list without the migrations, for which the master must be asked. */
+  async ofHosts(): Promise<TaskList> {
+    const { self } = this.#context;
     const missing: MissingHost[] = [];
     const askHost = (host: HostId): Promise<readonly Task[]> =>
       this.#ask(host, 'tasks.list', null).catch((error: unknown) => {
@@ -58,12 +67,9 @@ export class Tasks {
         return [];
       });
     const others = this.#hosts().filter((host) => host !== self);
-    const [migrations, ...lists] = await Promise.all([
-      ha.migrations.list(),
-      ...others.map(askHost),
-    ]);
+    const lists = await Promise.all(others.map(askHost));
     return {
-      tasks: [...this.#listOwn(), ...lists.flat(), ...migrations.map(migrationTask)],
+      tasks: [...this.#listOwn(), ...lists.flat()],
       missing: missing.sort((a, b) => (a.host < b.host ? -1 : 1)),
     };
   }

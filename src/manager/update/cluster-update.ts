@@ -4,6 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { isUpdating, type UpdateOrder, updateRefusal } from '../../model/ha/update.ts';
 import type { HostId } from '../../model/ids.ts';
+import { clusterRefusals } from '../../model/operations/cluster-conflicts.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
 import type {
@@ -17,25 +18,27 @@ import type { Capacity } from '../capacity/capacity.ts';
 import type { HostContext } from '../context/host.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
 import { findHost } from '../maintenance/stop-check.ts';
+import type { Rivals } from '../rivals/rivals.ts';
 import { watchAbsence } from './absence-watch.ts';
 import { faultOf } from './health.ts';
 import { requestTimeoutMs, type UpdateMessages } from './messages.ts';
-import { isNetworkChanging, networkIsChanging } from './network-status.ts';
 import { type PlanContext, planUpdate } from './plan.ts';
 import { nextStepOf, progressOf, type UpdateStatus, updateStatusOf } from './status.ts';
 import { UpdateTurn } from './turn.ts';
 
 const detailTimeoutMs = 500;
+const anotherUpdate = clusterRefusals('update', ['update']);
 const none = { since: null, current: null, problem: null, nextStep: null, hosts: [] } as const;
 
 export class ClusterUpdate {
   readonly #context: PlanContext;
 
-  constructor(context: HostContext, capacity: Capacity, downtime: PlannedDowntime) {
+  constructor(context: HostContext, capacity: Capacity, downtime: PlannedDowntime, rivals: Rivals) {
     const network = new AnyNetwork<UpdateMessages>(context.peers);
-    this.#context = { ...context, capacity, network, maintenance: downtime.maintenance };
+    this.#context = { ...context, capacity, network, rivals, maintenance: downtime.maintenance };
+    rivals.watch('update', () => isUpdating(updateStatusOf(context)?.state ?? 'none'));
     const { software, runner } = context;
-    const turn = software && new UpdateTurn(context, downtime, software);
+    const turn = software && new UpdateTurn(this.#context, downtime, software);
     watchAbsence(context);
     const own = (): HostSoftware => {
       if (software !== undefined) return software;
@@ -56,10 +59,8 @@ export class ClusterUpdate {
     const plan = await planUpdate(this.#context, request);
     const state = updateStatusOf(this.#context)?.state ?? 'none';
     if (state === 'none' || state === 'done' || state === 'cancelled') return plan;
-    const refusal = isUpdating(state)
-      ? 'another update is under way'
-      : `another update is ${state}; resume or cancel it first`;
-    return { ...plan, refusals: [refusal] };
+    if (isUpdating(state)) return { ...plan, refusals: anotherUpdate };
+    return { ...plan, refusals: [`another update is ${state}; resume or cancel it first`] };
   }
 
   /** Resolves when the order is saved. */
@@ -81,11 +82,11 @@ export class ClusterUpdate {
       allowDowntime: request.allowDowntime ?? false,
       ...(request.allowRestart === true && { allowRestart: true }),
     };
-    return this.#change(() => {
-      if (isNetworkChanging(this.#context)) throw updateRefusal([networkIsChanging]);
-      if (settings.get('update')?.id === last?.id) return order;
-      throw updateRefusal(['another update is under way']);
+    await this.#context.rivals.begin({ kind: 'update' }, updateRefusal, (set) => {
+      if (settings.get('update')?.id !== last?.id) throw updateRefusal(anotherUpdate);
+      return set('update', order);
     });
+    return this.status();
   }
 
   async pause(): Promise<UpdateReply> {
@@ -97,16 +98,15 @@ export class ClusterUpdate {
   }
 
   async resume({ skip = [], allowDowntime, allowRestart }: UpdateResume): Promise<UpdateReply> {
-    return this.#change(() => {
+    await this.#context.rivals.begin({ kind: 'update', isWatched: true }, updateRefusal, (set) => {
       const { order, hosts, state, current } = this.#open();
-      if (isNetworkChanging(this.#context)) throw updateRefusal([networkIsChanging]);
       const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
       const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
       if (isAtWork && skipped.has(current)) {
         const hint = advise`Wait for its turn to end, or run ${action('POST /v1/cluster/update/pause')}.`;
         throw new HoldfastError('conflict', `${current} is being updated`, { hint });
       }
-      return {
+      return set('update', {
         ...order,
         hosts: hosts.filter((host) => !skipped.has(host)),
         state: 'running',
@@ -114,8 +114,9 @@ export class ClusterUpdate {
         resumedAt: this.#context.clock.wallTime(),
         allowDowntime: allowDowntime ?? order.allowDowntime,
         ...(allowRestart !== undefined && { allowRestart }),
-      };
+      });
     });
+    return this.status();
   }
 
   async status(): Promise<UpdateReply> {

@@ -72,9 +72,11 @@ export class GuestMoves {
     const away = ha
       .hosts()
       .flatMap(({ host, running }) => (host === self ? [] : running))
-      .filter(({ vm }) => origins.get(vm)?.reason === 'maintenance');
+      .filter(
+        ({ vm }) => origins.get(vm)?.reason === 'maintenance' && !ha.migrations.awaitsVoters(vm),
+      );
     const [first] = away;
-    if (ha.migrations.active().some(({ to }) => to === self))
+    if (ha.migrations.active().some(({ vm, to }) => to === self && !ha.migrations.awaitsVoters(vm)))
       return progress(`${away.length} left`);
     if (first === undefined) return this.#unstarted([...origins.keys()]);
     return fault(ha.migrations.refusal(first.vm, self) ?? `VM ${first.name} has not returned`);

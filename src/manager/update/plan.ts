@@ -2,6 +2,7 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { awaitedVotersText } from '../../model/ha/migration.ts';
 import { allowsRestarts } from '../../model/ha/update.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
@@ -17,13 +18,14 @@ import { Origins } from '../maintenance/origins.ts';
 import { findHost, stopBlockers, stopBlockersInSlices } from '../maintenance/stop-check.ts';
 import { dependsOn } from '../maintenance/stop-impact.ts';
 import { byName } from '../name-order.ts';
+import type { Rivals } from '../rivals/rivals.ts';
 import { faultOf } from './health.ts';
 import { requestTimeoutMs, type UpdateMessages } from './messages.ts';
-import { isNetworkChanging, networkIsChanging } from './network-status.ts';
 
 export interface AbsenceContext extends HostContext {
   readonly capacity: Capacity;
   readonly maintenance: Maintenance;
+  readonly rivals: Rivals;
 }
 
 export interface PlanContext extends AbsenceContext {
@@ -40,10 +42,9 @@ export async function planUpdate(
 ): Promise<UpdatePlan> {
   await context.storage.caughtUp();
   const hosts: HostPlan[] = [];
-  const shutdown = context.settings.get('shutdown') === null ? [] : ['the cluster is shut down'];
-  const isChanging = isNetworkChanging(context);
-  const refusals = [...shutdown, ...(isChanging ? [networkIsChanging] : [])];
+  const refusals: string[] = [];
   const turns = turnsOf(context, request);
+  const rivals = await context.rivals.refusals({ kind: 'update' });
   for (const host of turns) {
     const planned = await planHost(context, host, request);
     hosts.push(planned.plan);
@@ -51,10 +52,10 @@ export async function planUpdate(
   }
   // A host that is down is also the cause of most other refusals.
   const faults = hosts.flatMap(({ name }) => faultOf(context, name) ?? []);
-  if (faults.length > 0) return { hosts, refusals: faults };
+  if (faults.length > 0) return { hosts, refusals: [...rivals, ...faults] };
   // So is one in maintenance.
   const absences = maintenanceRefusals(context, turns);
-  return { hosts, refusals: absences.length > 0 ? [...shutdown, ...absences] : refusals };
+  return { hosts, refusals: [...rivals, ...(absences.length > 0 ? absences : refusals)] };
 }
 
 /** One for each host in maintenance without which others must not stop. */
@@ -161,6 +162,7 @@ async function guestsOf(
     failures.flatMap(({ lost }) => lost.map((it) => [it.vm, it.cause === 'memory' && it.text])),
   );
   const stuck = rows.flatMap(({ vm, name, state, migratingTo }) => {
+    if (ha.migrations.awaitsVoters(vm)) return [{ name, reason: awaitedVotersText }];
     if (migratingTo !== undefined || state === 'starting' || state === 'stopping') return [];
     if (origins.isTied(vm)) return [];
     const reason = ha.migrations.refusal(vm) ?? crowded.get(vm);

@@ -11,8 +11,8 @@ import {
 } from '../../model/ha/update.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
-import type { HostContext } from '../context/host.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
+import type { AbsenceContext } from './plan.ts';
 import { isLeftInMaintenance, progressOf, type UpdateStatus, updateStatusOf } from './status.ts';
 import { StepRun } from './steps.ts';
 import { TurnLoop } from './turn-loop.ts';
@@ -24,14 +24,14 @@ const wasAway = `it was away for over ${formatDuration(updateLimits.awayMs)}`;
 export class UpdateTurn {
   /** What the present step waits for. */
   detail: string | null = null;
-  readonly #context: HostContext;
+  readonly #context: AbsenceContext;
   readonly #downtime: PlannedDowntime;
   readonly #software: HostSoftware;
   readonly #loop: TurnLoop;
   #run: StepRun | null = null;
   #faultSinceMs: number | null = null;
 
-  constructor(context: HostContext, downtime: PlannedDowntime, software: HostSoftware) {
+  constructor(context: AbsenceContext, downtime: PlannedDowntime, software: HostSoftware) {
     this.#context = context;
     this.#downtime = downtime;
     this.#software = software;
@@ -116,7 +116,7 @@ export class UpdateTurn {
   }
 
   async #enter(order: UpdateOrder, own: UpdateProgress, step: UpdateStep): Promise<void> {
-    const { self, settings, emit } = this.#context;
+    const { self, settings, rivals, emit } = this.#context;
     const isTaken = step === 'emptying' && settings.get('maintenance', self) === null;
     await this.#record({
       ...own,
@@ -127,6 +127,8 @@ export class UpdateTurn {
       isTouched: own.isTouched || step === 'installing',
       problem: null,
     });
+    // A shutdown that was ordered meanwhile may not have seen this step, and has let the hosts be powered off.
+    if (step === 'installing' && rivals.holds('update')) return this.#record(own);
     emit('update.step', `Update of ${self}: ${stepTexts[step]}`, undefined, { step });
     if (updateStatusOf(this.#context)?.state === 'done')
       emit('update.finished', 'The update is done');

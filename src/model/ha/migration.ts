@@ -120,6 +120,8 @@ export interface MigrationRequest extends MigrationLimits {
   readonly user?: string;
 }
 
+export const awaitedVotersText = 'its lock transfer waits for voters that do not answer';
+
 export function hasEnded({ phase }: Pick<Migration, 'phase'>): boolean {
   return migrationPhases.indexOf(phase) >= migrationPhases.indexOf('completed');
 }

@@ -89,7 +89,7 @@ export const CaFinishRequestSchema = closed({
   ),
   force: optional(
     Flag,
-    'Go on although such a host is connected, no host has the new key, or a cluster update runs.',
+    'Go on although such a host is connected, no host has the new key, or another operation on the whole cluster is under way.',
     '`false`',
   ),
 });

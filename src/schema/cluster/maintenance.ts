@@ -136,6 +136,10 @@ export const HostShutdownSchema = closed({
     name: text('Name of the VM.'),
     reason: text('Why it did not move.'),
   }),
+  isInstalling: optional(
+    Type.Boolean(),
+    'A cluster update is installing packages on it. Do not power it off.',
+  ),
 });
 export type HostShutdownReply = Infer<typeof HostShutdownSchema>;
 
@@ -154,6 +158,10 @@ export const ClusterShutdownSchema = closed({
     host: text('Its host.'),
   }),
   unconfirmed: texts('Hosts that have not confirmed it. Guests may still run there.'),
+  installing: optional(
+    Type.Array(Type.String()),
+    'Hosts on which a cluster update is installing packages. Do not power them off. The phase stays `stopping` meanwhile.',
+  ),
 });
 export type ClusterShutdownReply = Infer<typeof ClusterShutdownSchema>;
 export type StopBlocker = StopVerdictReply['blockers'][number];

@@ -16,6 +16,7 @@ export const noMigrations: HaMigrations = {
   cancel: refuse,
   list: async () => [],
   active: () => [],
+  awaitsVoters: () => false,
   get: refuse,
   wait: refuse,
   violations: () => [],

@@ -86,7 +86,10 @@ export async function caHosts() {
       {
         changed: async () => {},
         presentsOtherCa: (host) => transport.presentsOtherCa(host),
-        isUpdating: async () => state.isUpdating,
+        async switching(isForced, work) {
+          if (state.isUpdating && !isForced) throw new Error('An update is running');
+          return work();
+        },
         afterwards: async () => {
           if (state.failure !== '') throw new Error(state.failure);
           state.afterwards += 1;

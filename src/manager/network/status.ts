@@ -1,5 +1,4 @@
-// Where a change of the hosts' networks stands, derived from the order and the hosts' progress in this host's settings. It
-// is here because such a change and an update exclude each other.
+// Where a change of the hosts' networks stands, derived from the order and the hosts' progress in this host's settings.
 
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { hostSubject } from '../../model/facts/subject.ts';
@@ -13,10 +12,8 @@ import {
 import { namesText } from '../../model/text/names-text.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostContext } from '../context/host.ts';
-import { faultOf } from './health.ts';
-import { absenceOf } from './status.ts';
-
-export const networkIsChanging = "the hosts' networks are being changed";
+import { faultOf } from '../update/health.ts';
+import { absenceOf } from '../update/status.ts';
 
 export interface ChangeStatus {
   readonly order: NetworkOrder;
