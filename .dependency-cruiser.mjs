@@ -57,6 +57,7 @@ const mayImport = {
     'import',
     'platform/http/trust-store.ts',
     'platform/linux/socket-probe.ts',
+    'platform/loop-delay.ts',
     'platform/net/identity.ts',
     'platform/net/nbd-socket.ts',
   ],

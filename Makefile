@@ -216,7 +216,7 @@ tofu:
 terraform:
 	@scripts/conda-program.sh terraform terraform
 
-dist/.built: $(SOURCES) src/platform/disk/block-crc.c tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp | packages
+dist/.built: $(SOURCES) src/platform/disk/block-crc.c src/platform/fatal-signals.c tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp | packages
 	@npm run --silent compile
 	@touch $@
 

@@ -95,6 +95,45 @@ groups:
           runbook: >-
             Synchronise the clocks of all hosts. `holdfast doctor` on each host says whether a time daemon does.
 
+      - alert: HoldfastDaemonCrashed
+        expr: max by (job, host) (holdfast_host_daemon_crashed) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: The daemon of {{ $labels.host }} has crashed in the last hour
+          runbook: >-
+            `holdfast host why {{ $labels.host }}` gives the cause, and says what to do.
+
+      - alert: HoldfastDaemonStalled
+        expr: max by (job, host) (holdfast_host_daemon_stalled) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: The daemon of {{ $labels.host }} has stalled long enough to pause guests
+          runbook: >-
+            Check whether the host swaps, or has too few free CPUs. `holdfast events --type host.stalled` lists the stalls.
+
+      - alert: HoldfastDaemonSlow
+        expr: holdfast_event_loop_delay_max_seconds > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The daemon at {{ $labels.instance }} stalls for more than 0.5 s every minute
+          runbook: >-
+            Check whether the host swaps, has too few free CPUs, or gets a flood of API requests. Longer stalls pause guests.
+
+      - alert: HoldfastHeapNearlyFull
+        expr: holdfast_heap_used_bytes / holdfast_heap_limit_bytes > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The heap of the daemon at {{ $labels.instance }} is nearly full
+          runbook: >-
+            Save the file from `holdfast support-bundle` for a report. Then run `holdfast host prepare-restart` on that host,
+            and restart its daemon.
+
       - alert: HoldfastNoMaster
         expr: max by (job) (holdfast_has_master) == 0
         for: 1m

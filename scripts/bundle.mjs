@@ -142,6 +142,10 @@ for (const name of [native, '@koromix']) {
 const crcSource = join(root, 'src/platform/disk/block-crc.c');
 const crcLibrary = join(`${program}.new`, 'block-crc.so');
 spawnSync('gcc', ['-O2', '-shared', '-fPIC', '-Wl,--no-as-needed', '-o', crcLibrary, crcSource]);
+// Without it, a full heap is reported as a kill by a signal.
+const signalSource = join(root, 'src/platform/fatal-signals.c');
+const signalLibrary = join(`${program}.new`, 'fatal-signals.so');
+spawnSync('gcc', ['-O2', '-shared', '-fPIC', '-o', signalLibrary, signalSource]);
 // For help and completion: src/cli/loading/outline.ts.
 const outline = execFileSync(process.execPath, [`${program}.new/main.js`, '__outline']);
 writeFileSync(`${program}.new/outline.json`, outline);

@@ -12,6 +12,7 @@ import { Deferred } from '../model/primitives/deferred.ts';
 import { requiresEncryption } from '../model/settings/settings.ts';
 import { Ceph } from '../platform/ceph/provider.ts';
 import { createClock } from '../platform/clock.ts';
+import { exitOnUncaughtError } from '../platform/crash-exit.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { historyFiles } from '../platform/disk/history-files.ts';
@@ -63,8 +64,10 @@ import { type Served, serveUntilStopped } from './serve.ts';
 import { hostSoftware } from './software/host-software.ts';
 import { hostSystem } from './software/host-system.ts';
 import { createTransports, listenOnNetworks } from './transports.ts';
+import { DaemonFaults } from './upkeep/daemon-faults.ts';
 import { keepRunDir } from './upkeep/guest-logs.ts';
 import { watchHostFaults } from './upkeep/host-faults.ts';
+import { openRunRecord } from './upkeep/run-record.ts';
 import { temporaryFiles } from './upkeep/temporary-files.ts';
 
 /** Opening the store usually takes milliseconds. */
@@ -74,6 +77,7 @@ const spareAfterMs = 500;
 
 /** Resolves when the daemon has stopped on a signal; rejects if it cannot start. `onHost` is for benchmarks. */
 export async function runDaemon(configFile: string, onHost?: (host: Host) => void): Promise<void> {
+  exitOnUncaughtError();
   const onLog = reopenLogOnHangup();
   try {
     while ((await runOnce(configFile, onLog, onHost)) === 'again');
@@ -123,6 +127,8 @@ async function runOnce(
   });
   const logs = keepRunDir(config.runDir, log);
   const faults = watchHostFaults(config, log);
+  const record = await openRunRecord(config.runDir, clock.now(), log);
+  const daemonFaults = new DaemonFaults({ ...config, clock, record });
   const ceph = new Ceph({ log });
   try {
     await listenOnNetworks(config, members, storageNetwork, haNetwork);
@@ -152,12 +158,13 @@ async function runOnce(
       hostNetwork: hostNetwork(),
       system: hostSystem(config),
       machineTests: machineTests(config),
-      hostFaults: faults.current,
+      hostFaults: () => daemonFaults.addTo(faults.current()),
       probe: probeLog(log.child('points')),
       restart,
     };
     host = await createHost(ports, { ...hostOptions(config, files), ...memberPorts });
     files.attach(host);
+    daemonFaults.attach(host);
     onHost?.(host);
     const end = await serveUntilStopped({
       restart: restartWanted,
@@ -170,8 +177,13 @@ async function runOnce(
       stop: async () => host?.stop(),
     });
     if (end === 'stopped') await recordCleanStop();
+    await record.close(end);
     return end;
+  } catch (error) {
+    await record.close({ error });
+    throw error;
   } finally {
+    daemonFaults.stop();
     files.stop();
     logs.stop();
     faults.stop();

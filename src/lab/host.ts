@@ -4,12 +4,13 @@
 // is lost only if the host has its own device (infra/devices.ts). The host's links are taken down first, so that it
 // falls silent: otherwise the kernel would close the killed processes' connections, and the other hosts would notice.
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../api/client/client.ts';
 import { defaultPorts } from '../model/address.ts';
+import { runRecordName } from '../model/monitoring/crashes.ts';
 import type { Network, ScenarioDevice, ScenarioHost } from '../scenario/scenario.ts';
 import { changeConfig, type HostSettings } from './infra/config-file.ts';
 import { LabDevice } from './infra/devices.ts';
@@ -262,6 +263,8 @@ export class LabHost {
     this.#daemon = null;
     this.isFrozen = false;
     await killAll(() => this.processes(), this.name, Date.now() + endTimeoutMs);
+    // The next daemon has the same boot id, and would report a crash.
+    rmSync(join(this.runDir, runRecordName), { force: true });
     for (const device of this.#devices.values()) await device.losePower();
   }
 

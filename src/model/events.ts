@@ -12,6 +12,10 @@ export const eventTypes = {
   'host.failed': 'A host has sent no heartbeat on the HA network for `failAfter`.',
   'host.started':
     "A host's daemon has started again. The details say when the previous one was last alive.",
+  'host.crashed':
+    "A host's daemon had ended without a clean stop, while its machine kept running. The details have the `cause`: `error`, `out-of-memory`, `hung` or `signal`.",
+  'host.stalled':
+    "A host's daemon has done nothing for `suspectAfter` or longer. The details say how long.",
   'host.timeStepped':
     'The time by which a host dates its events has stepped. The details say by how much.',
   'host.removed': 'A host was removed from the cluster.',

@@ -27,6 +27,8 @@ export const warningCodes = [
   'qemu-defect',
   'directory-unwritable',
   'out-of-descriptors',
+  'daemon-crashed',
+  'daemon-stalled',
   'store-failed',
   'device-failed',
   'device-full',

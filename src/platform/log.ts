@@ -15,7 +15,6 @@ export type LogLevel = (typeof logLevels)[number];
 
 const maxWaitingBytes = 1024 * 1024;
 const lastLinesMs = 1000;
-const lastLineMs = 100;
 const endNow = koffi.load('libc.so.6').func('void _exit(int status)');
 
 export interface ReopenableLog extends Log {
@@ -64,11 +63,6 @@ export function createLog(options: {
  * Until this process is gone the next daemon cannot start, and the guests have no disks. */
 export function leaveProcess(): void {
   setTimeout(() => endNow(Number(process.exitCode ?? 0)), lastLinesMs).unref();
-}
-
-/** Ends the process like a crash, with all its threads, as soon as the log has had a moment to be written. */
-export function endProcess(status: number): void {
-  setTimeout(() => endNow(status), lastLineMs);
 }
 
 /** A file system that is full or read-only must not keep the daemon from starting. A wrong path does. */

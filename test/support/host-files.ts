@@ -130,6 +130,11 @@ const fileKinds: readonly FileKind[] = [
     path: 'RUN/(accelerator\\.json|\\.qemu-features|\\.taken-devices/.+)',
     protection: 'A note about this boot of the machine, which is ignored unless it names the boot.',
   },
+  {
+    path: 'RUN/(\\.last-run|hung)',
+    protection: 'It only tells why a daemon has crashed. A line that does not parse is skipped.',
+    test: 'test/machine/platform/run-record.test.ts',
+  },
   { path: 'VM/(serial|guest)\\.log', protection: 'A log for people.' },
   {
     path: 'VM/(seed\\.iso|efivars-template|keys\\.psk|dh-params\\.pem|screen\\.png|(seed|ceph|tpm|jail)(/.+)?)',

@@ -1,7 +1,10 @@
 // Simulates a power cut by killing all of a host's processes with SIGKILL. The daemon is stopped first, so that it can
 // neither notice nor report that its guests exit.
 
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { signal } from '../../lab/infra/processes.ts';
+import { runRecordName } from '../../model/monitoring/crashes.ts';
 import { processesBelow } from './processes.ts';
 
 export interface PowerCut {
@@ -21,5 +24,6 @@ export function cutPower(hostFolder: string, daemon: number): PowerCut {
     for (const pid of found) signal(pid, 'SIGKILL');
     for (const pid of found) killed.add(pid);
   }
+  rmSync(join(hostFolder, 'run', runRecordName), { force: true });
   return { at, killed: killed.size };
 }

@@ -4,7 +4,8 @@ import { closeSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel, Worker, type WorkerOptions } from 'node:worker_threads';
-import { endProcess, type LogLevel, logLevels } from '../../platform/log.ts';
+import { crash, type Ending, endingBy } from '../../platform/crash-exit.ts';
+import { type LogLevel, logLevels } from '../../platform/log.ts';
 import { maxConnections } from '../../platform/net/tls-transport.ts';
 import type { Log } from '../../ports/log.ts';
 import type { StartedWorker, WorkerThreads } from '../../ports/workers.ts';
@@ -113,18 +114,18 @@ export class IoThreads implements WorkerThreads {
       return retry(String(error));
     }
     let state: 'loading' | 'running' | 'ended' = 'loading';
-    const ended = (reason: string, isFatal: boolean) => {
+    const ended = (reason: string, isFatal: boolean, ending?: Ending) => {
       const before = state;
       state = 'ended';
       if (before === 'loading') retry(reason);
-      else if (before === 'running' && isFatal) this.abort(`I/O worker ${index} ${reason}`);
+      else if (before === 'running' && isFatal) this.abort(`I/O worker ${index} ${reason}`, ending);
     };
     thread.once('message', () => {
       if (state !== 'loading') return;
       state = 'running';
       thread.postMessage(ports, [ports.core, ports.platform]);
     });
-    thread.on('error', (error: Error) => ended(`failed: ${error.stack}`, true));
+    thread.on('error', (error: Error) => ended(`failed: ${error.stack}`, true, endingBy(error)));
     thread.on('exit', () => ended('has ended', this.#running.has(index)));
   }
 
@@ -145,8 +146,8 @@ export class IoThreads implements WorkerThreads {
     return new SharedArrayBuffer(bytes);
   }
 
-  abort(reason: string): void {
+  abort(reason: string, ending: Ending = { cause: 'error', message: reason }): void {
     this.#options.log.error(`the daemon ends; guests keep running: ${reason}`);
-    endProcess(1);
+    crash(ending);
   }
 }

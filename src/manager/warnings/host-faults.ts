@@ -1,4 +1,4 @@
-// Warnings about what the daemons lack of their machines.
+// Warnings about the daemons' crashes and stalls, and about what they lack of their machines.
 
 import { hostSubject } from '../../model/facts/subject.ts';
 import { faultTexts } from '../../model/monitoring/host-faults.ts';

@@ -101,6 +101,8 @@ export const hostReasons = [
   'device-unencrypted',
   'directory-unwritable',
   'out-of-descriptors',
+  'daemon-crashed',
+  'daemon-stalled',
   'storage-unavailable',
   'witness',
   'emulating',

@@ -1,7 +1,8 @@
-// What a host's daemon lacks of its machine: a directory that it can write, and file descriptors. The host reports that
-// with its heartbeats, because it may be unable to log it or to serve its own API.
+// The faults of a host's daemon: recent crashes and stalls, and the lack of a writable directory or of file descriptors.
+// The host reports them with its heartbeats, because it may be unable to log them or to serve its own API.
 
 import { action, advise, type Hint } from '../facts/action.ts';
+import { type Crash, crashText } from './crashes.ts';
 
 export interface DirectoryFault {
   readonly path: string;
@@ -23,10 +24,18 @@ export interface DescriptorFault {
 export interface HostFaults {
   readonly directory?: DirectoryFault;
   readonly descriptors?: DescriptorFault;
+  /** Those of the last hour, since the last clean stop. */
+  readonly crashes?: { readonly count: number; readonly last: Crash };
+  /** Those of the last hour that were long enough to pause guests. */
+  readonly stalls?: { readonly count: number; readonly longestMs: number };
 }
 
 interface FaultText {
-  readonly code: 'directory-unwritable' | 'out-of-descriptors';
+  readonly code:
+    | 'directory-unwritable'
+    | 'out-of-descriptors'
+    | 'daemon-crashed'
+    | 'daemon-stalled';
   readonly text: string;
   readonly effect: string;
   readonly fix: string;
@@ -61,7 +70,40 @@ const directoryFixes: Readonly<Record<DirectoryFault['state'], string>> = {
   failing: 'Look for disk errors in `dmesg`',
 };
 
-export function faultTexts(host: string, { directory, descriptors }: HostFaults): FaultText[] {
+function crashFix(host: string, { cause }: Crash): string {
+  if (cause === 'signal') return `Look for what ended it in the system's log on ${host}`;
+  const report = 'report the crash with the file from `holdfast support-bundle`';
+  return cause === 'error'
+    ? `Find the error in the daemon's log on ${host}, and ${report}`
+    : `Check the memory and the drives of ${host}. If they are in order, ${report}`;
+}
+
+function daemonTexts(host: string, { crashes, stalls }: HostFaults): FaultText[] {
+  const texts: FaultText[] = [];
+  const often = (count: number) => `${count === 1 ? '' : ` ${count} times`} in the last hour`;
+  if (crashes !== undefined) {
+    const { count, last } = crashes;
+    texts.push({
+      code: 'daemon-crashed',
+      text: `The daemon of ${host} has crashed${often(count)}: ${count === 1 ? 'it' : 'the last time it'} ${crashText(last)}`,
+      effect: 'The daemon runs again. This problem ends an hour after the last crash.',
+      fix: crashFix(host, last),
+    });
+  }
+  if (stalls !== undefined) {
+    const { count, longestMs } = stalls;
+    texts.push({
+      code: 'daemon-stalled',
+      text: `The daemon of ${host} has stalled${often(count)}, for ${count === 1 ? '' : 'up to '}${(longestMs / 1000).toFixed(1)} s`,
+      effect: 'Such a stall can pause its guests. This problem ends an hour after the last stall.',
+      fix: `Check whether ${host} swaps, or has too few free CPUs`,
+    });
+  }
+  return texts;
+}
+
+export function faultTexts(host: string, faults: HostFaults): FaultText[] {
+  const { directory, descriptors } = faults;
   const texts: FaultText[] = [];
   if (directory !== undefined) {
     const effect =
@@ -88,5 +130,5 @@ export function faultTexts(host: string, { directory, descriptors }: HostFaults)
         : 'End the program that holds them, or raise `fs.file-max`',
     });
   }
-  return texts;
+  return [...texts, ...daemonTexts(host, faults)];
 }

@@ -198,6 +198,41 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastClockSkew",host="h2"}', value: 1 }
 
+  - name: daemons that crash, stall and leak
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_host_daemon_crashed{job="holdfast",instance="h1",host="h2"}',
+          values: "1x5 0x20",
+        }
+      - {
+          series: 'holdfast_host_daemon_stalled{job="holdfast",instance="h1",host="h3"}',
+          values: "1x5 0x20",
+        }
+      - {
+          series: 'holdfast_event_loop_delay_max_seconds{job="holdfast",instance="h1"}',
+          values: "0.8x25",
+        }
+      - {
+          series: 'holdfast_event_loop_delay_max_seconds{job="holdfast",instance="h2"}',
+          values: "2x3 0.1x22",
+        }
+      - { series: 'holdfast_heap_used_bytes{job="holdfast",instance="h1"}', values: "100x25" }
+      - { series: 'holdfast_heap_used_bytes{job="holdfast",instance="h2"}', values: "900x25" }
+      - { series: 'holdfast_heap_limit_bytes{job="holdfast",instance="h1"}', values: "1000x25" }
+      - { series: 'holdfast_heap_limit_bytes{job="holdfast",instance="h2"}', values: "1000x25" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDaemonCrashed",host="h2"}', value: 1 }
+          - { labels: '{alertname="HoldfastDaemonStalled",host="h3"}', value: 1 }
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDaemonSlow",instance="h1"}', value: 1 }
+          - { labels: '{alertname="HoldfastHeapNearlyFull",instance="h2"}', value: 1 }
+
   - name: no master
     interval: 1m
     input_series:

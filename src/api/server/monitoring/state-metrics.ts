@@ -1,6 +1,7 @@
 // The metrics that are read from a snapshot at each scrape. Every value of a state label is present, with 0 if need be,
 // so that queries and alerts never meet a missing series. docs/reference/metrics.md lists them.
 
+import { getHeapStatistics } from 'node:v8';
 import type { HostInfo, Snapshot } from '../../../manager/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
 import type { DeliveryStatus } from '../../../manager/monitoring/delivery-queue.ts';
@@ -10,7 +11,8 @@ import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { tally } from '../../../model/primitives/totals.ts';
 import { redundancyStates, repairWaitReasons } from '../../../model/redundancy.ts';
-import { warningCodes } from '../../../model/warnings.ts';
+import { type WarningCode, warningCodes } from '../../../model/warnings.ts';
+import { loopDelay } from '../../../platform/loop-delay.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { StandbyReply } from '../../../schema/standby/standbys.ts';
 import type { StorageReply } from '../../../schema/storage/ceph.ts';
@@ -482,6 +484,50 @@ const processMetrics: readonly StateMetric[] = [
   ),
 ];
 
+function hostsWarned(name: string, help: string, code: WarningCode): StateMetric {
+  const read = ({ status }: State): Sample[] => {
+    const warned = status.warnings.filter((one) => one.code === code);
+    return status.hosts.map(({ name }) => [
+      [name],
+      warned.some((one) => one.subjects[0]?.name === name),
+    ]);
+  };
+  return { name: `holdfast_${name}`, help, labelNames: ['host'], read };
+}
+
+const daemonMetrics: readonly StateMetric[] = [
+  hostsWarned(
+    'host_daemon_crashed',
+    "Whether the host's daemon has crashed in the last hour.",
+    'daemon-crashed',
+  ),
+  hostsWarned(
+    'host_daemon_stalled',
+    "Whether the host's daemon has stalled in the last hour, long enough to pause guests.",
+    'daemon-stalled',
+  ),
+  single(
+    'heap_used_bytes',
+    'Heap that the control thread uses.',
+    () => getHeapStatistics().used_heap_size,
+  ),
+  single(
+    'heap_limit_bytes',
+    'Size of that heap at which the daemon crashes.',
+    () => getHeapStatistics().heap_size_limit,
+  ),
+  single(
+    'event_loop_delay_max_seconds',
+    "Longest delay of the control thread's event loop in the last minute.",
+    () => loopDelay().longestMs / 1000,
+  ),
+  single(
+    'event_loop_delay_seconds_total',
+    "Sum of the delays of the control thread's event loop.",
+    () => loopDelay().totalMs / 1000,
+  ),
+];
+
 const poolMetrics: readonly StateMetric[] = [
   perPool('pool_devices', 'PCI or USB devices of the host in the pool.', (it) => it.total),
   perPool(
@@ -508,4 +554,5 @@ export const stateMetrics: readonly StateMetric[] = [
   ...channelMetrics('webhook', 'webhook', 'webhooks'),
   ...channelMetrics('email', 'notification', 'emails'),
   ...processMetrics,
+  ...daemonMetrics,
 ];
