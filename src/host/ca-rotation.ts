@@ -6,7 +6,8 @@ import { type CaPhase, caPhases, isBefore } from '../model/ca-rotation.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import { AnyNetwork } from '../peer/any-network.ts';
-import { pause, type Timer } from '../ports/clock.ts';
+import { pause } from '../ports/clock.ts';
+import type { Job } from '../ports/jobs.ts';
 import type { CaRotationReply } from '../schema/cluster/certificate.ts';
 import type { MemberMessages } from './messages.ts';
 import type { Base } from './modules.ts';
@@ -42,9 +43,8 @@ export class CaRotation {
   readonly #network: AnyNetwork<MemberMessages>;
   /** Until then a running `finish` will give this host its turn to drop the old CA. */
   #turnByMs = Number.NEGATIVE_INFINITY;
-  #timer: Timer | null = null;
+  readonly #asking: Job;
   #isCatchingUp = false;
-  #isStopped = false;
 
   constructor(base: Base, store: CaRotationStore, parts: CaRotationParts) {
     this.#base = base;
@@ -58,12 +58,11 @@ export class CaRotation {
     });
     for (const peer of base.networks.peers)
       peer.onSession((host, up) => void (up && this.#catchUp(host)));
-    this.#keepAsking();
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#asking = base.jobs.start('ca-rotation', {
+      intervalMs: catchUpEveryMs,
+      isWanted: () => store.target.phase === 'switched',
+      run: () => Promise.all(base.options.members.list().map(({ name }) => this.#catchUp(name))),
+    });
   }
 
   async status(): Promise<CaRotationReply> {
@@ -158,23 +157,13 @@ export class CaRotation {
     try {
       await this.#enter(fingerprint, 'done');
       await pause(clock, reconnectMs);
-      const remaining = this.#isStopped ? null : await this.#complete();
+      const remaining = this.#asking.isStopped ? null : await this.#complete();
       if (remaining !== null) log.warn(`the rotation of the CA is not complete: ${remaining}`);
     } catch (error) {
       log.warn(`cannot finish the rotation of the CA: ${String(error)}`);
     } finally {
       this.#isCatchingUp = false;
     }
-  }
-
-  #keepAsking(): void {
-    const { clock, options } = this.#base;
-    this.#timer?.cancel();
-    if (this.#isStopped || this.#store.target.phase !== 'switched') return;
-    this.#timer = clock.after(catchUpEveryMs, () => {
-      const asked = options.members.list().map(({ name }) => this.#catchUp(name));
-      void Promise.all(asked).then(() => this.#keepAsking());
-    });
   }
 
   get #self(): HostId {
@@ -269,7 +258,7 @@ export class CaRotation {
         const text = `${this.#self} accepts only the new CA`;
         this.#base.emit('host.caRotated', text, undefined, { fingerprint });
       }
-      this.#keepAsking();
+      this.#asking.wake();
       await this.#parts.changed();
     }
   }

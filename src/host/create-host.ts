@@ -68,7 +68,7 @@ export class Host {
     this.#base = base;
     this.settings = base.settings;
     this.clock = clock;
-    const { lifetime, end } = createLifetime(clock);
+    const { lifetime, end } = createLifetime(base.jobs);
     this.#endWork = end;
     this.#modules = createModules(base, parts, {
       ...lifetime,
@@ -140,7 +140,6 @@ export class Host {
   async stop(): Promise<void> {
     await this.#fallBackToConfiguredLease();
     this.#failedStore.stop();
-    this.#caRotation?.stop();
     this.#base.upgrade.stop();
     this.#modules.downtime.stop();
     this.#base.settings.stop();

@@ -20,12 +20,13 @@ import { loadLevels } from '../manager/upgrade/level-setting.ts';
 import { Upgrade } from '../manager/upgrade/upgrade.ts';
 import { hasTwoNetworks } from '../model/address.ts';
 import { thisBuild } from '../model/feature-level.ts';
-import type { HostId } from '../model/ids.ts';
+import type { HostId, VmId } from '../model/ids.ts';
 import { detourEvent } from '../model/link-health.ts';
 import { mappedList } from '../model/primitives/mapped-list.ts';
 import { hasSecondPath } from '../model/settings/settings.ts';
 import { followTimingProfile } from '../model/settings/timing-profile.ts';
 import { roughDuration } from '../model/text/rough-duration.ts';
+import { Jobs } from '../ports/jobs.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { Runner } from '../runner/api.ts';
 import { ImageIndex } from '../runner/ceph/image-index.ts';
@@ -37,6 +38,7 @@ import { createRunner } from '../runner/runner.ts';
 import { serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
 import { createStore, type Store } from '../storage/store.ts';
+import { containedRunner, containedStorage } from './contained-listeners.ts';
 import { memberAt } from './members.ts';
 import { Networks } from './networks.ts';
 import type { HostOptions, HostParts } from './options.ts';
@@ -50,13 +52,19 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
   const { name: self, members, build = thisBuild } = options;
   const log = ports.log.child(self);
   let opened: Store | null = null;
-  const { run, names, clock, events } = timeAndEvents(ports, options, () => opened);
+  const { run, names, clock, events, jobs } = timeAndEvents(ports, options, () => opened);
   const loaded = await loadLevels(options.levelFile, build, log);
-  const networks = new Networks(self, ports, members, log, {
-    isOn: (): boolean => hasSecondPath(settings),
-    heartbeatIntervalMs: (): number => inForce().heartbeatIntervalMs,
-    onChange: (hosts) => events.emit(...detourEvent(self, hosts)),
-  });
+  const networks = new Networks(
+    self,
+    ports,
+    members,
+    { log, jobs },
+    {
+      isOn: (): boolean => hasSecondPath(settings),
+      heartbeatIntervalMs: (): number => inForce().heartbeatIntervalMs,
+      onChange: (hosts) => events.emit(...detourEvent(self, hosts)),
+    },
+  );
   const settings = new GossipedSettings({
     self,
     members,
@@ -64,6 +72,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     file: options.settingsFile,
     loaded: await loadSettings(options.settingsFile, log),
     clock,
+    jobs,
     timings: options.timings,
     log: log.child('settings'),
     random: ports.random.stream('settings'),
@@ -76,7 +85,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
   const cephPools = new CephPools({
     self,
     settings,
-    clock: ports.clock,
+    jobs,
     ceph: ports.ceph,
     emit: events.emit,
     runsVms: options.kind !== 'witness',
@@ -94,6 +103,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     random: ports.random,
     probe: ports.probe,
     log,
+    jobs,
     events,
     emit: events.emit,
     settings,
@@ -101,7 +111,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
   };
   const storage: Store = await createStore({
     ...common,
-    ...deviceOptions(ports, options),
+    ...deviceOptions(ports, options, jobs),
     peer: networks.storage,
     members: mappedList(
       () => members.list(),
@@ -143,23 +153,29 @@ function timeAndEvents(ports: HostPorts, options: HostOptions, store: () => Stor
   );
   const clock = new ClusterClock(ports.clock, run, names);
   const log = ports.log.child(self).child('events');
-  const events = createEventLog(self, clock, log, (vm) => store()?.vm(vm)?.spec);
+  const jobs = new Jobs({
+    clock,
+    log: ports.log.child(self).child('jobs'),
+    skipsOptionalWork: options.skipsOptionalWork,
+    vmName: (vm) => store()?.vm(vm as VmId)?.name ?? null,
+  });
+  const events = createEventLog(self, clock, log, jobs, (vm) => store()?.vm(vm)?.spec);
   clock.onStep = (step) => {
     const how = `${step.byMs < 0 ? 'back' : 'forward'} by ${roughDuration(Math.abs(step.byMs))}`;
     const text = `The time by which ${self} dates its events has stepped ${how}`;
     events.emit('host.timeStepped', text, undefined, step);
   };
-  return { run, names, clock, events };
+  return { run, names, clock, events, jobs };
 }
 
-function deviceOptions(ports: HostPorts, options: HostOptions) {
+function deviceOptions(ports: HostPorts, options: HostOptions, jobs: Jobs) {
   const { diskClass, thresholds, spareAfterMs } = options;
   return {
     disk: ports.disk,
     devices: ports.devices ?? [],
     streams: ports.streams,
     workers: ports.workers,
-    hostFaults: ports.hostFaults,
+    hostFaults: () => jobs.withFaults(ports.hostFaults?.() ?? null),
     capacityBytes: options.capacityBytes,
     ...(diskClass === undefined ? {} : { diskClass }),
     ...(thresholds === undefined ? {} : { thresholds }),
@@ -196,7 +212,7 @@ export function createModules(
     policies,
     random: random.stream('manager'),
   });
-  const storage = limitedStorage(base.storage, projectLimits);
+  const storage = containedStorage(limitedStorage(base.storage, projectLimits), base.jobs);
   const networkProbes = probesOf(base);
   const runner = runnerOf({ ...base, networkProbes }, storage);
   const ha = (parts.createHa ?? createHa)({
@@ -209,7 +225,6 @@ export function createModules(
     // A host that has cut itself off would report all others as failed.
     emit: (event) => void (networks.isOffline || base.events.add(event)),
   });
-  host.onStop(() => policies.stop());
   const context = createManagerContext({
     ...ports,
     ...base,
@@ -219,7 +234,7 @@ export function createModules(
     storagePeer: networks.storage,
     peers,
     storage,
-    runner,
+    runner: containedRunner(runner, base.jobs),
     ha,
     policies,
     projectLimits,

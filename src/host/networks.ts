@@ -3,6 +3,7 @@
 import type { HostId } from '../model/ids.ts';
 import { SecondPath, type SecondPathOptions } from '../peer/detour/second-path.ts';
 import { createPeer, type Peer } from '../peer/peer.ts';
+import type { Jobs } from '../ports/jobs.ts';
 import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { Transport } from '../ports/transport.ts';
@@ -25,7 +26,7 @@ export class Networks {
     self: HostId,
     ports: HostPorts,
     members: MemberList,
-    log: Log,
+    { log, jobs }: { log: Log; jobs: Jobs },
     detours: DetourOptions,
   ) {
     this.#self = self;
@@ -34,7 +35,7 @@ export class Networks {
     // Removed hosts are still dialled, so that they learn of their removal. Nothing that they send is accepted: what
     // they know may have been deleted here, and must not come back. They are sent only the member list.
     const isHeard = (host: HostId) => !members.isRemoved(host);
-    const common = { self, clock: ports.clock, log, isHeard, toUnheard: 'cluster.members' };
+    const common = { self, clock: ports.clock, log, jobs, isHeard, toUnheard: 'cluster.members' };
     this.ha = createPeer({ ...common, network: 'HA', transport: ports.haNetwork });
     this.secondPath = new SecondPath({
       ...detours,

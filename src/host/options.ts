@@ -45,6 +45,8 @@ export interface HostOptions {
   readonly thresholds?: FullnessThresholds;
   /** When the journal reserves its space on the main device. Absent: late, which spares short-lived hosts the writes. */
   readonly spareAfterMs?: number;
+  /** After a crash loop: the background jobs that the VMs can do without do not run. */
+  readonly skipsOptionalWork?: boolean;
 }
 
 /** Parts that can be replaced, to compare other HA strategies or to do without real backups. A daemon passes none. */

@@ -29,6 +29,8 @@ export const warningCodes = [
   'out-of-descriptors',
   'daemon-crashed',
   'daemon-stalled',
+  'background-job-failing',
+  'optional-work-skipped',
   'store-failed',
   'device-failed',
   'device-full',

@@ -9,6 +9,8 @@ import type { HostId } from '../model/ids.ts';
 import { unknownMessage } from '../model/older-releases.ts';
 import { releaseBuffer } from '../ports/buffers.ts';
 import type { Clock } from '../ports/clock.ts';
+import { isBug } from '../ports/job-failures.ts';
+import type { Jobs } from '../ports/jobs.ts';
 import type { Log } from '../ports/log.ts';
 import type { Transport, TransportEvents } from '../ports/transport.ts';
 import type { Handler, Peer, SessionListener } from './api.ts';
@@ -25,6 +27,8 @@ export function createPeer(options: {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
+  /** Is told of the bugs in handlers. */
+  readonly jobs?: Jobs;
   /** Frames from hosts for which this is false are dropped. By default all are accepted. */
   readonly isHeard?: (host: HostId) => boolean;
   /** The only type of message that is sent to such a host. */
@@ -38,6 +42,9 @@ export function createPeer(options: {
   const links = new Links(self, transport, clock, (frame) => receive(self, frame), maySend);
   const requests = new Requests(network, links, clock, log);
 
+  const noteBug = (type: string, error: unknown) =>
+    isBug(error) && options.jobs?.failures.note(`message ${type}`, '', error);
+
   function receive(from: HostId, frame: Frame): void {
     if (frame.kind !== 'request' && frame.kind !== 'oneWay') return requests.receive(from, frame);
     const reply = frame.kind === 'oneWay' ? noReply : replyTo(from, frame, links, clock);
@@ -46,7 +53,8 @@ export function createPeer(options: {
     try {
       handler(from, frame.body, frame.payload, reply);
     } catch (error) {
-      log.error(`${frame.type} from ${from} failed: ${String(error)}`, { network });
+      if (!noteBug(frame.type, error))
+        log.error(`${frame.type} from ${from} failed: ${String(error)}`, { network });
       // Not `bad-request`: callers take that to mean that nothing was done, which is unknown after an exception.
       reply.fail(asHoldfastError(error, 'internal'));
     }
@@ -94,7 +102,11 @@ export function createPeer(options: {
           error === null ? resolve(answer) : reject(error),
         );
       }),
-    serve: (type, service, how = {}) => peer.on(type, serving(service, clock, how)),
+    serve: (type, service, how = {}) =>
+      peer.on(
+        type,
+        serving(service, clock, how, (error) => noteBug(type, error)),
+      ),
     on(type, handler) {
       if (handlers.has(type)) throw new Error(`message "${type}" has a handler already`);
       handlers.set(type, handler);

@@ -64,7 +64,12 @@ export function failing(reply: Pick<Reply, 'fail'>): (error: unknown) => void {
 }
 
 /** A service that returns no promise is answered in the same turn. What it throws is logged, unlike a rejection. */
-export function serving(service: Service, clock: Clock, { keepaliveMs }: ServeOptions): Handler {
+export function serving(
+  service: Service,
+  clock: Clock,
+  { keepaliveMs }: ServeOptions,
+  onRejection: (error: unknown) => void,
+): Handler {
   return (from, body, payload, reply) => {
     const answer = (response: Awaited<ReturnType<Service>>): void => {
       if (response instanceof WithPayload) reply.ok(response.body, response.payload);
@@ -72,7 +77,10 @@ export function serving(service: Service, clock: Clock, { keepaliveMs }: ServeOp
     };
     const work = service(body, { from, payload, isAwaited: reply.isAwaited });
     if (!(work instanceof Promise)) return answer(work);
-    const answered = work.then(answer, failing(reply));
+    const answered = work.then(answer, (error: unknown) => {
+      onRejection(error);
+      failing(reply)(error);
+    });
     if (keepaliveMs === undefined) return;
     const keepalive = (): void => {
       reply.working();

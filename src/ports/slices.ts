@@ -38,35 +38,6 @@ export function pacing(clock: Pick<Clock, 'now' | 'defer'>): () => Promise<void>
   };
 }
 
-/** Periodic work. A round may end after the next is due, and that one is then left out. */
-export class Rounds {
-  readonly #clock: Pick<Clock, 'now' | 'defer'>;
-  #isRunning = false;
-  #isStopped = false;
-
-  constructor(clock: Pick<Clock, 'now' | 'defer'>) {
-    this.#clock = clock;
-  }
-
-  begin(round: Work<void>): void {
-    if (!this.#isRunning) void inSlices(this.#clock, this.#run(round));
-  }
-
-  /** A round that is under way gets no further slice. */
-  stop(): void {
-    this.#isStopped = true;
-  }
-
-  *#run(round: Work<void>): Work<void> {
-    this.#isRunning = true;
-    try {
-      while (!this.#isStopped && round.next().done !== true) yield;
-    } finally {
-      this.#isRunning = false;
-    }
-  }
-}
-
 /** For items that take microseconds each. */
 export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item) => void): Work<void> {
   let count = 0;

@@ -49,7 +49,7 @@ export async function recordAbsentDisks(
 
 /** Plugs in each disk as soon as it can be opened, until the guest has them all or `isOver`. */
 export function hotplugAbsentDisks(
-  { storage, clock, log, timings, emit }: RunnerContext,
+  { storage, jobs, log, timings, emit }: RunnerContext,
   { vm, guest, absent, unconfirmed, isOver, tryAttach }: Hotplug,
 ): void {
   const pending = new Set([...absent, ...unconfirmed]);
@@ -88,26 +88,24 @@ export function hotplugAbsentDisks(
     }
   }
 
-  async function attempt(): Promise<void> {
-    if (isOver()) return;
+  async function run(): Promise<'idle' | undefined> {
+    if (isOver()) return 'idle';
     await attachAll();
     const lacking = [...pending, ...refused].filter(isLacking);
     if (!isOver() && recordedCount !== lacking.length) {
-      await record(storage, vm, lacking).then(
-        () => (recordedCount = lacking.length),
-        (error: unknown) => log.debug(`${vm.name}: ${String(error)}`, { vm: vm.vm }),
-      );
+      await record(storage, vm, lacking);
+      recordedCount = lacking.length;
     }
-    if (pending.size > 0 || recordedCount !== lacking.length) schedule();
+    return pending.size === 0 ? 'idle' : undefined;
   }
 
-  function schedule(): void {
-    clock.after(timings.resyncRetryMs, () => {
-      attempt().catch((error: unknown) => log.error(`${vm.name}: ${String(error)}`));
-    });
-  }
-
-  if (pending.size > 0) schedule();
+  const job = jobs.add('absent-disks', {
+    vm: vm.vm,
+    intervalMs: timings.resyncRetryMs,
+    mayFail: true,
+    run,
+  });
+  if (pending.size > 0) job.start();
 }
 
 async function record(

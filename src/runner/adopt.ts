@@ -45,7 +45,7 @@ export class Adopter {
   async adoptAll(): Promise<void> {
     for (const guest of await this.#context.guests.recover()) this.#adopt(guest);
     this.#parts.vms.notify();
-    for (const work of this.#parts.sweeps) startSweep(this.#context, this.#parts.vms, work);
+    for (const work of this.#parts.sweeps) startSweep(this.#context, work);
     this.#parts.liveRestores.watch();
   }
 

@@ -18,8 +18,8 @@ import {
   type StorageState,
   type StorageStates,
 } from '../model/storage-problem.ts';
-import type { Clock, Timer } from '../ports/clock.ts';
 import type { CephPort, ImageProvider, ProbeResult } from '../ports/disk-provider.ts';
+import type { Job, Jobs } from '../ports/jobs.ts';
 
 const probeIntervalMs = 2000;
 /** While there is a problem, VMs may be waiting for its end. */
@@ -48,7 +48,7 @@ export interface CephPoolsOptions {
   readonly hasRbdDriver: () => boolean;
   /** The images of all known VMs in this storage. */
   readonly imagesIn: (storage: string) => readonly string[];
-  readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly emit: Emit;
 }
 
@@ -58,7 +58,7 @@ interface Connection {
   provider: ImageProvider | null;
   state: StorageState;
   probing: Promise<void> | null;
-  timer: Timer | null;
+  job?: Job;
 }
 
 export class CephPools {
@@ -154,23 +154,29 @@ export class CephPools {
     for (const [name, definition] of defined) {
       // A newer release may define other types.
       if (this.#connections.has(name) || definition.type !== 'ceph') continue;
-      const idle = { provider: null, probing: null, timer: null, state: { problem: notProbed } };
+      const idle = { provider: null, probing: null, state: { problem: notProbed } };
       const connection = { definition, access: accessOf(name, definition), ...idle };
       this.#connections.set(name, connection);
       added.push(connection);
     }
     if (!this.#options.runsVms) return;
     if (hasChanged || added.length > 0) this.#publish();
-    for (const connection of added) void this.#probe(connection);
+    for (const connection of added) {
+      const intervalMs = () =>
+        connection.state.problem === null ? probeIntervalMs : troubledProbeIntervalMs;
+      connection.job = this.#options.jobs.add('ceph-probes', {
+        intervalMs,
+        run: () => this.#probe(connection),
+      });
+      connection.job.start('now');
+    }
   }
 
   #probe(connection: Connection): Promise<void> {
-    connection.timer?.cancel();
     connection.probing ??= this.#ask(connection).then((result) => {
       connection.probing = null;
       if (this.#connections.get(connection.access.name) !== connection) return;
-      const intervalMs = result.problem === null ? probeIntervalMs : troubledProbeIntervalMs;
-      connection.timer = this.#options.clock.after(intervalMs, () => void this.#probe(connection));
+      if (result.problem !== null) connection.job?.wake(troubledProbeIntervalMs);
       this.#found(connection, result);
     });
     return connection.probing;
@@ -224,7 +230,7 @@ export class CephPools {
   }
 }
 
-function disconnect({ timer, provider }: Connection): void {
-  timer?.cancel();
+function disconnect({ job, provider }: Connection): void {
+  job?.stop();
   void provider?.close();
 }

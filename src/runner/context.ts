@@ -13,6 +13,7 @@ import type { Clock } from '../ports/clock.ts';
 import { type ImageExport } from '../ports/disk-provider.ts';
 import type { GuestConverter } from '../ports/guest-converter.ts';
 import type { GuestDriver } from '../ports/guests.ts';
+import type { Jobs } from '../ports/jobs.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { StorageLimits } from '../storage/api/limits.ts';
@@ -64,6 +65,7 @@ export interface RunnerContext {
   readonly requireLevel: (feature: Feature) => void;
   readonly hasLevel: (feature: Feature) => boolean;
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly log: Log;
   readonly probe: Probe;
   readonly timings: Timings;

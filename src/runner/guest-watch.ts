@@ -7,6 +7,7 @@ import type { Timings } from '../model/limits.ts';
 import { type DiskSpec, imagesOf, isObjectDisk, pathDisks } from '../model/vm/vm.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
+import type { Jobs } from '../ports/jobs.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import { HangWatch } from './hang-watch.ts';
@@ -20,6 +21,7 @@ export interface GuestWatch {
 export function watchGuest(options: {
   readonly vm: { readonly vm: VmId; readonly name: string };
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly timings: Timings;
   readonly isRunning: () => boolean;
   readonly guest: () => Guest | null;
@@ -28,10 +30,12 @@ export function watchGuest(options: {
   /** Called when the guest's row in the VM list has changed. */
   readonly changed: () => void;
 }): GuestWatch {
-  const { vm, clock, timings, isRunning, guest, activity, emit, changed } = options;
+  const { vm, clock, jobs, timings, isRunning, guest, activity, emit, changed } = options;
   const stalledMs = (): number => guest()?.stalls.totalMs ?? 0;
   const hang: HangWatch = new HangWatch({
+    vm: vm.vm,
     clock,
+    jobs,
     activity,
     stalledMs,
     hungAfterMs: timings.guestHungAfterMs,

@@ -1,7 +1,10 @@
 import { beforeEach, expect, it } from 'vitest';
+import { SilentLog } from '../../test/support/silent-log.ts';
 import { VirtualClock } from '../../test/support/virtual-ports.ts';
+import { vmId } from '../model/ids.ts';
 import type { DiskActivity } from '../ports/guests.ts';
 import { Stalls } from '../ports/hypervisor/stalls.ts';
+import { Jobs } from '../ports/jobs.ts';
 import { HangWatch } from './hang-watch.ts';
 
 let clock: VirtualClock;
@@ -16,6 +19,8 @@ beforeEach(() => {
   stalls = new Stalls(clock);
   guest = { activity: { requests: 7, inFlight: 0 }, fails: false };
   watch = new HangWatch({
+    vm: vmId('web'),
+    jobs: new Jobs({ clock, log: new SilentLog() }),
     clock,
     hungAfterMs: 30_000,
     activity: async () => {

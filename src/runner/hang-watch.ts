@@ -10,8 +10,10 @@
 // minutes. Only a long time without disk I/O makes it hung. One that has announced no dump gets the time that kernels
 // are usually told to wait before they reboot.
 
-import { type Clock, pause, type Timer } from '../ports/clock.ts';
+import type { VmId } from '../model/ids.ts';
+import { type Clock, pause } from '../ports/clock.ts';
 import type { DiskActivity } from '../ports/guests.ts';
+import type { Job, Jobs } from '../ports/jobs.ts';
 
 /** Number of polls within `hungAfterMs`. */
 const polls = 6;
@@ -24,7 +26,9 @@ const panicQuietMs = 15_000;
 const lateHeartbeatMs = 5000;
 
 interface HangWatchOptions {
+  readonly vm: VmId;
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly hungAfterMs: number;
   /** The guest's disk activity; null if that is unknown now. */
   readonly activity: () => Promise<DiskActivity | null>;
@@ -35,7 +39,7 @@ interface HangWatchOptions {
 
 export class HangWatch {
   readonly #options: HangWatchOptions;
-  #timer: Timer | null = null;
+  readonly #job: Job;
   /** Grows with each `begin` and `stop`, so that the result of an older poll is ignored. */
   #round = 0;
   #requests: number | null = null;
@@ -49,7 +53,13 @@ export class HangWatch {
   #panickedAtMs: number | null = null;
 
   constructor(options: HangWatchOptions) {
+    const { vm, jobs, hungAfterMs } = options;
     this.#options = options;
+    this.#job = jobs.add('hang-watch', {
+      vm,
+      intervalMs: hungAfterMs / polls,
+      run: () => this.#poll(),
+    });
   }
 
   get isHung(): boolean {
@@ -106,7 +116,7 @@ export class HangWatch {
     this.#set(false);
     this.#requests = null;
     this.#polledAtMs = this.#options.clock.now();
-    void this.#pollRepeatedly();
+    this.#job.start('now');
   }
 
   /** The guest has sent a heartbeat, or its silence no longer means anything. */
@@ -119,7 +129,7 @@ export class HangWatch {
   /** The guest has exited, or is being killed because it is hung. */
   stop(): void {
     this.#round += 1;
-    this.#timer?.cancel();
+    this.#job.stop();
   }
 
   /** Polls once more; resolves to whether the guest is still hung. */
@@ -128,14 +138,6 @@ export class HangWatch {
     await pause(this.#options.clock, lastChanceMs);
     if (round === this.#round) await this.#poll();
     return this.#isHung;
-  }
-
-  async #pollRepeatedly(): Promise<void> {
-    const round = this.#round;
-    await this.#poll();
-    if (round !== this.#round) return;
-    const { clock, hungAfterMs } = this.#options;
-    this.#timer = clock.after(hungAfterMs / polls, () => void this.#pollRepeatedly());
   }
 
   async #poll(): Promise<void> {

@@ -138,6 +138,7 @@ export class LocalVms {
     };
     const watch = watchGuest({
       clock,
+      jobs: this.#context.jobs,
       emit,
       changed,
       timings,
@@ -151,7 +152,7 @@ export class LocalVms {
       epoch,
       life,
       ...watch,
-      service: this.#watchService(() => entry, state === 'starting'),
+      service: this.#watchService(vm, () => entry, state === 'starting'),
       get name() {
         return named.name;
       },
@@ -358,14 +359,14 @@ export class LocalVms {
     return row;
   }
 
-  #watchService(entry: () => LocalVm, isBooting: boolean): ServiceWatch {
+  #watchService(vm: VmId, entry: () => LocalVm, isBooting: boolean): ServiceWatch {
     const isHeld = (): boolean => {
       const { guest, disks, isYielded } = entry();
       if (guest?.state !== 'running' || disks === null) return true;
       return guest.stalls.silences('all') || isYielded;
     };
     const isExcused = (): boolean => {
-      const { vm, guest, migratingTo, hang } = entry();
+      const { guest, migratingTo, hang } = entry();
       if (migratingTo !== null || hang.isDumpExpected || guest?.stalls.silences('work'))
         return true;
       const view = this.#context.storage.vm(vm);
@@ -373,7 +374,7 @@ export class LocalVms {
     };
     const activity = () => this.#activity(entry());
     const changed = () => this.changed(entry());
-    const options = { entry, isHeld, isExcused, activity, changed };
+    const options = { vm, entry, isHeld, isExcused, activity, changed };
     return new ServiceWatch(this.#context, options, isBooting);
   }
 

@@ -1,7 +1,7 @@
 // Notices that the path of a running guest's disk is gone. The guest does not: it keeps its open file until it stops.
 
 import { pathDisks } from '../model/vm/vm.ts';
-import { pause } from '../ports/clock.ts';
+import type { Job } from '../ports/jobs.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 
@@ -18,16 +18,14 @@ async function problemOf(
   return null;
 }
 
-/** Runs until the daemon stops. */
-export async function watchPaths(context: RunnerContext, vms: LocalVms): Promise<void> {
-  for (;;) {
-    await pause(context.clock, intervalMs);
-    if (vms.isClosed) return;
+export function watchPaths(context: RunnerContext, vms: LocalVms): void {
+  async function run(job: Job): Promise<void> {
     for (const entry of [...vms.all()].filter(({ life }) => life.is('running'))) {
-      const problem = await problemOf(context, entry);
-      if (problem === entry.pathProblem) continue;
+      const problem = await job.contain(entry.vm, () => problemOf(context, entry));
+      if (problem === undefined || problem === entry.pathProblem) continue;
       entry.pathProblem = problem;
       vms.changed(entry);
     }
   }
+  context.jobs.start('disk-paths', { intervalMs, run });
 }

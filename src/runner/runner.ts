@@ -163,7 +163,7 @@ function follow(context: RunnerContext, { vms, fencing }: ReturnType<typeof crea
     storage.vms().flatMap(({ spec }) => pathDisks(spec.disks).map(({ path }) => path)),
   );
   context.cephPools.onChange(() => vms.notify());
-  void watchPaths(context, vms);
+  watchPaths(context, vms);
 }
 
 export function createRunner(context: RunnerContext): Runner {

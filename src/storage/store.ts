@@ -235,7 +235,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       claims.start();
       parts.repair.start();
       parts.offlineRepair.start();
-      parts.dormantMoves.start();
+      parts.dormantMoves.job.start();
       parts.audits.start();
       parts.retirement.start();
       parts.relocation.balancer.start();
@@ -245,14 +245,9 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       relearning?.stop();
       claims.stop();
       await parts.disks.stop();
-      parts.repair.stop();
-      parts.dormantMoves.stop();
-      parts.audits.stop();
-      parts.retirement.stop();
-      parts.relocation.balancer.stop();
+      parts.jobs.stop();
       parts.resyncReports.stop();
       await parts.offlineRepair.stop();
-      parts.janitor.stop();
       parts.locks.stop();
       parts.tombstones.stop();
       parts.link.stop();

@@ -24,6 +24,7 @@ import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { atTick, type Clock, inTime, type Timer } from '../../ports/clock.ts';
+import type { Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { checksumOfEntry, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
@@ -38,6 +39,7 @@ export interface SettingsOptions extends LocalCopyOptions {
   readonly self: HostId;
   /** This host's peers, one for each of its networks. */
   readonly peers: readonly Peer[];
+  readonly jobs: Jobs;
   readonly clock: Clock;
   readonly timings: Pick<Timings, 'directorySyncMs'>;
   readonly log: Log;
@@ -348,7 +350,8 @@ export class GossipedSettings implements ClusterSettings {
   }
 
   #notify(listener: () => void): void {
-    if (!this.#isStopped && this.#listeners.has(listener)) listener();
+    if (!this.#isStopped && this.#listeners.has(listener))
+      this.#options.jobs.failures.contain('settings-listener', '', listener);
   }
 
   /** No timer runs, and nothing is sent, in a cluster that has never had a setting. */

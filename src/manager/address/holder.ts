@@ -3,7 +3,7 @@
 
 import { readClusterAddress } from '../../model/cluster-address.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { pause, settlesWithin, type Timer } from '../../ports/clock.ts';
+import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { AddressGuard, InterfaceAddress } from '../../ports/floating-address.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
@@ -38,7 +38,6 @@ export class AddressHolder {
   #unlocked: Promise<void> = Promise.resolve();
   #failure: { address: string; text: string; untilMs: number } | null = null;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
-  #timer: Timer | null = null;
 
   constructor(context: HostContext) {
     this.#context = context;
@@ -53,13 +52,19 @@ export class AddressHolder {
       regained: end,
       lost: end,
     });
-    context.settings.onChange(() => this.#schedule());
+    const job = context.jobs.start('cluster-address', {
+      intervalMs: context.timings.heartbeatIntervalMs,
+      atTick: true,
+      mayFail: true,
+      isWanted: () => this.#tenure !== null || claimedRecords(context).length > 0,
+      run: () => this.#step(),
+    });
+    context.settings.onChange(() => job.wake());
     context.onStop(async () => {
       if (this.#tenure === null) return;
       this.#release('its daemon is stopping');
       await settlesWithin(context.clock, stopMs, this.#unlocked);
     });
-    this.#schedule();
   }
 
   /** The address at which this host is to serve now. */
@@ -69,7 +74,7 @@ export class AddressHolder {
 
   /** Listeners learn of a release before the address goes, so they can still close their connections. */
   onChange(listener: () => void): void {
-    this.#listeners.add(listener);
+    this.#listeners.add(this.#context.jobs.listener('address-listener', listener));
   }
 
   fitness(address: string): Fitness {
@@ -79,20 +84,6 @@ export class AddressHolder {
     const fitness = fitnessFor(this.#context, address, this.#tenure?.ip ?? null);
     if (addressRecord(this.#context)?.accessible.accessible !== false) return fitness;
     return { ...fitness, problem: fitness.problem ?? 'it reaches too few voters of the address' };
-  }
-
-  #schedule(): void {
-    const { timers, timings, log } = this.#context;
-    if (this.#timer !== null) return;
-    if (this.#tenure === null && claimedRecords(this.#context).length === 0) return;
-    this.#timer = timers.atTick(timings.heartbeatIntervalMs, () => {
-      void this.#step()
-        .catch((error: unknown) => log.debug(`cluster address: ${String(error)}`))
-        .then(() => {
-          this.#timer = null;
-          this.#schedule();
-        });
-    });
   }
 
   async #step(): Promise<void> {

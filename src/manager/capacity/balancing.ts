@@ -42,7 +42,13 @@ export class Balancing {
   constructor(context: VmContext, loads: Loads) {
     this.#context = context;
     this.#loads = loads;
-    context.timers.after(checkIntervalMs, () => void this.#tick());
+    const run = () => this.#tick();
+    context.jobs.start('vm-balancing', {
+      intervalMs: checkIntervalMs,
+      isOptional: true,
+      mayFail: true,
+      run,
+    });
   }
 
   async plan(): Promise<BalancePlanReply> {
@@ -155,13 +161,11 @@ export class Balancing {
 
   async #tick(): Promise<void> {
     const { emit } = this.#context;
-    if (!this.#isResponsible()) this.#seenSince.clear();
-    else {
-      await this.#balanceOnce().catch((error: unknown) => {
-        if (!this.#context.isStopping()) emit('balancing.failed', asHoldfastError(error).message);
-      });
-    }
-    this.#context.timers.after(checkIntervalMs, () => void this.#tick());
+    if (!this.#isResponsible()) return this.#seenSince.clear();
+    await this.#balanceOnce().catch((error: unknown) => {
+      if (!this.#context.isStopping()) emit('balancing.failed', asHoldfastError(error).message);
+      throw error;
+    });
   }
 
   async #balanceOnce(): Promise<void> {

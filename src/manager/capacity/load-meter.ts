@@ -3,9 +3,9 @@
 import type { VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { HostContext } from '../context/host.ts';
-import type { Lifetime } from '../context/lifetime.ts';
 import type { VmLoad } from './messages.ts';
 
 const sampleIntervalMs = 10_000;
@@ -28,17 +28,16 @@ export class LoadMeter {
   #series = new Map<VmId, Series>();
   /** When each guest that migrated to this host was last seen incoming. */
   readonly #arrivals = new Map<VmId, number>();
-  readonly #timers: Lifetime['timers'];
 
   constructor(
-    { runner, clock, timers }: Pick<HostContext, 'runner' | 'clock' | 'timers'>,
+    { runner, clock, jobs }: Pick<HostContext, 'runner' | 'clock' | 'jobs'>,
     onMeasured: (loads: readonly VmLoad[]) => void,
   ) {
     this.#onMeasured = onMeasured;
     this.#runner = runner;
     this.#clock = clock;
-    this.#timers = timers;
-    timers.atTick(sampleIntervalMs, () => this.#sample());
+    const run = (job: Job) => this.#sample(job);
+    jobs.start('load-meter', { intervalMs: sampleIntervalMs, atTick: true, isOptional: true, run });
     runner.onChange(() => this.#noteArrivals());
   }
 
@@ -67,8 +66,7 @@ export class LoadMeter {
     for (const { vm } of this.#runner.incoming()) this.#arrivals.set(vm, this.#clock.now());
   }
 
-  #sample(): void {
-    this.#timers.atTick(sampleIntervalMs, () => this.#sample());
+  #sample(job: Job): void {
     const before = this.#series;
     this.#series = new Map();
     const reads: Promise<void>[] = [];
@@ -78,7 +76,8 @@ export class LoadMeter {
       this.#series.set(vm, series);
       if (!series.isReading) reads.push(this.#read(vm, series));
     }
-    if (reads.length > 0) void Promise.all(reads).then(() => this.#onMeasured(this.report()));
+    if (reads.length > 0)
+      void job.contain('', () => Promise.all(reads).then(() => this.#onMeasured(this.report())));
     for (const vm of this.#arrivals.keys()) if (!this.#series.has(vm)) this.#arrivals.delete(vm);
     this.#noteArrivals();
   }

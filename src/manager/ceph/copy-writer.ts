@@ -17,7 +17,7 @@ import {
 } from '../../model/storage/image-metadata.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
-import type { Timer } from '../../ports/clock.ts';
+import type { Job } from '../../ports/jobs.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../shared-context.ts';
@@ -45,32 +45,28 @@ export class CopyWriter {
   readonly #attempts = new Map<string, Map<string, Attempt>>();
   /** A storage that is slow does not delay the others. */
   readonly #busy = new Set<string>();
-  #timer: Timer | null = null;
 
   constructor(context: ManagerContext) {
     this.#context = context;
   }
 
   start(): void {
-    this.#context.settings.onChange(() => this.#schedule());
-    this.#schedule();
+    const { settings, jobs } = this.#context;
+    const isWanted = () => settings.all('storage').size > 0;
+    const job = jobs.start('ceph-definitions', {
+      intervalMs,
+      isWanted,
+      run: (job) => this.#begin(job),
+    });
+    settings.onChange(() => job.wake());
   }
 
-  /** No timer runs in a cluster without Ceph. */
-  #schedule(): void {
-    const { settings, timers, log } = this.#context;
-    if (this.#timer !== null || settings.all('storage').size === 0) return;
-    this.#timer = timers.after(intervalMs, () => {
-      this.#timer = null;
-      this.#schedule();
-      for (const name of settings.all('storage').keys()) {
-        if (this.#busy.has(name)) continue;
-        this.#busy.add(name);
-        this.#pass(name)
-          .catch((error: unknown) => log.error(`copying VM definitions: ${String(error)}`))
-          .finally(() => this.#busy.delete(name));
-      }
-    });
+  #begin(job: Job): void {
+    for (const name of this.#context.settings.all('storage').keys()) {
+      if (this.#busy.has(name)) continue;
+      this.#busy.add(name);
+      void job.contain(name, () => this.#pass(name, job).finally(() => this.#busy.delete(name)));
+    }
   }
 
   /** The first host that can use the storage. If none can, the first that has probed it: some images may be unaffected. */
@@ -82,7 +78,7 @@ export class CopyWriter {
     return !this.#context.isStopping() && writer?.host === self;
   }
 
-  async #pass(name: string): Promise<void> {
+  async #pass(name: string, job: Job): Promise<void> {
     const { storage, runner, clock } = this.#context;
     const before = this.#attempts.get(name);
     this.#attempts.delete(name);
@@ -101,7 +97,10 @@ export class CopyWriter {
         const last = before?.get(key);
         const isDue = last === undefined || clock.now() >= last.repeatAtMs;
         if (!isDue && last.revision === view.revision) attempts.set(key, last);
-        else attempts.set(key, await this.#update(disk, view, isDue, last));
+        else
+          await job.contain(vm, async () =>
+            attempts.set(key, await this.#update(disk, view, isDue, last)),
+          );
       }
     }
     this.#attempts.set(name, attempts);

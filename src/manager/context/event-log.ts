@@ -3,6 +3,7 @@
 import type { ClusterEvent, Emit } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 
 const maxEvents = 2000;
@@ -21,6 +22,7 @@ export function createEventLog(
   self: HostId,
   clock: Clock & { announceSteps?(): void },
   log: Log,
+  { failures }: Jobs,
   specOf: (vm: VmId) => { readonly project?: string } | undefined = () => undefined,
 ): EventLog {
   const events: ClusterEvent[] = [];
@@ -34,7 +36,7 @@ export function createEventLog(
     events.push(event);
     if (events.length > maxEvents) events.shift();
     log.info(event.text, { event: event.type, vm: event.vmName });
-    for (const listener of listeners) listener(event);
+    for (const listener of listeners) failures.contain('event-listener', '', () => listener(event));
   }
 
   return {

@@ -10,6 +10,7 @@ import type { Timings } from '../../model/limits.ts';
 import type { GuestContact, GuestNetwork } from '../../model/network/guest-networks.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
+import type { Jobs } from '../../ports/jobs.ts';
 import type { HostPorts } from '../../ports/ports.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { StorageLimits } from '../../storage/api/limits.ts';
@@ -48,6 +49,7 @@ export interface HostContext extends Ports, Lifetime {
   readonly cluster: string;
   readonly clusterId: string;
   readonly timings: Timings;
+  readonly jobs: Jobs;
   readonly events: EventLog;
   readonly emit: Emit;
   /** This host's peer on the HA network. */

@@ -7,8 +7,9 @@ import { crc32 } from '../../model/primitives/crc32.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
-import { inTime, type Timer } from '../../ports/clock.ts';
-import { filterOf, inSlices } from '../../ports/slices.ts';
+import { inTime } from '../../ports/clock.ts';
+import type { Job } from '../../ports/jobs.ts';
+import { flatMapOf, inSlices } from '../../ports/slices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import { type GroupSettings, newerCopy, usedGroups, withGroupCopies } from './group-copies.ts';
@@ -40,18 +41,22 @@ export class CopyUpdater {
   readonly #network: AnyNetwork<FirewallMessages>;
   /** The VMs that are behind, with the time of this host's next attempt. */
   #behind = new Map<VmId, { readonly sinceMs: number; dueAtMs: number }>();
-  #timer: Timer | null = null;
 
   constructor(context: HostContext) {
-    const { storage, runner, settings } = context;
+    const { storage, runner, settings, jobs } = context;
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
     this.#network.serve('firewall.apply', ({ vm, knowledge }) => {
       storage.importEntries(knowledge);
       return runner.syncPortRules(vm);
     });
-    settings.onChange(() => this.#schedule());
-    this.#schedule();
+    const job = jobs.start('firewall-scan', {
+      intervalMs: scanMs,
+      atTick: true,
+      isWanted: () => settings.all('firewallGroup').size > 0,
+      run: (job) => this.#scan(job),
+    });
+    settings.onChange(() => job.wake());
   }
 
   /** Resolves when the VMs and their running guests have the newest rules, with those that have not. */
@@ -103,23 +108,13 @@ export class CopyUpdater {
     if (problems.length > 0) throw new HoldfastError('guest-failed', problems.join(' '));
   }
 
-  /** No timer runs in a cluster without groups. */
-  #schedule(): void {
-    const { settings, timers } = this.#context;
-    if (this.#timer !== null || settings.all('firewallGroup').size === 0) return;
-    this.#timer = timers.atTick(scanMs, () => {
-      void this.#scan().finally(() => {
-        this.#timer = null;
-        this.#schedule();
-      });
-    });
-  }
-
-  async #scan(): Promise<void> {
-    const { storage, settings, clock, log, isStopping } = this.#context;
-    const finding = filterOf(
-      storage.vms(),
-      ({ spec, lifecycle }) => lifecycle === 'ready' && isBehind(spec, settings),
+  async #scan(job: Job): Promise<void> {
+    const { storage, settings, clock } = this.#context;
+    const ifBehind = (view: VmView | null): VmView[] =>
+      view?.lifecycle === 'ready' && isBehind(view.spec, settings) ? [view] : [];
+    const finding = flatMapOf(
+      storage.vmIds(),
+      (vm) => job.contain(vm, () => ifBehind(storage.vm(vm))) ?? [],
     );
     const behind = await inSlices(clock, finding);
     const nowMs = clock.now();
@@ -133,11 +128,8 @@ export class CopyUpdater {
       lag.dueAtMs = nowMs + retryMs;
       due.push(view);
     }
-    await mapInPool(due, backgroundConcurrency, async ({ vm, name }) => {
-      if (isStopping()) return;
-      await this.#write(vm).catch((error: unknown) => {
-        log.debug(`${name}: cannot update its firewall groups: ${String(error)}`, { vm });
-      });
+    await mapInPool(due, backgroundConcurrency, async ({ vm }) => {
+      if (!job.isStopped) await job.attempt(vm, () => this.#write(vm));
     });
   }
 

@@ -35,7 +35,6 @@ export class ProblemAnnouncer {
   readonly #context: HostContext;
   readonly #problems: () => Promise<readonly ProblemReply[]>;
   readonly #known = new Map<string, Known>();
-  #isWatching = false;
 
   constructor(context: HostContext, problems: () => Promise<readonly ProblemReply[]>) {
     this.#context = context;
@@ -43,9 +42,14 @@ export class ProblemAnnouncer {
   }
 
   start(): void {
-    const { onStop, settings } = this.#context;
-    onStop(settings.onChange(() => this.#watch()));
-    this.#watch();
+    const { jobs, settings } = this.#context;
+    const job = jobs.start('problem-events', {
+      intervalMs,
+      mayFail: true,
+      isWanted: () => this.#isWanted(),
+      run: () => this.#check(),
+    });
+    settings.onChange(() => job.wake());
   }
 
   #isWanted(): boolean {
@@ -53,21 +57,6 @@ export class ProblemAnnouncer {
     return [...settings.all('webhook').values(), ...settings.all('email').values()].some(
       ({ events }) => events.some((selector) => types.some((type) => selects(selector, type))),
     );
-  }
-
-  #watch(): void {
-    if (this.#isWatching || !this.#isWanted()) return;
-    this.#isWatching = true;
-    this.#context.timers.after(intervalMs, () => {
-      void this.#check()
-        .catch((error: Error) =>
-          this.#context.log.warn(`cannot check for problems: ${error.message}`),
-        )
-        .finally(() => {
-          this.#isWatching = false;
-          this.#watch();
-        });
-    });
   }
 
   async #check(): Promise<void> {

@@ -2,13 +2,14 @@
 // the receiver says what it has, and then gets the rest in small batches, one at a time, the present run first.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Timer } from '../../ports/clock.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Archive, ArchiveOptions } from './archive.ts';
 import type { HistoryNetwork } from './network.ts';
 import { eventsAfter } from './search.ts';
 import { fitting } from './selection.ts';
 
 interface CopierOptions extends ArchiveOptions {
+  readonly jobs: Jobs;
   readonly run: string;
   readonly archive: Archive;
   readonly network: HistoryNetwork;
@@ -27,12 +28,19 @@ interface Receiver {
 export class Copier {
   readonly #options: CopierOptions;
   readonly #receivers = new Map<HostId, Receiver>();
-  readonly #retries = new Set<Timer>();
-  #timer: Timer | null = null;
-  #isStopped = false;
+  readonly #job: Job;
 
   constructor(options: CopierOptions) {
     this.#options = options;
+    const run = (job: Job) => {
+      void job.contain('', () => this.#sendToAll());
+      const isRetryDue = ({ notBeforeMs }: Receiver) => options.clock.now() < notBeforeMs;
+      return [...this.#receivers.values()].some(isRetryDue) ? undefined : 'idle';
+    };
+    this.#job = options.jobs.start('history-copies', {
+      intervalMs: options.limits.copyDelayMs,
+      run,
+    });
     for (const peer of options.network.peers) {
       peer.onSession((host) => {
         // It may have restarted, and lost what it had not written.
@@ -44,18 +52,11 @@ export class Copier {
 
   /** Call this when there may be something to send. */
   wake(): void {
-    const { clock, limits } = this.#options;
-    if (this.#timer !== null || this.#isStopped) return;
-    this.#timer = clock.after(limits.copyDelayMs, () => {
-      this.#timer = null;
-      void this.#sendToAll();
-    });
+    this.#job.wake();
   }
 
   /** Sends a last batch. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    for (const timer of [this.#timer, ...this.#retries]) timer?.cancel();
     await this.#sendToAll(); // may only wait for a batch in flight
     await this.#sendToAll();
   }
@@ -122,12 +123,6 @@ export class Copier {
     const pauseMs =
       receiver.failures < limits.copyAttempts ? limits.copyRetryMs : limits.passOverMs;
     receiver.notBeforeMs = clock.now() + pauseMs;
-    if (this.#isStopped) return;
-    const retry = clock.after(pauseMs, () => {
-      this.#retries.delete(retry);
-      this.wake();
-    });
-    this.#retries.add(retry);
     this.wake(); // another host may take its place
   }
 }

@@ -3,7 +3,8 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { HistoryEvent } from '../../model/monitoring/history.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { HistoryGapReply } from '../../schema/monitoring/history.ts';
 import { historyLimits } from './limits.ts';
 import type { RunPosition } from './messages.ts';
@@ -17,6 +18,7 @@ export interface HistoryListener {
 
 interface FollowerOptions {
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly network: HistoryNetwork;
   readonly hosts: () => readonly HostId[];
 }
@@ -31,20 +33,22 @@ export class Follower {
   readonly #options: FollowerOptions;
   readonly #listeners = new Set<HistoryListener>();
   readonly #sources = new Map<HostId, Source>();
-  #timer: Timer | null = null;
+  readonly #job: Job;
   #beganMs = 0;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
+    const intervalMs = historyLimits.followIntervalMs;
+    this.#job = options.jobs.add('event-follower', { intervalMs, run: () => this.#poll() });
   }
 
   /** Reports every event from now on, and perhaps some of the last moment, until the returned function is called. The
    * listener is not called before this has returned. */
   follow(listener: HistoryListener): () => void {
     this.#listeners.add(listener);
-    if (this.#timer === null) {
+    if (this.#job.isStopped) {
       this.#beganMs = this.#options.clock.now();
-      this.#poll();
+      this.#job.start('now');
     }
     this.#options.clock.defer(() => {
       if (this.#listeners.has(listener) && this.#gaps().length > 0) listener.gaps(this.#gaps());
@@ -56,8 +60,7 @@ export class Follower {
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#job.stop();
     this.#sources.clear();
   }
 
@@ -67,7 +70,6 @@ export class Follower {
 
   #poll(): void {
     const hosts = this.#options.hosts();
-    this.#timer = this.#options.clock.after(historyLimits.followIntervalMs, () => this.#poll());
     for (const [host, source] of this.#sources) {
       if (hosts.includes(host)) continue;
       this.#setGap(source, null);
@@ -76,7 +78,10 @@ export class Follower {
     for (const host of hosts) {
       const source = this.#sources.get(host) ?? { after: null, isAsked: false, gap: null };
       this.#sources.set(host, source);
-      if (!source.isAsked) void this.#catchUp(host, source);
+      if (source.isAsked) continue;
+      void this.#job.contain(host, () =>
+        this.#catchUp(host, source).finally(() => (source.isAsked = false)),
+      );
     }
   }
 
@@ -96,7 +101,6 @@ export class Follower {
       for (const event of answer.events) for (const it of this.#listeners) it.event(event);
       hasMore = answer.events.length > 0;
     }
-    source.isAsked = false;
   }
 
   #setGap(source: Source, gap: HistoryGapReply | null): void {

@@ -60,7 +60,7 @@ export class ClusterHistory {
     this.#options = options;
     this.#network = network;
     this.#recorder = new Recorder({ ...options, network, limits: historyLimits });
-    this.#follower = new Follower({ clock: options.clock, network, hosts: () => this.#hosts() });
+    this.#follower = new Follower({ ...options, network, hosts: () => this.#hosts() });
   }
 
   /** Call this at the start, and when the feature level may have risen. */

@@ -2,7 +2,6 @@
 // which is at each start of the daemon and rarely after that. Heartbeats carry none of it.
 
 import { mainDeviceName } from '../../model/device.ts';
-import { asHoldfastError } from '../../model/errors.ts';
 import { type Drive, driveKeyOf, type SystemRecord } from '../../model/monitoring/host-system.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { HostSystem } from '../../ports/host-system.ts';
@@ -34,15 +33,9 @@ export class SystemPublisher {
     this.#startMs = context.clock.now();
   }
 
-  start(delayMs = firstCheckMs): void {
-    const { timers, log } = this.#context;
-    timers.after(delayMs, () => {
-      void this.#check()
-        .catch((error: unknown) => {
-          log.debug(`cannot describe the machine: ${asHoldfastError(error).message}`);
-        })
-        .finally(() => this.start(checkMs));
-    });
+  start(): void {
+    const spec = { intervalMs: checkMs, mayFail: true, run: () => this.#check() };
+    this.#context.jobs.start('host-system', spec, firstCheckMs);
   }
 
   async #check(): Promise<void> {

@@ -7,7 +7,7 @@ import type { HostContext } from '../context/host.ts';
 import { type Owner, type Owners, ownedBy } from './identity.ts';
 import { ValueIndex } from './value-index.ts';
 
-type Context = Pick<HostContext, 'clock' | 'storage'>;
+type Context = Pick<HostContext, 'clock' | 'storage' | 'jobs'>;
 
 const refreshAfterMs = 300_000;
 
@@ -20,10 +20,15 @@ export class VmOwners {
 
   constructor(context: Context) {
     this.#context = context;
+    // Without this job, removed VMs would stay here until the next lookup.
+    const job = context.jobs.start('identities', {
+      intervalMs: refreshAfterMs,
+      isWanted: () => this.#stale.size > 0,
+      run: () => this.refresh(),
+    });
     context.storage.watchCatalog((vm) => {
-      // Or removed VMs would stay here until the next lookup.
-      if (this.#stale.size === 0) context.clock.after(refreshAfterMs, () => void this.refresh());
       this.#stale.add(vm);
+      job.wake();
     });
   }
 

@@ -23,6 +23,7 @@ const requestTimeoutMs = 10_000;
 
 interface Watch {
   readonly cards: { readonly neighbour: Neighbour; readonly port: BridgePort }[];
+  readonly vm: VmId;
   nextRoundMs: number;
 }
 
@@ -30,14 +31,20 @@ export class PortChecks {
   readonly #context: VmContext;
   readonly #network: AnyNetwork<TrialMessages>;
   readonly #watches = new Map<VmId, Promise<Watch>>();
+  readonly #keepReading: (watch: Watch) => void;
 
   constructor(context: VmContext) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
     this.#network.serve('importTrial.checkPorts', (wanted) => this.#checkHere(wanted.vm, wanted));
+    this.#keepReading = context.jobs.addEach('port-checks', (watch: Watch) => ({
+      vm: watch.vm,
+      intervalMs: readMs,
+      run: () => this.#read(watch),
+    }));
     context.onStop(() => {
-      for (const [vm, opening] of this.#watches)
-        opening.then((watch) => this.#close(vm, watch)).catch(() => undefined);
+      for (const opening of this.#watches.values())
+        opening.then((watch) => this.#close(watch)).catch(() => undefined);
     });
   }
 
@@ -62,8 +69,8 @@ export class PortChecks {
   }
 
   async #open({ vm, spec }: VmView): Promise<Watch> {
-    const { privateBridges, random, timers } = this.#context;
-    const watch: Watch = { cards: [], nextRoundMs: 0 };
+    const { privateBridges, random } = this.#context;
+    const watch: Watch = { vm, cards: [], nextRoundMs: 0 };
     // The cards share it, because a guest may answer through another card than it was asked on.
     const id = random.id();
     try {
@@ -73,25 +80,26 @@ export class PortChecks {
         watch.cards.push({ neighbour: new Neighbour(nic, id), port });
       }
     } catch (error) {
-      this.#close(vm, watch);
+      this.#close(watch);
       throw error;
     }
-    timers.after(readMs, () => this.#read(vm, watch));
+    this.#keepReading(watch);
     return watch;
   }
 
-  #read(vm: VmId, watch: Watch): void {
-    const { clock, timers, runner } = this.#context;
-    if (runner.guest(vm) === null || clock.now() > watch.nextRoundMs + idleMs)
-      return this.#close(vm, watch);
+  #read(watch: Watch): 'idle' | undefined {
+    const { clock, runner } = this.#context;
+    if (runner.guest(watch.vm) === null || clock.now() > watch.nextRoundMs + idleMs)
+      return this.#close(watch);
     const frames = watch.cards.flatMap(({ port }) => port.receive());
     for (const { neighbour, port } of watch.cards)
       for (const answer of frames.map((one) => neighbour.hear(one))) if (answer) port.send(answer);
-    timers.after(readMs, () => this.#read(vm, watch));
+    return undefined;
   }
 
-  #close(vm: VmId, { cards }: Watch): void {
+  #close({ vm, cards }: Watch): 'idle' {
     this.#watches.delete(vm);
     for (const { port } of cards.splice(0)) port.close();
+    return 'idle';
   }
 }

@@ -13,9 +13,9 @@ import { isOnHaNetwork } from '../vm/views.ts';
 import type { ShutdownRequest } from './api.ts';
 import { installingHosts } from './installing.ts';
 import { OrderedStop } from './ordered-stop.ts';
-import { pollIntervalMs } from './poller.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
 
+export const pollIntervalMs = 250;
 const defaultTimeoutMs = 180_000;
 /** How long after the time limit the hosts may take to report that their guests are gone. */
 const reportMs = 15_000;

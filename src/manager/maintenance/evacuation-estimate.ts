@@ -35,7 +35,9 @@ export class EvacuationEstimator {
 
   constructor(context: HostContext) {
     this.#context = context;
-    context.runner.migrations.onChange((migration) => this.#measure(migration));
+    context.runner.migrations.onChange(
+      context.jobs.listener('migration-listener', (migration) => this.#measure(migration)),
+    );
   }
 
   /** Null without guests that can migrate. */

@@ -4,16 +4,16 @@
 import type { DrainReason } from '../../model/ha/drain.ts';
 import { haService } from '../../model/ha/protection.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { HostContext } from '../context/host.ts';
 import type { Maintenance, Shutdown } from './api.ts';
-import { ClusterShutdown } from './cluster-shutdown.ts';
+import { ClusterShutdown, pollIntervalMs } from './cluster-shutdown.ts';
 import { Drainer } from './drainer.ts';
 import { EvacuationEstimator } from './evacuation-estimate.ts';
 import { HostShutdown } from './host-shutdown.ts';
 import { createMaintenance } from './maintenance.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import { type LeaveReason, Origins } from './origins.ts';
-import { Poller } from './poller.ts';
 import { Restarts } from './restarts.ts';
 import { Returns } from './returns.ts';
 import { TemporaryProtection } from './temporary-protection.ts';
@@ -28,7 +28,7 @@ export class PlannedDowntime {
   readonly #protection: TemporaryProtection;
   readonly #host: HostShutdown;
   readonly #cluster: ClusterShutdown;
-  readonly #poller: Poller;
+  readonly #job: Job;
   /** What the last event said of this host's maintenance. */
   #reported: 'off' | 'on' | 'empty' = 'off';
 
@@ -41,7 +41,8 @@ export class PlannedDowntime {
     this.#returns = new Returns(context, this.#origins, this.#drainer);
     this.#host = new HostShutdown(context, this.#drainer, this.#protection);
     this.#cluster = new ClusterShutdown(context, this.#protection);
-    this.#poller = new Poller(context, () => this.#step());
+    const run = () => this.#step();
+    this.#job = context.jobs.add('maintenance', { intervalMs: pollIntervalMs, run });
     this.maintenance = createMaintenance(context, this.#origins);
     this.shutdown = {
       host: (request = {}) => {
@@ -66,16 +67,16 @@ export class PlannedDowntime {
   start(): void {
     this.#cluster.daemonStarted();
     this.#context.runner.setDrain(this.#drain());
-    this.#poller.start();
+    this.#job.start('now');
   }
 
   stop(): void {
-    this.#poller.stop();
+    this.#job.stop();
     this.#host.cancel(`The daemon of ${this.#context.self} is stopping`);
   }
 
   #listen(): void {
-    const { self, storage, runner, settings } = this.#context;
+    const { self, storage, runner, settings, jobs } = this.#context;
     let since = settings.get('maintenance', self)?.since;
     settings.onChange(() => {
       const before = since;
@@ -84,20 +85,22 @@ export class PlannedDowntime {
       this.#changed();
     });
     runner.onChange(() => {
-      if (runner.drain() !== null) this.#poller.wake();
+      if (runner.drain() !== null) this.#job.wake();
     });
     runner.onPoweredOn((vm) => {
-      if (this.#protection.has(vm)) this.#poller.wake();
+      if (this.#protection.has(vm)) this.#job.wake();
     });
     runner.onPoweredOff((vm) => this.#origins.clear(vm));
-    runner.migrations.onChange(({ vm, phase, reason }) => {
-      if (phase !== 'completed') return;
-      this.#host.migrated(vm);
-      if (reason === 'user') this.#origins.clear(vm);
-    });
+    runner.migrations.onChange(
+      jobs.listener('migration-listener', ({ vm, phase, reason }) => {
+        if (phase !== 'completed') return;
+        this.#host.migrated(vm);
+        if (reason === 'user') this.#origins.clear(vm);
+      }),
+    );
     storage.watchMetadata(haService, (vms) => {
       const isOrigin = [...this.#origins.read(vms).values()].some(({ host }) => host === self);
-      if (isOrigin) this.#poller.wake();
+      if (isOrigin) this.#job.wake();
     });
     const peer = typedPeer<MaintenanceMessages>(this.#context.peer);
     const estimator = new EvacuationEstimator(this.#context);
@@ -113,7 +116,7 @@ export class PlannedDowntime {
 
   #changed(): void {
     this.#context.runner.setDrain(this.#drain());
-    this.#poller.wake();
+    this.#job.wake();
   }
 
   #isInMaintenance(): boolean {
@@ -133,17 +136,17 @@ export class PlannedDowntime {
     return this.#isInMaintenance() ? 'maintenance' : null;
   }
 
-  #step(): boolean {
+  #step(): 'idle' | undefined {
     this.#reportMaintenance();
     const takesVms = this.#drain() === null;
     if (!takesVms) this.#returns.suspend();
     const isWorkLeft = [
-      this.#cluster.advance(),
-      this.#host.advance(),
-      this.#drainer.advance(this.#leaveReason()),
-      takesVms && this.#returns.advance(),
-    ];
-    return isWorkLeft.includes(true);
+      () => this.#cluster.advance(),
+      () => this.#host.advance(),
+      () => this.#drainer.advance(this.#leaveReason()),
+      () => takesVms && this.#returns.advance(),
+    ].map((advance) => this.#job.contain('', advance) ?? true);
+    return isWorkLeft.includes(true) ? undefined : 'idle';
   }
 
   #reportMaintenance(): void {

@@ -17,7 +17,9 @@ export class Observations {
   constructor(context: HostContext) {
     this.#context = context;
     context.events.onEvent((event) => this.#noteEvent(event));
-    context.runner.migrations.onChange((migration) => this.#noteMigration(migration));
+    context.runner.migrations.onChange(
+      context.jobs.listener('migration-listener', (migration) => this.#noteMigration(migration)),
+    );
   }
 
   subscribe(listener: (observation: Observation) => void): () => void {
@@ -28,7 +30,10 @@ export class Observations {
   #noteEvent({ type, vm }: ClusterEvent): void {
     this.events.set(type, (this.events.get(type) ?? 0) + 1);
     if (type !== 'failover.started' || vm === undefined || this.#listeners.size === 0) return;
-    if (this.#restarted.size === 0) this.#context.clock.defer(() => this.#reportRecoveries());
+    if (this.#restarted.size === 0)
+      this.#context.clock.defer(
+        this.#context.jobs.listener('event-listener', () => this.#reportRecoveries()),
+      );
     this.#restarted.add(vm);
   }
 

@@ -5,6 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { maxReceivers } from '../../model/monitoring/webhook.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { Jobs } from '../../ports/jobs.ts';
 import { createEventLog } from '../context/event-log.ts';
 import type { HostContext } from '../context/host.ts';
 import { maxQueuedEvents, retryDelaysMs, Webhooks } from './webhooks.ts';
@@ -25,7 +26,7 @@ function fixture(require: () => void = () => {}) {
     },
   };
   const log = new SilentLog();
-  const events = createEventLog(hostId('h1'), clock, log);
+  const events = createEventLog(hostId('h1'), clock, log, new Jobs({ clock, log }));
   const receiver = { status: 200, posts: [] as { id: string; text: string }[] };
   const webhooks = new Webhooks({
     self: hostId('h1'),

@@ -11,10 +11,10 @@ import {
   type NetworkTurn,
 } from '../../model/network/host-change.ts';
 import type { HostNetwork } from '../../ports/host-network.ts';
+import type { Job as BackgroundJob } from '../../ports/jobs.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
 import { GuestMoves } from '../update/guest-moves.ts';
 import { type Obstacle, type Rollout, recoveryObstacle, stopObstacle } from '../update/health.ts';
-import { TurnLoop } from '../update/turn-loop.ts';
 import { isRepair, type NetworkContext } from './plan.ts';
 import { changeProgressOf, changeStatusOf } from './status.ts';
 import { notKept, tryChange, type Verdict } from './trial.ts';
@@ -30,7 +30,7 @@ export class ChangeTurn {
   readonly #context: NetworkContext;
   readonly #downtime: PlannedDowntime;
   readonly #port: HostNetwork;
-  readonly #loop: TurnLoop;
+  readonly #loop: BackgroundJob;
   #moves: GuestMoves | null = null;
   #faultSinceMs: number | null = null;
   /** This daemon has entered the step `trying`, and has not acted on it yet. */
@@ -42,7 +42,13 @@ export class ChangeTurn {
     this.#context = context;
     this.#downtime = downtime;
     this.#port = port;
-    this.#loop = new TurnLoop(context, 'networkChange', () => this.#advance());
+    this.#loop = context.jobs.start('network-change', {
+      intervalMs: 1000,
+      mayFail: true,
+      isWanted: () => context.settings.get('networkChange') !== null,
+      run: async () => ((await this.#advance()) ? undefined : 'idle'),
+    });
+    context.settings.onChange(() => this.#loop.wake());
   }
 
   /** The change in which this host is to work now. */
@@ -180,7 +186,7 @@ export class ChangeTurn {
     this.#moves = null;
     this.#faultSinceMs = null;
     this.detail = null;
-    this.#loop.hurry();
+    this.#loop.wake(0);
     if (problem !== null && own.problem === null)
       emit('network.failed', `The change of the network has stopped: ${problem}`, undefined, {
         step: own.step,

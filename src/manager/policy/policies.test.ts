@@ -8,6 +8,7 @@ import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.t
 import { type HostId, hostId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import { createPeer, type Peer } from '../../peer/peer.ts';
+import { Jobs } from '../../ports/jobs.ts';
 import { Policies } from './policies.ts';
 
 const names = ['h1', 'h2', 'h3'].map(hostId);
@@ -22,6 +23,7 @@ class Host {
   policies!: Policies;
   #run: { kill(): void } | null = null;
   #peer: Peer | null = null;
+  #jobs: Jobs | undefined;
 
   constructor(name: HostId) {
     this.name = name;
@@ -34,7 +36,9 @@ class Host {
     const peer = createPeer({ self: this.name, network: 'storage', transport, clock: run, log });
     this.#run = run;
     this.#peer = peer;
+    this.#jobs = new Jobs({ clock: run, log });
     this.policies = new Policies({
+      jobs: this.#jobs,
       peers: [peer],
       settings: memorySettings(),
       emit() {},
@@ -57,7 +61,7 @@ class Host {
   }
 
   kill(): void {
-    this.policies.stop();
+    this.#jobs?.stop();
     this.#run?.kill();
     network.detach(this.name);
   }

@@ -106,10 +106,6 @@ export class Policies {
     throw new HoldfastError('bad-request', text);
   }
 
-  stop(): void {
-    this.#replica.stop();
-  }
-
   /** Keeps `replicas` only above f+1. An older release would remove those replicas as surplus. */
   #withValidReplicas(key: string, policy: StoragePolicy): StoragePolicy {
     const { replicas, ...plain } = policy;

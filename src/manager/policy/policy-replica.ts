@@ -1,7 +1,6 @@
 // This host's replica of the policy map. It is kept in a small file and exchanged with the other hosts by gossip: the
 // whole map after each change and on each new session, and its digest periodically, in case a message was lost.
 
-import { asHoldfastError } from '../../model/errors.ts';
 import type { Emit } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
@@ -12,7 +11,7 @@ import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { ReplicatedMap } from '../../peer/replicated-map.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import type { PolicyMessages } from './messages.ts';
@@ -31,7 +30,7 @@ export interface PolicyReplicaOptions {
   /** This host's peers, one for each of its networks. */
   readonly peers: readonly Peer[];
   readonly file: SmallFile;
-  readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly timings: Timings;
   readonly log: Log;
   readonly emit: Emit;
@@ -60,14 +59,19 @@ export class PolicyReplica {
   });
   /** Fields of the file that a newer release has added. */
   #otherFields: Readonly<Record<string, JsonValue>> = {};
-  #isStopped = false;
-  #digestTimer: Timer | null = null;
+  readonly #gossip: Job;
+  #rounds = 0;
   #loading: Promise<void> | null = null;
 
   constructor(options: PolicyReplicaOptions) {
     this.#options = options;
     this.self = options.peers[0]?.self ?? '';
     this.#peers = options.peers.map((peer) => typedPeer<PolicyMessages>(peer));
+    const spec = { intervalMs: options.timings.directorySyncMs, atTick: true };
+    this.#gossip = options.jobs.add('policy-gossip', {
+      ...spec,
+      run: () => this.#sendDigests(this.#rounds++),
+    });
     for (const peer of this.#peers) this.#listen(peer);
   }
 
@@ -99,11 +103,6 @@ export class PolicyReplica {
     });
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#digestTimer?.cancel();
-  }
-
   async #load(): Promise<void> {
     const text = await this.#options.file.read();
     if (text !== null) this.#replica.load(this.#parse(text));
@@ -126,12 +125,10 @@ export class PolicyReplica {
 
   /** No timer runs, and nothing is sent, while the map is empty. */
   #startGossip(): void {
-    if (this.map.size > 0 && this.#digestTimer === null && !this.#isStopped) this.#sendDigests();
+    if (this.map.size > 0 && this.#gossip.isStopped) this.#gossip.start('now');
   }
 
-  #sendDigests(round = 0): void {
-    const { clock, timings } = this.#options;
-    this.#digestTimer = atTick(clock, timings.directorySyncMs, () => this.#sendDigests(round + 1));
+  #sendDigests(round: number): void {
     this.#inBackground(this.#save());
     for (const peer of this.#peers) {
       peer.sendAll(gossipTargets(peer, round), 'cluster.policyDigest', digestOf(this.map));
@@ -140,7 +137,7 @@ export class PolicyReplica {
 
   #listen(peer: PolicyPeer): void {
     const sendMap = (to: HostId) => {
-      if (this.map.size === 0 || this.#isStopped) return;
+      if (this.map.size === 0 || this.#options.jobs.isStopped) return;
       peer.send(to, 'cluster.policies', entriesOf(this.map));
     };
     peer.on('cluster.policies', (_, entries) => this.#inBackground(this.#receive(entries)));
@@ -177,9 +174,7 @@ export class PolicyReplica {
   }
 
   #inBackground(work: Promise<unknown>): void {
-    work.catch((error: unknown) => {
-      if (!this.#isStopped) this.#options.log.warn(`policies: ${asHoldfastError(error).message}`);
-    });
+    void this.#gossip.attempt('', () => work);
   }
 }
 

@@ -5,6 +5,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { HostDevice } from '../../model/passthrough/host-device.ts';
 import { deviceOf, type MemberFault, stateOf } from '../../model/passthrough/pool.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { HostContext } from '../context/host.ts';
 import { membersOn } from './members.ts';
 
@@ -17,11 +18,16 @@ export class LocalDevices {
   readonly #listings = new Mutex();
   #nextListing: Promise<readonly HostDevice[]> | null = null;
   #told: string | null = null;
-  #isWatching = false;
+  readonly #job: Job;
   #checked: { readonly signs: string; readonly atMs: number } | null = null;
 
   constructor(context: HostContext) {
     this.#context = context;
+    this.#job = context.jobs.add('device-pools', {
+      intervalMs: checkMs,
+      mayFail: true,
+      run: () => this.#check(),
+    });
     context.settings.onChange(() => this.#followMembers());
     this.#followMembers();
   }
@@ -46,32 +52,19 @@ export class LocalDevices {
     if (entry === null || JSON.stringify(entry) === this.#told) return;
     this.#told = JSON.stringify(entry);
     guests.passthrough?.setMembers(entry.members.map(({ name: _, ...member }) => member));
-    if (!this.#isWatching) this.#watch();
+    if (this.#job.isStopped) this.#job.start();
+    else this.#job.wake();
   }
 
-  #watch(): void {
-    const { self, settings, timers, log } = this.#context;
-    this.#isWatching = true;
-    timers.after(checkMs, () => {
-      const told = this.#told;
-      void this.#check()
-        .catch((error: unknown) => {
-          log.debug(`cannot check the devices of pools: ${asHoldfastError(error).message}`);
-        })
-        .finally(() => {
-          this.#isWatching = false;
-          if (told !== this.#told || membersOn(settings, self).length > 0) this.#watch();
-        });
-    });
-  }
-
-  async #check(): Promise<void> {
+  async #check(): Promise<'idle' | undefined> {
     const { self, settings, clock, ha } = this.#context;
     const members = membersOn(settings, self);
+    const afterwards = members.length === 0 ? 'idle' : undefined;
     const own = ha.hosts().find(({ host }) => host === self);
     const passed = own?.running.flatMap(({ passedDevices = [] }) => passedDevices);
     const signs = JSON.stringify([members, own?.offer?.poolDevices, passed]);
-    if (signs === this.#checked?.signs && clock.now() - this.#checked.atMs < relistMs) return;
+    if (signs === this.#checked?.signs && clock.now() - this.#checked.atMs < relistMs)
+      return afterwards;
     const devices = await this.list().catch((error: unknown) => asHoldfastError(error).message);
     const faults = members.flatMap((member): MemberFault[] => {
       if (typeof devices === 'string') return [{ ...member, state: 'blocked', detail: devices }];
@@ -84,5 +77,6 @@ export class LocalDevices {
     if (JSON.stringify(faults) !== JSON.stringify(published))
       await settings.set('poolFaults', { faults }, self);
     if (typeof devices !== 'string') this.#checked = { signs, atMs: clock.now() };
+    return afterwards;
   }
 }

@@ -5,6 +5,7 @@ import { parseAddress } from '../../model/address.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isPrivateBridge, vniOf } from '../../model/network/private-networks.ts';
 import { append } from '../../model/primitives/multimap.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { PrivateLayout } from '../../ports/private-bridges.ts';
 import type { HostContext } from '../context/host.ts';
 import { BridgeUsage } from './usage.ts';
@@ -17,10 +18,16 @@ export class LayoutFollower {
   readonly #context: HostContext;
   #networks: PrivateLayout['networks'] | null = null;
   #given = '';
-  #isDue = false;
+  readonly #job: Job;
 
   constructor(context: HostContext) {
     this.#context = context;
+    this.#job = context.jobs.start('private-networks', {
+      intervalMs: membersReviewMs,
+      atTick: true,
+      isWanted: () => (this.#networks?.length ?? 0) > 0,
+      run: () => this.#give(),
+    });
     this.usage = new BridgeUsage(context, () => this.#review());
     // Before the first reading, the networks that only VMs have would look unwanted.
     context.onStop(context.settings.onChange(() => this.#networks && this.#review()));
@@ -44,11 +51,12 @@ export class LayoutFollower {
     this.#networks = [...byVni].flatMap(([vni, bridges]) =>
       bridges.map((bridge) => ({ bridge, vni: bridges.length === 1 ? vni : null })),
     );
+    this.#job.wake();
     this.#give();
   }
 
   #give(): void {
-    const { self, members, isWitness, addressesOf, privateBridges, timers } = this.#context;
+    const { self, members, isWitness, addressesOf, privateBridges } = this.#context;
     if (privateBridges === undefined || isWitness(self)) return;
     const endOf = (host: HostId): string =>
       parseAddress(addressesOf(host)?.storageAddress ?? '')?.host ?? '';
@@ -57,11 +65,5 @@ export class LayoutFollower {
     const text = JSON.stringify(layout);
     if (text !== this.#given) privateBridges.want(layout);
     this.#given = text;
-    if (this.#isDue || layout.networks.length === 0) return;
-    this.#isDue = true;
-    timers.atTick(membersReviewMs, () => {
-      this.#isDue = false;
-      this.#give();
-    });
   }
 }

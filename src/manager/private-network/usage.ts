@@ -21,11 +21,11 @@ export class BridgeUsage {
   constructor(context: HostContext, onChange: () => void) {
     this.#context = context;
     this.#onChange = onChange;
-    const readSoon = () => context.timers.after(delayMs, () => void this.refresh());
-    readSoon();
+    const run = () => this.refresh().then(() => 'idle');
+    const job = context.jobs.start('bridge-usage', { intervalMs: delayMs, run });
     context.storage.watchCatalog((vm) => {
-      if (this.#stale.size === 0) readSoon();
       this.#stale.add(vm);
+      job.wake();
     });
   }
 

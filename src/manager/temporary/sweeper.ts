@@ -1,7 +1,7 @@
 // Removes the temporary VMs whose task has ended or has died with its host. It has no timer while there are none.
 
-import { asHoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import type { Job } from '../../ports/jobs.ts';
 import { removeVm } from '../life-cycle/life-cycle.ts';
 import { temporaryMarks, temporaryService } from '../records/temporary.ts';
 import type { ManagerContext } from '../shared-context.ts';
@@ -17,34 +17,32 @@ export class Sweeper {
   readonly #removing = new Set<VmId>();
   /** Since when the host of each VM's task has been down. */
   #downSinceMs = new Map<VmId, number>();
-  #isDue = false;
+  readonly #job: Job;
 
   constructor(context: ManagerContext, activeTasks: ReadonlySet<string>) {
     this.#context = context;
     this.#activeTasks = activeTasks;
-    context.storage.watchMetadata(temporaryService, () => this.#wake());
-    if (temporaryMarks(context.storage).size > 0) this.#wake();
+    const isWanted = () => temporaryMarks(context.storage).size > 0;
+    this.#job = context.jobs.start('temporary-vms', {
+      intervalMs,
+      isWanted,
+      run: () => this.#sweep(),
+    });
+    context.storage.watchMetadata(temporaryService, () => this.#job.wake());
   }
 
   /** One attempt. Resolves with whether the VM is gone. */
   async remove(vm: VmId): Promise<boolean> {
-    const { storage, power, log } = this.#context;
+    const { storage, power } = this.#context;
     if (this.#removing.has(vm)) return false;
     this.#removing.add(vm);
-    try {
+    await this.#job.attempt(vm, async () => {
       // It may be off, or on a dead host. The removal takes the lock, and so fails if the guest still runs.
       await power.stop(vm, true).catch(() => {});
       await removeVm(this.#context, vm);
-    } catch (error) {
-      log.debug(`temporary VM ${vm} is not removed yet: ${asHoldfastError(error).message}`);
-    }
+    });
     this.#removing.delete(vm);
     return storage.vm(vm) === null;
-  }
-
-  #wake(): void {
-    if (!this.#isDue) this.#context.timers.after(intervalMs, () => this.#sweep());
-    this.#isDue = true;
   }
 
   #sweep(): void {
@@ -60,9 +58,7 @@ export class Sweeper {
     const timeoutMs = patienceMs + 2 * intervalMs * online.indexOf(self);
     const before = this.#downSinceMs;
     this.#downSinceMs = new Map();
-    this.#isDue = false;
     for (const [vm, { host, task }] of temporaryMarks(storage)) {
-      this.#wake();
       // The store removes VMs that are half created or half removed.
       if (storage.vm(vm)?.lifecycle !== 'ready') continue;
       if (host === self) {

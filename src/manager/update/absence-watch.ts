@@ -8,31 +8,29 @@ import { progressOf, updateStatusOf } from './status.ts';
 const pollMs = 10_000;
 
 export function watchAbsence(context: HostContext): void {
-  const { self, ha, settings, timers, emit } = context;
-  let isWatching = false;
+  const { self, ha, settings, jobs, emit } = context;
   let reported = '';
 
-  function wake(): void {
-    if (isWatching || settings.get('update') === null) return;
-    isWatching = true;
-    timers.after(pollMs, look);
-  }
-
-  function look(): void {
-    isWatching = false;
+  function look(): 'idle' | undefined {
     const status = updateStatusOf(context);
-    if (status === null || status.current === null) return;
+    if (status === null || status.current === null) return 'idle';
     const { order, state, current, problem } = status;
-    if (isUpdating(state) || state === 'failed') wake();
     const own = progressOf(context, order, current);
-    if (problem === null || problem === own?.problem || ha.master() !== self) return;
     const failure = `${order.id} ${order.attempt} ${current}`;
-    if (failure === reported) return;
-    reported = failure;
-    const step = own?.step ?? 'pending';
-    emit('update.failed', `The update has stopped: ${problem}`, undefined, { step });
+    if (
+      problem !== null &&
+      problem !== own?.problem &&
+      ha.master() === self &&
+      failure !== reported
+    ) {
+      reported = failure;
+      const step = own?.step ?? 'pending';
+      emit('update.failed', `The update has stopped: ${problem}`, undefined, { step });
+    }
+    return isUpdating(state) || state === 'failed' ? undefined : 'idle';
   }
 
-  context.onStop(settings.onChange(wake));
-  wake();
+  const isWanted = () => settings.get('update') !== null;
+  const job = jobs.start('update-absence', { intervalMs: pollMs, isWanted, run: look });
+  settings.onChange(() => job.wake());
 }

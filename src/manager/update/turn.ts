@@ -11,11 +11,11 @@ import {
 } from '../../model/ha/update.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
 import type { AbsenceContext } from './plan.ts';
 import { isLeftInMaintenance, progressOf, type UpdateStatus, updateStatusOf } from './status.ts';
 import { StepRun } from './steps.ts';
-import { TurnLoop } from './turn-loop.ts';
 
 /** For this long a daemon counts as just started. */
 const startMs = 60_000;
@@ -27,7 +27,7 @@ export class UpdateTurn {
   readonly #context: AbsenceContext;
   readonly #downtime: PlannedDowntime;
   readonly #software: HostSoftware;
-  readonly #loop: TurnLoop;
+  readonly #loop: Job;
   #run: StepRun | null = null;
   #faultSinceMs: number | null = null;
 
@@ -35,7 +35,13 @@ export class UpdateTurn {
     this.#context = context;
     this.#downtime = downtime;
     this.#software = software;
-    this.#loop = new TurnLoop(context, 'update', () => this.#advance());
+    this.#loop = context.jobs.start('cluster-update', {
+      intervalMs: 1000,
+      mayFail: true,
+      isWanted: () => context.settings.get('update') !== null,
+      run: async () => ((await this.#advance()) ? undefined : 'idle'),
+    });
+    context.settings.onChange(() => this.#loop.wake());
   }
 
   /** Returns whether to look again without a change of the settings. */
@@ -146,7 +152,7 @@ export class UpdateTurn {
     const { self, settings, clock } = this.#context;
     await settings.set('updateProgress', { ...own, since: clock.wallTime() }, self);
     this.#run = null;
-    this.#loop.hurry();
+    this.#loop.wake(0);
     this.#faultSinceMs = null;
     this.detail = null;
   }

@@ -103,6 +103,8 @@ export const hostReasons = [
   'out-of-descriptors',
   'daemon-crashed',
   'daemon-stalled',
+  'background-job-failing',
+  'optional-work-skipped',
   'storage-unavailable',
   'witness',
   'emulating',

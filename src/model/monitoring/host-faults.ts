@@ -1,4 +1,4 @@
-// The faults of a host's daemon: recent crashes and stalls, and the lack of a writable directory or of file descriptors.
+// The faults of a host's daemon: crashes, stalls, failing jobs, and the lack of a writable directory or of descriptors.
 // The host reports them with its heartbeats, because it may be unable to log them or to serve its own API.
 
 import { action, advise, type Hint } from '../facts/action.ts';
@@ -21,7 +21,16 @@ export interface DescriptorFault {
   readonly isExhausted?: boolean;
 }
 
+export interface FailingJob {
+  readonly job: string;
+  /** Such as `VM web`; empty if the whole job fails. */
+  readonly subject: string;
+  readonly error: string;
+}
+
 export interface HostFaults {
+  readonly failingJobs?: readonly FailingJob[];
+  readonly skipsOptionalWork?: boolean;
   readonly directory?: DirectoryFault;
   readonly descriptors?: DescriptorFault;
   /** Those of the last hour, since the last clean stop. */
@@ -35,7 +44,9 @@ interface FaultText {
     | 'directory-unwritable'
     | 'out-of-descriptors'
     | 'daemon-crashed'
-    | 'daemon-stalled';
+    | 'daemon-stalled'
+    | 'background-job-failing'
+    | 'optional-work-skipped';
   readonly text: string;
   readonly effect: string;
   readonly fix: string;
@@ -78,8 +89,23 @@ function crashFix(host: string, { cause }: Crash): string {
     : `Check the memory and the drives of ${host}. If they are in order, ${report}`;
 }
 
-function daemonTexts(host: string, { crashes, stalls }: HostFaults): FaultText[] {
-  const texts: FaultText[] = [];
+function daemonTexts(host: string, faults: HostFaults): FaultText[] {
+  const { crashes, stalls, failingJobs = [] } = faults;
+  const texts: FaultText[] = failingJobs.map(({ job, subject, error }) => ({
+    code: 'background-job-failing',
+    text: `The background job ${job} of ${host} keeps failing${subject && ` for ${subject}`}: ${error}`,
+    effect: 'The job is retried, and all other work goes on.',
+    fix: `Read the daemon's log on ${host}. If the error has a stack trace, report it with the file from \`holdfast support-bundle\``,
+  }));
+  if (faults.skipsOptionalWork) {
+    texts.push({
+      code: 'optional-work-skipped',
+      text: `The daemon of ${host} runs without its optional work, because it has crashed repeatedly`,
+      effect:
+        'Until then it starts no scheduled backups, standby updates or balancing, and measures no load.',
+      fix: `Remove the cause, then run \`holdfast host prepare-restart && systemctl restart holdfast\` on ${host}`,
+    });
+  }
   const often = (count: number) => `${count === 1 ? '' : ` ${count} times`} in the last hour`;
   if (crashes !== undefined) {
     const { count, last } = crashes;

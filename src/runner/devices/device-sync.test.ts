@@ -3,6 +3,7 @@ import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { newHardware, withCards } from '../../model/vm/hardware.ts';
 import { specOf } from '../../model/vm/vm.ts';
+import { Jobs } from '../../ports/jobs.ts';
 import { activeSpec, changedSpec } from '../../storage/objects/spec-change.ts';
 import { DeviceSync } from './device-sync.ts';
 
@@ -56,8 +57,13 @@ function running() {
     async removeNic() {},
   };
   const events: string[] = [];
+  const log = {
+    debug: events.push.bind(events),
+    info: events.push.bind(events),
+    error: events.push.bind(events),
+  };
   const sync = new DeviceSync(
-    { storage, clock, log: { debug: events.push.bind(events) }, emit: (type) => events.push(type) },
+    { storage, clock, log, jobs: new Jobs({ clock, log }), emit: (type) => events.push(type) },
     {
       vm: { vm: 'web', epoch: 1, name: 'web' },
       devices,

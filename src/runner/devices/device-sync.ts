@@ -11,7 +11,7 @@ import { limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { withCards } from '../../model/vm/hardware.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import { runnerService, startedWithKey, type VmSpec } from '../../model/vm/vm.ts';
-import { atTick, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
@@ -35,7 +35,7 @@ export interface SyncedGuest {
   readonly track: (change: Promise<void>) => Promise<void>;
 }
 
-type Context = Pick<RunnerContext, 'clock' | 'log' | 'emit'> & {
+type Context = Pick<RunnerContext, 'clock' | 'jobs' | 'log' | 'emit'> & {
   readonly storage: Pick<RunnerContext['storage'], 'vm' | 'getMetadata' | 'setMetadata'>;
 };
 
@@ -57,7 +57,13 @@ export class DeviceSync {
     this.#context = context;
     this.#guest = guest;
     this.#rules = new PortRuleSync(context, guest.devices);
-    atTick(context.clock, pollMs, () => void this.#poll());
+    context.jobs.start('guest-devices', {
+      vm: guest.vm.vm,
+      intervalMs: pollMs,
+      atTick: true,
+      mayFail: true,
+      run: () => (guest.isOver() ? 'idle' : this.#poll()),
+    });
   }
 
   /** Returns what the guest has not got, each as a sentence. */
@@ -86,16 +92,10 @@ export class DeviceSync {
   }
 
   async #poll(): Promise<void> {
-    const { storage, clock, log } = this.#context;
-    const { vm, isOver, mustWait } = this.#guest;
-    if (isOver()) return;
+    const { vm, mustWait } = this.#guest;
     await this.syncRules();
-    if (!mustWait() && (storage.vm(vm.vm)?.spec.version ?? 0) !== this.#syncedVersion) {
-      await this.sync(0).catch((error: unknown) => {
-        log.debug(`${vm.name}: cannot change its devices: ${String(error)}`, { vm: vm.vm });
-      });
-    }
-    atTick(clock, pollMs, () => void this.#poll());
+    const version = this.#context.storage.vm(vm.vm)?.spec.version ?? 0;
+    if (!mustWait() && version !== this.#syncedVersion) await this.sync(0);
   }
 
   async #sync(waitMs: number, problems: string[]): Promise<void> {

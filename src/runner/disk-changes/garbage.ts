@@ -27,7 +27,7 @@ export class MoveGarbage {
   sweeps(): Sweepable[] {
     return [
       {
-        what: 'the removal of an unused disk',
+        name: 'unused-disks',
         key: diskMovesKey,
         intervalMs: 10_000,
         isPending: (vm) => this.#hasSpares(vm),

@@ -31,9 +31,17 @@ export async function renewScratchDisks(
 
 /** For a guest that has migrated here, or was adopted. Until its scratch disks are here, it depends on another host. */
 export function gatherScratchDisks(context: RunnerContext, vms: LocalVms, entry: LocalVm): void {
-  const { storage, clock } = context;
-  if (!vms.isCurrent(entry) || vms.isStopping(entry) || entry.isLost) return;
-  if (storage.vm(entry.vm)?.spec.disks.some(isScratch) !== true) return;
-  if (storage.gatherScratchDisks(entry.vm)) return;
-  clock.after(gatherIntervalMs, () => gatherScratchDisks(context, vms, entry));
+  const { storage, jobs } = context;
+  const { vm } = entry;
+  const isDone = (): boolean =>
+    !vms.isCurrent(entry) ||
+    vms.isStopping(entry) ||
+    entry.isLost ||
+    storage.vm(vm)?.spec.disks.some(isScratch) !== true ||
+    storage.gatherScratchDisks(vm);
+  jobs.start(
+    'scratch-disks',
+    { vm, intervalMs: gatherIntervalMs, run: () => isDone() && 'idle' },
+    'now',
+  );
 }

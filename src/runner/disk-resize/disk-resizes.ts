@@ -52,7 +52,7 @@ export class DiskResizes {
     };
     return [
       {
-        what: 'an interrupted resize',
+        name: 'interrupted-resizes',
         key: diskResizeKey,
         intervalMs: 3000,
         isPending: (vm) => pendingResize(storage, vm) !== null,

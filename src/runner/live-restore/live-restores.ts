@@ -10,6 +10,7 @@ import { repositoryProblem } from '../../model/vm/capabilities.ts';
 import { liveRestoreOf, type RestoreSource } from '../../model/vm/snapshot.ts';
 import { restartPriorities, runnerService } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
+import type { Job } from '../../ports/jobs.ts';
 import { knownValues } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { BackupBase, LiveRestorer, UnrestoredDisk } from '../api.ts';
@@ -50,11 +51,17 @@ export class LiveRestores implements LiveRestorer {
   readonly #exports: SourceExports;
   readonly #restores = new Map<VmId, Restore>();
   readonly #filling = new Set<VmId>();
-  #isTicking = false;
+  readonly #job: Job;
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
+    const isWanted = () => this.#restores.size > 0;
+    this.#job = context.jobs.start('live-restores', {
+      intervalMs: tickMs,
+      isWanted,
+      run: (job) => this.#tick(job),
+    });
     this.#exports = new SourceExports(context, (vm, damage) => this.#reportDamage(vm, damage));
   }
 
@@ -99,7 +106,7 @@ export class LiveRestores implements LiveRestorer {
     const { kind, storage } = this.#context;
     if (kind === 'witness') return;
     storage.watchMetadata(runnerService, (vms) => this.#notice(vms));
-    this.#parts.vms.onChange(() => this.#serve());
+    this.#parts.vms.onChange(this.#context.jobs.listener('live-restores', () => this.#serve()));
     this.#notice();
   }
 
@@ -116,32 +123,33 @@ export class LiveRestores implements LiveRestorer {
       this.#restores.set(vm, { source, triedAtMs: clock.now(), isDamageKnown: false });
       void this.#parts.repositoryProbes.known(source);
     }
-    if (this.#restores.size > 0 && !this.#isTicking) void this.#tick();
+    this.#job.wake();
+    this.#serve();
   }
 
-  async #tick(): Promise<void> {
-    const { storage, clock } = this.#context;
+  #tick(job: Job): void {
+    const { self, storage } = this.#context;
     const { vms, repositoryProbes } = this.#parts;
-    for (this.#isTicking = true; this.#restores.size > 0; ) {
-      this.#serve();
-      await pause(clock, tickMs);
-      if (vms.isClosed) return;
-      for (const vm of this.#restores.keys())
-        if (liveRestoreOf(storage.vm(vm)?.spec) === null) this.#forget(vm);
-      repositoryProbes.follow([...this.#restores.values()].map(({ source }) => source));
-      const views = [...this.#restores.keys()].map((vm) => viewOf(this.#context, vm));
-      const rank = ({ vm, spec }: VmView): number =>
-        restartPriorities.indexOf(spec.priority) + (vms.has(vm) ? 0 : restartPriorities.length);
-      for (const view of views.sort((a, b) => rank(a) - rank(b))) {
+    const views = [...this.#restores.keys()].flatMap(
+      (vm) =>
+        job.contain(vm, () => {
+          const view = storage.vm(vm);
+          return liveRestoreOf(view?.spec) === null ? this.#forget(vm) : view;
+        }) ?? [],
+    );
+    repositoryProbes.follow([...this.#restores.values()].map(({ source }) => source));
+    const rank = ({ vm, spec }: VmView): number =>
+      restartPriorities.indexOf(spec.priority) + (vms.has(vm) ? 0 : restartPriorities.length);
+    for (const view of views.sort((a, b) => rank(a) - rank(b))) {
+      job.contain(view.vm, () => {
         const restore = this.#restores.get(view.vm) as Restore;
         this.#excuseGuest(view.vm, restore);
         if (this.#isDue(view, restore)) void this.#attempt(view.vm, restore);
         const { damage } = progressOf(storage, view.vm);
-        if (damage && view.lock.holder === this.#context.self) this.#reportDamage(view.vm, damage);
-      }
+        if (damage && view.lock.holder === self) this.#reportDamage(view.vm, damage);
+      });
     }
     this.#serve();
-    this.#isTicking = false;
   }
 
   #serve(): void {
@@ -184,21 +192,14 @@ export class LiveRestores implements LiveRestorer {
   }
 
   async #attempt(vm: VmId, restore: Restore): Promise<void> {
-    const { clock, log } = this.#context;
-    const { source } = restore;
     this.#filling.add(vm);
-    try {
-      await this.#parts.repositoryProbes.known(source);
-      const hasRun = await this.#parts.snapshots.holdIfIdle(vm, 'liveRestore', (held) =>
-        this.#fill(held),
-      );
-      restore.outcome = hasRun ? 'damaged' : undefined;
-    } catch (error) {
-      const text = `the restore of ${source.backup} will go on later: ${asHoldfastError(error).message}`;
-      log[restore.outcome === 'failed' ? 'debug' : 'warn'](text, { vm });
-      restore.outcome = 'failed';
-    }
-    restore.triedAtMs = clock.now();
+    const hasRun = await this.#job.attempt(vm, async () => {
+      await this.#parts.repositoryProbes.known(restore.source);
+      return this.#parts.snapshots.holdIfIdle(vm, 'liveRestore', (held) => this.#fill(held));
+    });
+    if (hasRun === undefined) restore.outcome = 'failed';
+    else restore.outcome = hasRun ? 'damaged' : undefined;
+    restore.triedAtMs = this.#context.clock.now();
     this.#filling.delete(vm);
   }
 

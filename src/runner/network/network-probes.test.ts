@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { Jobs } from '../../ports/jobs.ts';
 import { NetworkProbes } from './network-probes.ts';
 
 function seededRandom() {
@@ -41,6 +42,7 @@ class Segments {
       mayProbeMtus: () => this.mtu !== undefined,
       timings: { heartbeatIntervalMs: 500, suspectAfterMs: 1500 },
       clock: this.clock,
+      jobs: new Jobs({ clock: this.clock, log: new SilentLog() }),
       random: this.random,
       log: new SilentLog(),
     });

@@ -11,8 +11,9 @@ import type {
 import { isTestBridge } from '../../model/network/private-networks.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import { type Clock } from '../../ports/clock.ts';
 import type { ProbePorts } from '../../ports/hypervisor/probe-ports.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
@@ -32,6 +33,7 @@ export interface NetworkProbesOptions {
   readonly mayProbeMtus: () => boolean;
   readonly timings: Pick<Timings, 'heartbeatIntervalMs' | 'suspectAfterMs'>;
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly random: Random;
   readonly log: Log;
 }
@@ -44,7 +46,7 @@ export class NetworkProbes {
   readonly #used: UsedVlans;
   readonly #probers = new Map<string, MtuProbers>();
   #faults: readonly NetworkFault[] = [];
-  #timer: Timer | null = null;
+  readonly #job: Job;
   #hasMetOthers = false;
   #othersUntilMs = 0;
 
@@ -63,6 +65,8 @@ export class NetworkProbes {
       periodMs: 4 * transitMs,
       timeoutMs: Math.max(2 * transitMs, timings.suspectAfterMs),
     };
+    const spec = { intervalMs: this.#context.periodMs, atTick: true };
+    this.#job = options.jobs.add('network-probes', { ...spec, run: () => this.#probe() });
     network.serve(
       'network.probe',
       ({ bridge, mtu, challenges }, { from }) =>
@@ -97,21 +101,21 @@ export class NetworkProbes {
   }
 
   start(): void {
-    const { clock, bridges, log } = this.#options;
-    this.#timer = atTick(clock, this.#context.periodMs, () => this.start());
+    this.#job.start('now');
+  }
+
+  #probe(): void {
+    const { clock, bridges } = this.#options;
     // A host that is a cluster by itself needs no ports.
     this.#hasMetOthers ||= this.#context.others().length > 0;
     if (clock.now() > this.#othersUntilMs) this.#used.others = [];
     this.#want(this.#used.of(this.#hasMetOthers ? bridges() : []));
-    for (const prober of [...this.#probers.values()].flatMap(({ all }) => all)) {
-      prober
-        .probe(() => this.#collect())
-        .catch((error: unknown) => log.warn(`cannot probe a guest network: ${String(error)}`));
-    }
+    for (const prober of [...this.#probers.values()].flatMap(({ all }) => all))
+      void this.#job.attempt('', () => prober.probe(() => this.#collect()));
   }
 
   stop(): void {
-    this.#timer?.cancel();
+    this.#job.stop();
     this.#want(new Map());
   }
 

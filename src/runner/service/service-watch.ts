@@ -6,9 +6,9 @@ import type { Epoch, VmId } from '../../model/ids.ts';
 import { checkLimits, type ServiceStatus } from '../../model/vm/service-checks.ts';
 import { vmSettings } from '../../model/vm/settings/table.ts';
 import { checkSettingsOf } from '../../model/vm/settings/values.ts';
-import type { Timer } from '../../ports/clock.ts';
 import type { DiskActivity, Guest } from '../../ports/guests.ts';
 import type { CheckOutcome } from '../../ports/hypervisor/service-checks.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LifeCycle } from '../life-cycle.ts';
 import { runChecks } from './check-round.ts';
@@ -26,6 +26,7 @@ interface WatchedVm {
 }
 
 interface Options {
+  readonly vm: VmId;
   readonly entry: () => WatchedVm;
   /** Holdfast itself keeps the guest from answering, so results mean nothing. */
   readonly isHeld: () => boolean;
@@ -40,7 +41,7 @@ export class ServiceWatch {
   readonly #options: Options;
   #settings = checkSettingsOf({});
   #status: ServiceStatus | null = null;
-  #timer: Timer | null = null;
+  readonly #job: Job;
   /** Grows whenever the round under way becomes meaningless. */
   #round = 0;
   #isEnded = false;
@@ -62,6 +63,12 @@ export class ServiceWatch {
     this.#context = context;
     this.#options = options;
     this.#isBooting = isBooting;
+    const intervalMs = () => this.#intervalMs();
+    this.#job = context.jobs.add('service-checks', {
+      vm: options.vm,
+      intervalMs,
+      run: () => this.#poll(),
+    });
   }
 
   /** Null if the VM has no checks. */
@@ -115,7 +122,7 @@ export class ServiceWatch {
   end(): void {
     this.#isEnded = true;
     this.#round += 1;
-    this.#timer?.cancel();
+    this.#job.stop();
   }
 
   /** Returns whether they have changed. */
@@ -142,20 +149,16 @@ export class ServiceWatch {
 
   #startOver(): void {
     this.#round += 1;
-    this.#timer?.cancel();
+    this.#job.stop();
     this.#forgetFailures();
     const isRunning = !this.#isEnded && this.#options.entry().life.is('running');
-    if (this.#status !== null && isRunning) this.#schedule(0);
+    if (this.#status !== null && isRunning) this.#job.start(0);
   }
 
   #forgetFailures(): void {
     this.#streak = null;
     this.#unexcusedSinceMs = null;
     this.#failedForMs = null;
-  }
-
-  #schedule(delayMs: number): void {
-    this.#timer = this.#context.clock.after(delayMs, () => void this.#poll());
   }
 
   async #poll(): Promise<void> {
@@ -174,7 +177,6 @@ export class ServiceWatch {
     else if (outcome.kind === 'passed') this.#passed();
     else this.#notPassed(outcome, begunAtMs);
     this.#decideRestart(disks);
-    this.#schedule(this.#intervalMs());
     if (before !== JSON.stringify([this.#status, this.#failedForMs])) changed();
   }
 

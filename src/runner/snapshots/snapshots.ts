@@ -114,7 +114,7 @@ export class Snapshots implements Snapshotter {
     if (kind === 'witness' || guests.layerFormat === undefined) return [];
     return [
       {
-        what: 'the work on its snapshots',
+        name: 'snapshot-work',
         key: snapshotWorkKey,
         intervalMs: 3000,
         isPending: (vm) => this.#unsettled(vm).length > 0,

@@ -16,7 +16,7 @@ export function unexpectedErrorIn(
   fields: LogFields = {},
 ): string | null {
   const pattern = level === 'error' ? foreignError : mistake;
-  if (pattern.test(message) || fields['isAssertion'] === true) return message;
+  if (pattern.test(message) || fields['isAssertion'] || fields['isUnexpected']) return message;
   const field = Object.values(fields).find((one) => typeof one === 'string' && pattern.test(one));
   return field === undefined ? null : `${message}: ${field}`;
 }

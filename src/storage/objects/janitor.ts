@@ -11,7 +11,8 @@ import {
   type ObjectRecord,
   votingOf,
 } from '../../model/record.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import { type Clock } from '../../ports/clock.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmImages } from '../api/catalog.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
@@ -26,6 +27,7 @@ const retry = { minMs: 1000, maxMs: 60_000 };
 interface JanitorOptions {
   readonly self: HostId;
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly log: Log;
   readonly intervalMs: number;
   readonly directory: Directory;
@@ -42,7 +44,6 @@ export class Janitor {
   /** VMs that some host is creating or removing, and since when this host knows or has paused. */
   readonly #incomplete = new Map<VmId, { sinceMs: number; failures: number }>();
   #mayHaveOrphans = true;
-  #timer: Timer | null = null;
 
   constructor(options: JanitorOptions) {
     this.#options = options;
@@ -51,13 +52,12 @@ export class Janitor {
   }
 
   start(): void {
-    this.#timer = atTick(this.#options.clock, this.#options.intervalMs, () => this.start());
-    this.#removeOrphans();
-    this.#removeIncompleteVms();
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
+    const { jobs, intervalMs } = this.#options;
+    const run = (job: Job): void => {
+      this.#removeOrphans(job);
+      this.#removeIncompleteVms();
+    };
+    jobs.start('garbage-collection', { intervalMs, atTick: true, run }, 'now');
   }
 
   #track(record: ObjectRecord, previous: ObjectRecord | null): void {
@@ -93,16 +93,14 @@ export class Janitor {
     }
   }
 
-  #removeOrphans(): void {
+  #removeOrphans(job: Job): void {
     if (!this.#mayHaveOrphans) return;
     this.#mayHaveOrphans = false;
-    const { log, directory } = this.#options;
+    const { directory } = this.#options;
     for (const { record } of directory.entries()) {
       if (record.kind !== 'disk' || !directory.isRemoved(record.vm)) continue;
       this.#mayHaveOrphans = true;
-      this.#removeOrphan(record)?.catch((error: unknown) => {
-        log.debug(`disk ${record.id} of a removed VM is not removed yet: ${String(error)}`);
-      });
+      void job.attempt(record.vm, () => this.#removeOrphan(record));
     }
   }
 

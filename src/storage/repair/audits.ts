@@ -16,7 +16,8 @@ import {
 } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, settlesWithin, type Timer } from '../../ports/clock.ts';
+import { type Clock, settlesWithin } from '../../ports/clock.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import { type ComponentMessages, type ComponentState, isDamage } from '../block/messages.ts';
 import type { Directory } from '../directory/directory.ts';
@@ -44,6 +45,7 @@ export interface AuditsOptions {
   readonly self: HostId;
   readonly peer: Peer;
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly log: Log;
   readonly timings: Timings;
   readonly directory: Directory;
@@ -65,12 +67,14 @@ export class Audits {
   /** The last reason why each disk could not be converted, so that it is logged once. */
   readonly #failures = new Map<ObjectId, string>();
   readonly #peer: TypedPeer<AuditMessages>;
-  #timer: Timer | null = null;
+  readonly #job: Job;
   #nextPassMs = 0;
-  #isRunning = false;
 
   constructor(options: AuditsOptions) {
     this.#options = options;
+    const intervalMs = () =>
+      Math.min(urgentPeriodMs, Math.max(0, this.#nextPassMs - options.clock.now()));
+    this.#job = options.jobs.add('audits', { intervalMs, run: () => this.#pass() });
     options.directory.onChange(({ id }) => this.#onRecord(id));
     options.retirement.onDue = (record) => this.#announce(record);
     this.#peer = typedPeer(options.peer);
@@ -78,17 +82,16 @@ export class Audits {
   }
 
   start(): void {
-    const { clock, directory } = this.#options;
+    const { clock, jobs, directory } = this.#options;
     for (const { record } of directory.entries()) this.#onRecord(record.id);
-    this.#isRunning = true;
     this.#nextPassMs = clock.now() + Math.min(maxFirstMs, this.#periodMs);
-    this.#schedule();
-    clock.after(ownAfterMs, () => void this.#inspectOwn(this.#allDisks()));
-  }
-
-  stop(): void {
-    this.#isRunning = false;
-    this.#timer?.cancel();
+    this.#job.start();
+    let suspects: readonly ObjectId[] | undefined;
+    const run = async () => {
+      suspects = await this.#inspectOwn(suspects ?? this.#allDisks());
+      return suspects.length === 0 && 'idle';
+    };
+    jobs.start('own-replicas', { intervalMs: urgentPeriodMs, run }, ownAfterMs);
   }
 
   onDue(listener: (record: DiskRecord) => void): void {
@@ -132,19 +135,12 @@ export class Audits {
     if (record === null) this.#due.delete(object);
   }
 
-  #schedule(): void {
-    if (!this.#isRunning) return;
-    const { clock } = this.#options;
-    const waitMs = Math.min(urgentPeriodMs, Math.max(0, this.#nextPassMs - clock.now()));
-    this.#timer = clock.after(waitMs, () => void this.#pass().finally(() => this.#schedule()));
-  }
-
   async #pass(): Promise<void> {
     const { clock, mayConvert } = this.#options;
     const isFull = clock.now() >= this.#nextPassMs;
     if (isFull) this.#nextPassMs = clock.now() + this.#periodMs;
     for (const object of isFull ? this.#allDisks() : mayConvert() ? [...this.#urgent] : []) {
-      if (!this.#isRunning) return;
+      if (this.#job.isStopped) return;
       await this.#checkIfResponsible(object);
     }
   }
@@ -153,20 +149,20 @@ export class Audits {
     const { clock, directory } = this.#options;
     const record = directory.disk(object);
     const vm = record && directory.namespace(record.vm);
-    if (!this.#isRunning || record === null || vm === null || !this.#isResponsible(record, vm))
-      return;
-    await settlesWithin(clock, patienceMs, this.#check(record, vm));
+    if (this.#job.isStopped || record === null || vm === null) return;
+    const check = () => this.#isResponsible(record, vm) && this.#check(record, vm);
+    await settlesWithin(clock, patienceMs, Promise.resolve(this.#job.attempt(vm.vm, check)));
   }
 
   /** Files are often damaged while their host is off, and an operator may stop the next host a minute later. A disk in use
-   * needs no such check: its writer opens the replica again. */
-  async #inspectOwn(objects: readonly ObjectId[]): Promise<void> {
-    const { self, clock, directory, mayConvert, isStoreReachable } = this.#options;
+   * needs no such check: its writer opens the replica again. Returns the disks with damage. */
+  async #inspectOwn(objects: readonly ObjectId[]): Promise<ObjectId[]> {
+    const { self, directory, mayConvert, isStoreReachable } = this.#options;
     const damaged: ObjectId[] = [];
     for (const object of mayConvert() ? objects : []) {
       const record = directory.disk(object);
       const vm = record && directory.namespace(record.vm);
-      if (!this.#isRunning) return;
+      if (this.#job.isStopped) break;
       if (record === null || vm === null || vm.lock.holder !== null || !isSupported(record))
         continue;
       for (const one of components(record.blueprint)) {
@@ -177,7 +173,7 @@ export class Audits {
         if (responsible !== null) this.#peer.send(responsible, 'storage.audit', { object });
       }
     }
-    if (damaged.length > 0) clock.after(urgentPeriodMs, () => void this.#inspectOwn(damaged));
+    return damaged;
   }
 
   #isResponsible(record: DiskRecord, vm: NamespaceRecord): boolean {

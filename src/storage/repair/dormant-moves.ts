@@ -6,45 +6,41 @@ import { replicaCount } from '../../model/policy.ts';
 import type { DiskRecord, ObjectRecord } from '../../model/record.ts';
 import { dormantObjects } from '../../model/snapshots/dependence.ts';
 import { diskName, specOf } from '../../model/vm/vm.ts';
-import type { Timer } from '../../ports/clock.ts';
-import { forEachOf, Rounds } from '../../ports/slices.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
+import { forEachOf } from '../../ports/slices.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported } from '../directory/needs.ts';
 import { hasWork, isDegraded, type SessionOptions } from './offline-session.ts';
 
-type Options = Omit<SessionOptions, 'locks' | 'log'> & { readonly self: HostId };
+type Options = Omit<SessionOptions, 'locks' | 'log'> & {
+  readonly self: HostId;
+  readonly jobs: Jobs;
+};
 
 export class DormantMoves {
   readonly #options: Options;
   /** Disks whose replicas are to move or are moving, and those that have not been closed since. */
   readonly #pending = new Set<ObjectId>();
-  readonly #rounds: Rounds;
-  #timer: Timer | null = null;
-  #isRunning = false;
+  readonly job: Job;
 
   constructor(options: Options) {
     this.#options = options;
-    this.#rounds = new Rounds(options.clock);
+    const check = (object: ObjectId) =>
+      this.job.contain(options.directory.disk(object)?.vm ?? '', () => this.#check(object));
+    this.job = options.jobs.add('dormant-disks', {
+      intervalMs: options.timings.repairIntervalMs,
+      isWanted: () => this.#pending.size > 0,
+      run: (job) => job.inSlices(forEachOf(this.#pending, check)),
+    });
     options.directory.onChange((record) => this.#onRecord(record));
     options.relocations.onWanted((record) => this.#onRecord(record));
     options.audits.onDue((record) => this.#onRecord(record));
   }
 
-  start(): void {
-    this.#isRunning = true;
-    this.#schedule();
-  }
-
-  stop(): void {
-    this.#isRunning = false;
-    this.#timer?.cancel();
-    this.#rounds.stop();
-  }
-
   #onRecord(record: ObjectRecord): void {
     if (record.kind !== 'disk' || !this.#isMoving(record)) return;
     this.#pending.add(record.id);
-    this.#schedule();
+    this.job.wake();
   }
 
   #isMoving(record: DiskRecord): boolean {
@@ -54,16 +50,6 @@ export class DormantMoves {
     const isInRepair =
       this.#pending.has(record.id) && disks.openDisk(record) !== null && isDegraded(record);
     return hasSpare || relocations.hasLeavingReplica(record) || audits.isDue(record) || isInRepair;
-  }
-
-  #schedule(): void {
-    if (!this.#isRunning || this.#pending.size === 0) return;
-    const { clock, timings } = this.#options;
-    this.#timer ??= clock.after(timings.repairIntervalMs, () => {
-      this.#timer = null;
-      this.#rounds.begin(forEachOf(this.#pending, (object) => this.#check(object)));
-      this.#schedule();
-    });
   }
 
   #check(object: ObjectId): void {
@@ -83,6 +69,7 @@ export class DormantMoves {
     if (!objectAccessibility(record, isStoreReachable).accessible) return;
     if (hasWork(this.#options, record)) disks.openDormant(vm, object);
     const open = disks.openDisk(record);
-    if (open !== null && audits.isDue(record) && !open.isDirty) void audits.audit(open);
+    if (open !== null && audits.isDue(record) && !open.isDirty)
+      void this.job.contain(vm.vm, () => audits.audit(open));
   }
 }

@@ -7,7 +7,7 @@
 // closed, and the lock is free a few milliseconds later. Data copied so far is not copied again. If the repairing host
 // dies, others wait for its lease to expire, as always.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
@@ -18,8 +18,8 @@ import {
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
-import { atTick, type Timer } from '../../ports/clock.ts';
-import { flatMapOf, forEachOf, Rounds, type Work } from '../../ports/slices.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
+import { flatMapOf, forEachOf, type Work } from '../../ports/slices.ts';
 import type { BadBlock } from '../block/messages.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported, withDisks } from '../directory/needs.ts';
@@ -45,12 +45,13 @@ const minTurnMs = 15_000;
 
 export interface OfflineRepair {
   start(): void;
-  /** Releases all locks. */
+  /** Call it after the jobs have stopped. Resolves when all locks are released. */
   stop(): Promise<void>;
 }
 
 interface OfflineRepairOptions extends SessionOptions, IdleVmsOptions {
   readonly self: HostId;
+  readonly jobs: Jobs;
   readonly holder: LeaseHolder;
   /** The devices that have free capacity. */
   readonly devicesWithCapacity: () => readonly StoreId[];
@@ -71,7 +72,7 @@ interface Backoff {
 
 export function createOfflineRepair(options: OfflineRepairOptions): OfflineRepair {
   const scheduler = new OfflineScheduler(options);
-  return { start: () => scheduler.poll(), stop: () => scheduler.stop() };
+  return { start: () => void scheduler.job.start('now'), stop: () => scheduler.stop() };
 }
 
 class OfflineScheduler {
@@ -84,15 +85,17 @@ class OfflineScheduler {
   /** When each VM's cooldown ends, in the order of the last attempts. */
   private readonly cooldowns = new Map<VmId, number>();
   private readonly backoffs = new Map<VmId, Backoff>();
-  private readonly rounds: Rounds;
+  readonly job: Job;
   private devicesWithCapacity = '';
-  private timer: Timer | null = null;
-  private isStopped = false;
 
   constructor(options: OfflineRepairOptions) {
     const { directory, locks, holder } = options;
     this.options = options;
-    this.rounds = new Rounds(options.clock);
+    this.job = options.jobs.add('offline-repair', {
+      intervalMs: options.timings.repairIntervalMs,
+      atTick: true,
+      run: (job) => job.inSlices(this.round()),
+    });
     this.idleVms = new IdleVms(options);
     for (const record of directory.namespaces()) this.onRecord(record);
     directory.onChange((record) => this.onRecord(record));
@@ -114,9 +117,6 @@ class OfflineScheduler {
   }
 
   async stop(): Promise<void> {
-    this.isStopped = true;
-    this.timer?.cancel();
-    this.rounds.stop();
     await Promise.all([...this.running.values()].map(({ ended }) => ended));
   }
 
@@ -173,12 +173,6 @@ class OfflineScheduler {
     if (!disksOf(directory, record).some(({ next }) => next)) await this.yieldLock(vm);
   }
 
-  poll(): void {
-    const { clock, timings } = this.options;
-    this.timer = atTick(clock, timings.repairIntervalMs, () => this.poll());
-    this.rounds.begin(this.round());
-  }
-
   private *round(): Work<void> {
     const { cooldowns, pending } = this;
     const { directory, absence } = this.options;
@@ -186,11 +180,12 @@ class OfflineScheduler {
     if (!isAnythingGone && pending.size === 0) return;
     this.devicesWithCapacity = this.options.devicesWithCapacity().join();
     const vms = isAnythingGone ? directory.vmIds() : [...pending];
+    const consider = (vm: VmId) => this.job.contain(vm, () => this.consider(vm));
     const due = yield* this.byDanger(vms.filter((vm) => !cooldowns.has(vm)));
-    yield* forEachOf(due, (vm) => this.consider(vm));
+    yield* forEachOf(due, consider);
     // VMs that were tried before come last, so that those that cannot be repaired do not starve the others.
     yield* forEachOf([...cooldowns.keys()], (vm) => {
-      if (isAnythingGone || pending.has(vm)) this.consider(vm);
+      if (isAnythingGone || pending.has(vm)) consider(vm);
     });
   }
 
@@ -200,12 +195,13 @@ class OfflineScheduler {
     const { directory } = this.options;
     const replicasOf = (disk: DiskRecord): number => this.usableReplicas(disk);
     const isBusy = this.isBusy();
-    const due = yield* flatMapOf(vms, (vm) => {
+    const ifDue = (vm: VmId) => {
       const record = directory.namespace(vm);
       if (record === null || (isBusy && !this.isUrgent(record)) || !this.isDue(record)) return [];
       const disks = disksOf(directory, record).filter((disk) => hasWork(this.options, disk));
       return [{ vm, replicas: Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(replicasOf)) }];
-    });
+    };
+    const due = yield* flatMapOf(vms, (vm) => this.job.contain(vm, () => ifDue(vm)) ?? []);
     return due.sort((a, b) => a.replicas - b.replicas).map(({ vm }) => vm);
   }
 
@@ -272,23 +268,19 @@ class OfflineScheduler {
   }
 
   private begin(vm: NamespaceRecord): void {
-    const { clock, log } = this.options;
-    const session = new OfflineSession(this.options, this.badBlocks, () => this.isStopped);
+    const { clock } = this.options;
+    const session = new OfflineSession(this.options, this.badBlocks, () => this.job.isStopped);
     const { promise: ended, resolve: end } = new Deferred();
     this.running.set(vm.vm, { session, ended });
     this.idleVms.keepIdle(vm);
-    session
-      .run(vm, (current) => this.assertIdle(current))
-      .catch((error: unknown) => {
-        log.debug(`cannot repair ${vm.name} yet: ${asHoldfastError(error).message}`);
-      })
-      .finally(() => {
-        this.running.delete(vm.vm);
-        this.cooldowns.delete(vm.vm);
-        this.cooldowns.set(vm.vm, clock.now() + cooldown.minMs);
-        if (session.epoch !== null && !session.isInterrupted) this.backOff(vm);
-        end();
-      });
+    void this.job.contain(vm.vm, async () => {
+      await this.job.attempt(vm.vm, () => session.run(vm, (current) => this.assertIdle(current)));
+      this.running.delete(vm.vm);
+      this.cooldowns.delete(vm.vm);
+      this.cooldowns.set(vm.vm, clock.now() + cooldown.minMs);
+      end();
+      if (session.epoch !== null && !session.isInterrupted) this.backOff(vm);
+    });
   }
 
   /** A user may have just powered the VM on, or may be removing it. */

@@ -8,6 +8,7 @@ import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { revision } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';
+import { Jobs } from '../../ports/jobs.ts';
 import { createDirectory } from '../directory/directory.ts';
 import { FailingReplicas } from '../disk/failing-replicas.ts';
 import { Exclusions } from '../placement/exclusions.ts';
@@ -35,7 +36,9 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
   const heartbeats = { lastFrom: () => null, onChange() {} };
   const exclusions = new Exclusions({ heartbeats, members: () => [], settings: undefined });
   const none = { placementHosts: () => [], isStoreReachable: () => true, exclusions };
+  const jobs = new Jobs({ clock, log: new SilentLog() });
   const repair = createRepair({
+    jobs,
     ...none,
     openDisks: () => [],
     failingReplicas: new FailingReplicas(clock),
@@ -81,7 +84,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
   repair.start();
   for (const record of records.slice(known)) learn(record);
   await clock.run(2 * timings.repairIntervalMs);
-  repair.stop();
+  jobs.stop();
   return [...new Set(followed)];
 }
 

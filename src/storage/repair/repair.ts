@@ -16,8 +16,10 @@ import {
   type ObjectRecord,
   votersOf,
 } from '../../model/record.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
-import { forEachOf, Rounds, type Work } from '../../ports/slices.ts';
+import { type Clock } from '../../ports/clock.ts';
+import { isBug } from '../../ports/job-failures.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
 import { isSupported } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { RepairObstacles } from '../objects/repair-obstacles.ts';
@@ -46,12 +48,12 @@ export interface Repair {
   /** Whether a step is running for the object. The record does not show a component that is still being created. */
   isStepRunning(object: ObjectId): boolean;
   start(): void;
-  stop(): void;
 }
 
 type RepairOptions = PlanView &
   StepContext & {
     readonly clock: Clock;
+    readonly jobs: Jobs;
     readonly holder: LeaseHolder;
     readonly obstacles: Pick<RepairObstacles, 'note' | 'tell'>;
   };
@@ -73,8 +75,7 @@ export function createRepair(options: RepairOptions): Repair {
   options.relocations.onWanted((record) => scheduler.onRecord(record, record));
   return {
     isStepRunning: (object) => scheduler.isRunning(object),
-    start: () => scheduler.poll(),
-    stop: () => scheduler.stop(),
+    start: () => scheduler.start(),
   };
 }
 
@@ -86,14 +87,11 @@ class RepairScheduler implements RepairStatus {
   private readonly pending = new Set<ObjectId>();
   /** In the order of the last attempts. */
   private readonly backoffs = new Map<ObjectId, Backoff>();
-  private readonly rounds: Rounds;
-  private timer: Timer | null = null;
   /** At the last poll. */
   private stayingHosts: number;
 
   constructor(options: RepairOptions) {
     this.options = options;
-    this.rounds = new Rounds(options.clock);
     this.stayingHosts = options.relocations.stayingHosts();
   }
 
@@ -120,42 +118,43 @@ class RepairScheduler implements RepairStatus {
       pending.add(vm.id);
   }
 
-  poll(): void {
-    const { clock, timings } = this.options;
-    this.timer = atTick(clock, timings.repairIntervalMs, () => this.poll());
+  start(): void {
+    const { jobs, timings } = this.options;
+    const pace = { intervalMs: timings.repairIntervalMs, atTick: true };
+    jobs.start('repair-checks', { ...pace, run: (job) => this.check(job) }, 'now');
+    jobs.start('repair', { ...pace, run: (job) => job.inSlices(this.round(job)) }, 'now');
+  }
+
+  private check(job: Job): void {
     this.checkSites();
     this.checkHosts();
-    this.checkOpenDisks();
+    this.checkOpenDisks(job);
     this.options.obstacles.tell();
-    this.rounds.begin(this.round());
   }
 
   /** Each record is read in the slice that considers it. */
-  private *round(): Work<void> {
+  private *round(job: Job): Work<void> {
+    const consider = (record: ObjectRecord | undefined) =>
+      isRepairable(record) && job.contain(record.vm, () => this.consider(record, job));
     const { backoffs, pending } = this;
     const { directory, absence } = this.options;
     // While nothing is gone, only pending objects can need a step, so the directory is not scanned.
     const isAnythingGone = absence.isAnythingGone();
     if (isAnythingGone) {
       yield* forEachOf(directory.entries(), ({ record }) => {
-        if (!backoffs.has(record.id)) this.consider(record);
+        if (!backoffs.has(record.id)) consider(record);
       });
     } else {
       yield* forEachOf(pending, (object) => {
-        if (!backoffs.has(object)) this.consider(directory.get(object)?.record);
+        if (!backoffs.has(object)) consider(directory.get(object)?.record);
       });
     }
     // Objects whose repair fails come last, so that they do not starve the others.
     yield* forEachOf([...backoffs.keys()], (object) => {
       const record = directory.get(object)?.record;
       if (!isRepairable(record)) backoffs.delete(object);
-      else if (isAnythingGone || pending.has(object)) this.consider(record);
+      else if (isAnythingGone || pending.has(object)) consider(record);
     });
-  }
-
-  stop(): void {
-    this.timer?.cancel();
-    this.rounds.stop();
   }
 
   /**
@@ -199,22 +198,25 @@ class RepairScheduler implements RepairStatus {
     for (const vm of directory.namespaces()) if (vm.lowered) this.onRecord(vm, null);
   }
 
-  private checkOpenDisks(): void {
+  private checkOpenDisks(job: Job): void {
     const { options } = this;
     const open = options.openDisks().flatMap((object) => options.directory.disk(object) ?? []);
     options.layoutChange.watchSpace(open);
-    for (const record of open) {
-      const all = components(record.blueprint);
-      const isLost = (one: Component) =>
-        keepsFailing(options, record, one) || options.layoutChange.isCrowdedOut(record, one);
-      if (all.some(isLost)) this.pending.add(record.id);
-      else this.reportFailing(record);
-      if (options.layoutChange.hasSlowReplica(record)) this.pending.add(record.id);
-      // An idle disk does not notice that a replica is unreachable, and would keep it in the in-sync set.
-      const isUnreachable = ({ id, host, store }: Component) =>
-        record.inSync.includes(id) && !options.isStoreReachable(host, store);
-      if (all.some(isUnreachable)) options.layoutChange.probeReplicas(record);
-    }
+    for (const record of open) job.contain(record.vm, () => this.checkOpenDisk(record));
+  }
+
+  private checkOpenDisk(record: DiskRecord): void {
+    const { options } = this;
+    const all = components(record.blueprint);
+    const isLost = (one: Component) =>
+      keepsFailing(options, record, one) || options.layoutChange.isCrowdedOut(record, one);
+    if (all.some(isLost)) this.pending.add(record.id);
+    else this.reportFailing(record);
+    if (options.layoutChange.hasSlowReplica(record)) this.pending.add(record.id);
+    // An idle disk does not notice that a replica is unreachable, and would keep it in the in-sync set.
+    const isUnreachable = ({ id, host, store }: Component) =>
+      record.inSync.includes(id) && !options.isStoreReachable(host, store);
+    if (all.some(isUnreachable)) options.layoutChange.probeReplicas(record);
   }
 
   /** For the time before a replica whose resyncs fail is given up. */
@@ -232,9 +234,8 @@ class RepairScheduler implements RepairStatus {
   }
 
   /** Starts the object's next step if this host is responsible and has a free slot. */
-  private consider(record: ObjectRecord | undefined): void {
+  private consider(record: RepairableRecord, job: Job): void {
     const { options, running } = this;
-    if (!isRepairable(record)) return;
     if (running.has(record.id) || (this.isFull(true) && this.isFull(false))) return;
     const vm = record.kind === 'namespace' ? record : options.directory.namespace(record.vm);
     if (vm === null || vm.lifecycle !== 'ready' || !this.isResponsible(vm)) return;
@@ -250,12 +251,17 @@ class RepairScheduler implements RepairStatus {
     const isLong = isLongStep(record, step);
     if (this.isFull(isLong)) return;
     running.set(record.id, isLong);
-    runStep(options, record, vm, step)
-      .then(
-        () => this.onSuccess(record.id, step),
-        (error: unknown) => this.onFailure(record, vm, step, options.exclusions.explained(error)),
-      )
-      .finally(() => running.delete(record.id));
+    const attempt = () =>
+      runStep(options, record, vm, step)
+        .then(
+          () => this.onSuccess(record.id, step),
+          (error: unknown) => {
+            this.onFailure(record, vm, step, options.exclusions.explained(error));
+            if (isBug(error)) throw error;
+          },
+        )
+        .finally(() => running.delete(record.id));
+    void job.contain(record.vm, attempt);
   }
 
   /** Whether all slots for long steps, or for short ones, are taken. A step with an unknown outcome ends only when the

@@ -11,6 +11,7 @@ import { mappedList } from '../../model/primitives/mapped-list.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
@@ -32,6 +33,8 @@ import { type StoreMember } from '../objects/host-views.ts';
 export interface StoreOptions extends DeviceOptions {
   readonly peer: Peer;
   readonly clock: Clock;
+  /** Runs repair. Absent: the store has a runner of its own. */
+  readonly jobs?: Jobs;
   readonly random: Random;
   readonly log: Log;
   readonly probe: Probe;
@@ -108,6 +111,7 @@ export async function openLocalState(options: StoreOptions) {
     self,
     peer,
     clock,
+    jobs: options.jobs ?? new Jobs({ clock, log }),
     random,
     log,
     probe,

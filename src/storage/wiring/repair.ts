@@ -41,6 +41,7 @@ export function addRepair(parts: WithVmObjects) {
   const relocation = createRelocation({
     ...view,
     clock,
+    jobs: parts.jobs,
     timings,
     peer: typedPeer<RelocationMessages>(peer),
     log: log.child('balance'),
@@ -166,6 +167,7 @@ function wireRepair(
     ...view,
     self,
     clock,
+    jobs: parts.jobs,
     timings,
     emit,
     holder,

@@ -16,11 +16,10 @@ import {
   wasPlannedByFastClock,
 } from '../../../model/backup/schedule.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
-import { asHoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
-import type { Timer } from '../../../ports/clock.ts';
-import { filterOf, forEachOf, inSlices, type Work } from '../../../ports/slices.ts';
+import type { Job } from '../../../ports/jobs.ts';
+import { filterOf, forEachOf, type Work } from '../../../ports/slices.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { compareTexts } from '../../name-order.ts';
 import { findCovered } from '../../records/backup-jobs.ts';
@@ -62,9 +61,7 @@ export class Scheduler {
   readonly #unconfirmed = new Map<string, ScheduledRun>();
   /** Since when this host has been on duty beside the run of another, by VM and run. */
   #foreignSinceMs = new Map<string, number>();
-  #timer: Timer | null = null;
-  #isWaking = false;
-  #isPolling = false;
+  readonly #job: Job;
 
   constructor(context: ScheduleContext, summaries: JobSummaries) {
     this.#context = context;
@@ -72,6 +69,11 @@ export class Scheduler {
     this.#checks = new ScheduledChecks(context);
     this.#slots = new JobSlots(context, () => this.#wake());
     this.#summaries = summaries;
+    this.#job = context.jobs.add('backup-schedules', {
+      intervalMs: pollIntervalMs,
+      isOptional: true,
+      run: (job) => job.inSlices(this.#review()),
+    });
   }
 
   start(): void {
@@ -85,37 +87,25 @@ export class Scheduler {
   }
 
   #wake(): void {
-    if (this.#isWaking) return;
-    this.#isWaking = true;
-    this.#timer?.cancel();
-    this.#timer = this.#context.timers.after(wakeAfterMs, () => this.#poll());
-  }
-
-  #poll(): void {
-    const { clock, log } = this.#context;
-    this.#isWaking = false;
-    if (this.#isPolling) return this.#wake();
-    this.#isPolling = true;
-    inSlices(clock, this.#review())
-      .catch((error: unknown) => log.error(`cannot review the backup schedules: ${String(error)}`))
-      .finally(() => (this.#isPolling = false));
+    if (this.#job.isStopped) this.#job.start(wakeAfterMs);
+    else this.#job.wake(wakeAfterMs);
   }
 
   /** A job may cover thousands of VMs. What has changed meanwhile is safe, because each step is a compare-and-swap. */
-  *#review(): Work<void> {
-    const { clock, upSinceMs, upgrade, isStopping } = this.#context;
+  *#review(): Work<unknown> {
+    const { clock, upSinceMs, upgrade } = this.#context;
     const jobs = yield* findCovered(this.#context);
     const all = withJobs(ownSchedules(this.#context), jobs);
-    if (all.length === 0 && jobs.length === 0) return;
-    if (!this.#isWaking)
-      this.#timer = this.#context.timers.after(pollIntervalMs, () => this.#poll());
-    if (!upgrade.has('backupSchedule') || clock.now() - upSinceMs() < settleMs) return;
-    yield* this.#visit(all);
-    if (!isStopping()) this.#summaries.visit(jobs);
+    if (all.length === 0 && jobs.length === 0) return 'idle';
+    if (upgrade.has('backupSchedule') && clock.now() - upSinceMs() >= settleMs) {
+      yield* this.#visit(all);
+      this.#summaries.visit(jobs);
+    }
+    return undefined;
   }
 
   *#visit(all: readonly VmSchedule[]): Work<void> {
-    const { storage, clock, log, isStopping } = this.#context;
+    const { storage, clock } = this.#context;
     const now = clock.wallTime();
     const pending = (yield* filterOf(all, ({ schedule }) => needsStep(schedule, now))).sort(inTurn);
     const foreignBefore = this.#foreignSinceMs;
@@ -123,11 +113,10 @@ export class Scheduler {
     if (pending.length === 0) return;
     const isResponsible = responsibility(this.#context);
     yield* forEachOf(pending, ({ vm, schedule }) => {
-      const view = isStopping() ? null : storage.vm(vm);
-      if (view === null || view.spec.standby !== undefined || !isResponsible(view)) return;
-      this.#step(view, schedule, foreignBefore).catch((error: unknown) => {
-        const { message } = asHoldfastError(error);
-        log.debug(`backup schedule ${schedule.name} of VM ${view.name} waits: ${message}`);
+      void this.#job.attempt(vm, () => {
+        const view = storage.vm(vm);
+        if (view === null || view.spec.standby !== undefined || !isResponsible(view)) return;
+        return this.#step(view, schedule, foreignBefore);
       });
     });
   }

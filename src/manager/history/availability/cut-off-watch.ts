@@ -14,11 +14,10 @@ function neededVersion(addresses: readonly string[]): 4 | 6 {
 }
 
 export function watchCutOffGuests(context: HostContext): void {
-  const { clock, timers, runner, storage, emit } = context;
+  const { clock, jobs, runner, storage, emit } = context;
   let known = new Map<VmId, { readonly sinceMs: number; isReported: boolean }>();
 
   function poll(): void {
-    timers.atTick(pollMs, poll);
     const offer = runner.offer();
     if (known.size === 0 && !offer?.networkFaults?.length) return;
     const before = known;
@@ -43,5 +42,5 @@ export function watchCutOffGuests(context: HostContext): void {
     }
   }
 
-  timers.atTick(pollMs, poll);
+  jobs.start('cut-off-guests', { intervalMs: pollMs, atTick: true, run: poll });
 }

@@ -4,6 +4,7 @@ import type { StoreId } from '../../../model/ids.ts';
 import { type LoadRange, loadRanges } from '../../../model/monitoring/load-ranges.ts';
 import { settledTime, within } from '../../../ports/clock.ts';
 import type { LoadCounters } from '../../../ports/hypervisor/load.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import type { RunningVm } from '../../../runner/api.ts';
 import type { LoadSample } from '../../../schema/monitoring/stats.ts';
 import type { HostContext } from '../../context/host.ts';
@@ -42,7 +43,8 @@ export class LoadSampler {
       .open(startedAt)
       .then(() => this.#reportStart(startedAt))
       .catch((error: unknown) => this.#warn(error));
-    context.timers.atTick(intervalMs, () => this.#tick());
+    const run = (job: Job) => this.#tick(job);
+    context.jobs.start('load-statistics', { intervalMs, atTick: true, isOptional: true, run });
     context.onStop(async () => {
       if (load !== undefined) await within(clock, lastSaveMs, this.#save());
     });
@@ -70,9 +72,8 @@ export class LoadSampler {
     });
   }
 
-  #tick(): void {
+  #tick(job: Job): void {
     const { runner, load } = this.#context;
-    this.#context.timers.atTick(intervalMs, () => this.#tick());
     if (++this.#ticks % ticksPerSave === 0) void this.#save();
     const before = this.#sources;
     this.#sources = new Map();
@@ -80,15 +81,15 @@ export class LoadSampler {
       const known = before.get(id);
       const source = known?.epoch === epoch ? known : { epoch, last: null, isReading: false };
       this.#sources.set(id, source);
-      if (!source.isReading) void this.#sample(id, source, read);
+      if (!source.isReading) void job.contain(id, () => this.#sample(id, source, read));
     };
     if (load !== undefined) sample(machineSeries, 0, load.counters);
     for (const guest of runner.running())
       sample(guest.vm, guest.epoch, () => this.#countersOf(guest));
-    this.#sampleDevices();
+    this.#sampleDevices(job);
   }
 
-  #sampleDevices(): void {
+  #sampleDevices(job: Job): void {
     const { self, storage } = this.#context;
     const before = this.#meters;
     this.#meters = new Map();
@@ -97,15 +98,14 @@ export class LoadSampler {
       if (store === null || problem !== null) continue;
       const meter = before.get(store) ?? new SpaceMeter(this.#context, this.#archive, store);
       this.#meters.set(store, meter);
-      void meter.sample(device);
+      void job.contain(device.name, () => meter.sample(device));
     }
   }
 
   async #sample(id: string, source: Source, read: () => Promise<LoadCounters>): Promise<void> {
     const { clock } = this.#context;
     source.isReading = true;
-    const counters = await read();
-    source.isReading = false;
+    const counters = await read().finally(() => (source.isReading = false));
     const { last } = source;
     const atMs = clock.now();
     source.last = { atMs, counters };

@@ -6,7 +6,8 @@ import type { HostId } from '../../../model/ids.ts';
 import type { DriveModel } from '../../../model/monitoring/host-system.ts';
 import { qualificationLimits } from '../../../model/qualification/steps.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
-import { inTime, type Timer } from '../../../ports/clock.ts';
+import { inTime } from '../../../ports/clock.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import type { MachineTests } from '../../../ports/machine-tests.ts';
 import type { DeviceView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
@@ -29,10 +30,18 @@ export class Participant {
   readonly #runs = new Map<string, number>();
   /** By run: the devices that were away at the last attempt to remove its files. */
   readonly #missed = new Map<string, string>();
-  #sweep: Timer | null = null;
+  readonly #sweep: Job;
 
   constructor(context: HostContext, tests: MachineTests) {
     this.#context = context;
+    this.#sweep = context.jobs.start('qualification-cleanup', {
+      intervalMs: sweepMs,
+      isWanted: () => this.#runs.size > 0,
+      run: (job) =>
+        Promise.all(
+          [...this.#runs].map((run) => job.attempt('', () => this.#removeIfOver(...run))),
+        ),
+    });
     this.#tests = tests;
     this.#network = new AnyNetwork(context.peers);
     this.#files = new PowerFiles(context, tests);
@@ -103,16 +112,9 @@ export class Participant {
   }
 
   #remember(run: string): void {
-    const { clock, timers } = this.#context;
+    const { clock } = this.#context;
     if (!this.#runs.has(run)) this.#runs.set(run, clock.now());
-    if (this.#sweep !== null) return;
-    this.#sweep = timers.after(sweepMs, () => {
-      const sweeps = [...this.#runs].map((entry) => this.#removeIfOver(...entry));
-      void Promise.allSettled(sweeps).then(() => {
-        this.#sweep = null;
-        for (const left of this.#runs.keys()) this.#remember(left);
-      });
-    });
+    this.#sweep.wake();
   }
 
   async #removeIfOver(run: string, sinceMs: number): Promise<void> {

@@ -16,7 +16,8 @@ import {
   standbyService,
 } from '../../../model/standby/standby.ts';
 import { type StandbySettings } from '../../../model/vm/standby-mark.ts';
-import { pause, type Timer } from '../../../ports/clock.ts';
+import { pause } from '../../../ports/clock.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { responsibility } from '../../backup/schedules/duty.ts';
 import { knownHandover, noteSeen } from '../../records/ownership.ts';
@@ -49,13 +50,17 @@ export class Follower {
   /** By origin: why the last first copy has failed. */
   readonly #failures = new Map<string, string>();
   #ticks = 0;
-  #timer: Timer | null = null;
 
   constructor(context: StandbyContext) {
     this.#context = context;
-    context.storage.watchMetadata(standbyService, () => this.#wake());
-    context.settings.onChange(() => this.#wake());
-    this.#wake();
+    const job = context.jobs.start('standby-updates', {
+      intervalMs: tickMs,
+      isOptional: true,
+      isWanted: () => markedVms(context).length + context.settings.all('standbyTag').size > 0,
+      run: (job) => this.#tick(job),
+    });
+    context.storage.watchMetadata(standbyService, () => job.wake());
+    context.settings.onChange(() => job.wake());
   }
 
   /** Applies the newest backup now, on this host. It waits for whoever else works on the VM. */
@@ -113,19 +118,9 @@ export class Follower {
     }
   }
 
-  #wake(): void {
-    const { settings, clock, timers } = this.#context;
-    if (this.#timer !== null) return;
-    if (markedVms(this.#context).length + settings.all('standbyTag').size === 0) return;
-    this.#timer = timers.after(tickMs, () => {
-      this.#timer = null;
-      this.#wake();
-      if (clock.now() - this.#context.upSinceMs() >= settleMs) this.#tick();
-    });
-  }
-
-  #tick(): void {
+  #tick(job: Job): void {
     const context = this.#context;
+    if (context.clock.now() - context.upSinceMs() < settleMs) return;
     const isResponsible = responsibility(context);
     const listings = new Map<string, Promise<Listing>>();
     this.#ticks += 1;
@@ -139,11 +134,7 @@ export class Follower {
       const listing = listings.get(repository) ?? context.listings.read({ path: repository });
       listings.set(repository, listing);
       this.#busy.add(key);
-      void work(listing)
-        .catch((error: unknown) =>
-          context.log.debug(`standby ${key} waits: ${asHoldfastError(error).message}`),
-        )
-        .finally(() => this.#busy.delete(key));
+      void job.attempt(key, () => work(listing).finally(() => this.#busy.delete(key)));
     };
     for (const view of standbyViews(context).filter(isResponsible)) {
       if (view.accessible.accessible)

@@ -9,7 +9,8 @@ import { scheduleService } from '../../../model/backup/schedule.ts';
 import { statusIn } from '../../../model/backup/status.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
-import { settlesWithin, type Timer } from '../../../ports/clock.ts';
+import { settlesWithin } from '../../../ports/clock.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import type { StartOptions } from '../../../runner/api.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { responsibility } from '../../backup/schedules/duty.ts';
@@ -49,7 +50,7 @@ export class TakeoverWatch {
   readonly #named = new Set<string>();
   /** By VM and repository: those that have got an entry which is still owed to another. */
   readonly #told = new Set<string>();
-  #timer: Timer | null = null;
+  readonly #job: Job;
 
   constructor(context: ManagerContext) {
     this.#context = context;
@@ -57,9 +58,14 @@ export class TakeoverWatch {
     context.storage.watchMetadata(scheduleService, (vms) => this.#onChange(vms));
     this.#newRepositories();
     context.settings.onChange(() => {
-      for (const at of this.#newRepositories()) void this.#examine(at);
+      for (const at of this.#newRepositories()) void this.#job.contain('', () => this.#examine(at));
     });
-    this.#retryOwed();
+    const isWanted = () => this.#owing().length > 0;
+    this.#job = context.jobs.start('owed-handovers', {
+      intervalMs: retryMs,
+      isWanted,
+      run: () => this.#settleAll(),
+    });
   }
 
   /** Brings the VM's record and the log in step, and resolves with the log's last entry and the lineage's. Rejects if the
@@ -128,7 +134,7 @@ export class TakeoverWatch {
   }
 
   #onChange(vms: readonly VmId[]): void {
-    this.#retryOwed(vms);
+    if (this.#owing(vms).length > 0) this.#job.wake();
     for (const [vm, { repositories }] of readStatuses(this.#context, vms)) {
       const backup = repositories.at(-1)?.newest?.id;
       const view = this.#context.storage.vm(vm);
@@ -196,11 +202,6 @@ export class TakeoverWatch {
     );
   }
 
-  #retryOwed(changed?: readonly VmId[]): void {
-    if (this.#timer !== null || this.#owing(changed).length === 0) return;
-    this.#timer = this.#context.timers.after(retryMs, () => void this.#settleAll());
-  }
-
   /** A repository that replaces a lost one gets the entry before the VM's first backup, which may take hours. */
   async #tellSuccessors(view: VmView): Promise<void> {
     const now = ownershipOf(this.#context, view.vm);
@@ -223,23 +224,21 @@ export class TakeoverWatch {
 
   async #settleAll(): Promise<void> {
     const views = this.#owing().filter(responsibility(this.#context));
-    for (const view of views) await this.#tellSuccessors(view);
+    for (const view of views) await this.#job.contain(view.vm, () => this.#tellSuccessors(view));
     // A repository that hangs is waited for once.
     const silent = new Set<string | undefined>();
-    for (const { vm, name } of views) {
+    for (const { vm } of views) {
       const now = ownershipOf(this.#context, vm);
       const id = (now && creditorOf(vm, now))?.id;
       if (this.#context.isStopping()) return;
       if (silent.has(id)) continue;
-      await this.settle(vm).catch((error: unknown) => {
-        if (isError(error, 'timeout')) silent.add(id);
-        this.#context.log.debug(
-          `the promotion of ${name} is not in its repository yet: ${String(error)}`,
-        );
-      });
+      await this.#job.attempt(vm, () =>
+        this.settle(vm).catch((error: unknown) => {
+          if (isError(error, 'timeout')) silent.add(id);
+          throw error;
+        }),
+      );
     }
-    this.#timer = null;
-    this.#retryOwed();
   }
 }
 

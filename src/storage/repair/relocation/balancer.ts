@@ -7,7 +7,7 @@ import type { HostId, ObjectId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
 import { components, type DiskRecord } from '../../../model/record.ts';
 import { isDisarmed } from '../../../model/settings/settings.ts';
-import { pause, type Timer } from '../../../ports/clock.ts';
+import { pause } from '../../../ports/clock.ts';
 import { flatMapOf, inSlices, type Work } from '../../../ports/slices.ts';
 import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
 import { isSupported } from '../../directory/needs.ts';
@@ -34,8 +34,6 @@ export class Balancer {
   /** The automatic mode leaves a disk alone for `repairDelay` after its relocation has failed. */
   readonly #failedAtMs = new Map<ObjectId, number>();
   #steady = { devices: '', sinceMs: 0 };
-  #timer: Timer | null = null;
-  #isStopped = false;
 
   constructor(context: RelocationContext) {
     const { peer, clock, relocations } = context;
@@ -51,13 +49,19 @@ export class Balancer {
   }
 
   start(): void {
-    this.#context.settings?.onChange(() => this.#schedule());
-    this.#schedule();
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    const { settings, jobs, timings } = this.#context;
+    const isWanted = (): boolean => {
+      const isOn = settings?.get('balancing')?.disks === true;
+      if (!isOn) this.#steady = { devices: '', sinceMs: 0 };
+      return isOn;
+    };
+    const job = jobs.start('disk-balancing', {
+      intervalMs: Math.max(timings.repairIntervalMs, timings.repairDelayMs * pauseShare),
+      isOptional: true,
+      isWanted,
+      run: (job) => job.inSlices(this.#automaticRun()),
+    });
+    settings?.onChange(() => job.wake());
   }
 
   async request(request: BalanceRequest): Promise<DiskBalance> {
@@ -87,23 +91,6 @@ export class Balancer {
     return { moves, isRunning: this.#queue.length > 0, blocker, error: this.#error };
   }
 
-  /** No timer runs while the automatic mode is off. */
-  #schedule(): void {
-    const { settings, clock, timings } = this.#context;
-    if (this.#timer !== null || this.#isStopped) return;
-    if (settings?.get('balancing')?.disks !== true) {
-      this.#steady = { devices: '', sinceMs: 0 };
-      return;
-    }
-    const pauseMs = Math.max(timings.repairIntervalMs, timings.repairDelayMs * pauseShare);
-    this.#timer = clock.after(pauseMs, () => {
-      void inSlices(clock, this.#automaticRun()).then(() => {
-        this.#timer = null;
-        this.#schedule();
-      });
-    });
-  }
-
   *#automaticRun(): Work<Promise<void>> {
     const { settings, clock, timings, peer, placementHosts } = this.#context;
     const nowMs = clock.now();
@@ -116,7 +103,6 @@ export class Balancer {
       if (nowMs - atMs >= timings.repairDelayMs) this.#failedAtMs.delete(disk);
     }
     const isDue = (): boolean =>
-      !this.#isStopped &&
       settings?.get('balancing')?.disks === true &&
       !isDisarmed(settings, clock.wallTime()) &&
       this.#coordinator() === peer.self &&
@@ -175,7 +161,7 @@ export class Balancer {
       } catch (error) {
         this.#error = `${relocation.disk} was not moved to ${relocation.to}: ${asHoldfastError(error).message}`;
         this.#failedAtMs.set(order.disk, this.#context.clock.now());
-        if (!this.#isStopped) this.#context.log.warn(this.#error);
+        if (!this.#context.jobs.isStopped) this.#context.log.warn(this.#error);
         break;
       }
     }
@@ -189,7 +175,8 @@ export class Balancer {
     await peer.ask(host, 'storage.moveReplica', order, timings.componentTimeoutMs);
     for (let endedPolls = 0; endedPolls < lagPolls; ) {
       await pause(clock, timings.repairIntervalMs / 2);
-      if (this.#isStopped) throw new HoldfastError('stopped', 'the daemon is stopping');
+      if (this.#context.jobs.isStopped)
+        throw new HoldfastError('stopped', 'the daemon is stopping');
       const record = directory.disk(disk);
       if (record === null) return;
       const hasLeft = components(record.blueprint).every(({ id }) => !from.includes(id));

@@ -5,6 +5,7 @@ import type { Timings } from '../../../model/limits.ts';
 import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import type { TypedPeer } from '../../../peer/typed-peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
+import type { Jobs } from '../../../ports/jobs.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { PlacementHost } from '../../placement/placement.ts';
 import type { ClusterView } from '../targets.ts';
@@ -13,6 +14,7 @@ import type { RelocationMessages } from './messages.ts';
 export interface RelocationContext extends ClusterView {
   readonly peer: TypedPeer<RelocationMessages>;
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly timings: Timings;
   readonly log: Log;
   /** See `HostViews.workingHosts`. */

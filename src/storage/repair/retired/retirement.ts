@@ -10,9 +10,9 @@ import {
   type DiskRecord,
   type ObjectRecord,
 } from '../../../model/record.ts';
-import type { Timer } from '../../../ports/clock.ts';
+import type { Job, Jobs } from '../../../ports/jobs.ts';
 import type { Log } from '../../../ports/log.ts';
-import { forEachOf, Rounds, type Work } from '../../../ports/slices.ts';
+import { forEachOf, type Work } from '../../../ports/slices.ts';
 import { objectAccessibility } from '../../directory/accessibility.ts';
 import { isSupported } from '../../directory/needs.ts';
 import type { OpenDisk, RetiredReview } from '../../disk/open-disk.ts';
@@ -22,6 +22,7 @@ import { RetiredSpace, type RetiredSpaceOptions } from './retired-space.ts';
 
 interface RetirementOptions extends ReinstatementOptions, RetiredSpaceOptions {
   readonly log: Log;
+  readonly jobs: Jobs;
   readonly disks: Pick<ServedDisks, 'openDisk'>;
   readonly isMember: (host: HostId) => boolean;
 }
@@ -32,33 +33,29 @@ export class Retirement {
   readonly #options: RetirementOptions;
   readonly #space: RetiredSpace;
   readonly #reinstatement: Reinstatement;
-  readonly #rounds: Rounds;
+  readonly #job: Job;
   readonly #watched = new Set<ObjectId>();
   readonly #reviews = new WeakMap<OpenDisk, Promise<void>>();
   /** For each disk, the unreadable blocks and the retired replicas that were last searched for them. */
   readonly #searched = new Map<ObjectId, string>();
   /** Open disks whose writers may still keep marks for a replica that has been released. */
   readonly #outdated = new WeakSet<OpenDisk>();
-  #timer: Timer | null = null;
-  #isRunning = false;
 
   constructor(options: RetirementOptions) {
     this.#options = options;
     this.#space = new RetiredSpace(options);
     this.#reinstatement = new Reinstatement(options);
-    this.#rounds = new Rounds(options.clock);
+    this.#job = options.jobs.add('retired-replicas', {
+      intervalMs: options.timings.repairIntervalMs,
+      isWanted: () => this.#watched.size > 0,
+      run: (job) => job.inSlices(this.#round(job)),
+    });
     options.directory.onChange((record, previous) => this.#onRecord(record, previous));
   }
 
   start(): void {
-    this.#isRunning = true;
+    this.#job.start();
     for (const { record } of this.#options.directory.entries()) this.#onRecord(record, null);
-  }
-
-  stop(): void {
-    this.#isRunning = false;
-    this.#timer?.cancel();
-    this.#rounds.stop();
   }
 
   /** Whether a review could release a replica or restore a block now. */
@@ -117,21 +114,12 @@ export class Retirement {
     if (open !== null && isTracking(previous) && !isTracking(record)) this.#outdated.add(open);
     this.#watched.add(record.id);
     // A move frees its space without waiting for the next poll. The writer needs a moment to take in its own change.
-    if (open !== null && this.isDue(record)) clock.after(10, () => void this.review(open));
-    this.#schedule();
+    if (open !== null && this.isDue(record))
+      clock.after(10, () => void this.#job.contain(record.vm, () => this.review(open)));
+    this.#job.wake();
   }
 
-  #schedule(): void {
-    if (!this.#isRunning || this.#watched.size === 0) return;
-    const { clock, timings } = this.#options;
-    this.#timer ??= clock.after(timings.repairIntervalMs, () => {
-      this.#timer = null;
-      this.#rounds.begin(this.#round());
-      this.#schedule();
-    });
-  }
-
-  *#round(): Work<void> {
+  *#round(job: Job): Work<void> {
     const { directory, disks } = this.#options;
     const records: DiskRecord[] = [];
     yield* forEachOf(this.#watched, (object) => {
@@ -141,11 +129,13 @@ export class Retirement {
       if (!isWatched(record) && !(open !== null && this.#outdated.has(open)))
         return this.#forget(object);
       records.push(record);
-      if (open !== null) void this.review(open);
-      else if (this.isDue(record)) this.onDue(record);
-      this.#reinstatement.consider(record)?.catch((error: unknown) => this.#logFailure(error));
+      void job.attempt(record.vm, () => {
+        if (open !== null) void this.review(open);
+        else if (this.isDue(record)) this.onDue(record);
+        return this.#reinstatement.consider(record);
+      });
     });
-    this.#space.relieve(records).catch((error: unknown) => this.#logFailure(error));
+    void job.attempt('', () => this.#space.relieve(records));
   }
 
   #forget(object: ObjectId): void {
