@@ -113,6 +113,16 @@ groups:
           runbook: >-
             Check whether the host swaps, or has too few free CPUs. `holdfast events --type host.stalled` lists the stalls.
 
+      - alert: HoldfastBackgroundJobFailing
+        expr: max by (job, host) (holdfast_host_job_failing) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A background job of {{ $labels.host }} keeps failing
+          runbook: >-
+            `holdfast host why {{ $labels.host }}` names the job, the VM and the error.
+
       - alert: HoldfastDaemonSlow
         expr: holdfast_event_loop_delay_max_seconds > 0.5
         for: 10m
@@ -455,7 +465,7 @@ groups:
 
       - alert: HoldfastClusterWarning
         expr: |
-          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|directory-unwritable|out-of-descriptors|store-failed|device-loses-writes|path-black-hole|host-emulating|host-lacks-cpu|qemu-defect|storage-unavailable|storage-unreachable|vm-hung|vm-panicked|vm-frozen|vm-out-of-space|vm-lacks-device|vm-path-lost|vm-watchdog-off|vm-service-failing|vm-service-unknown|vm-not-redundant|vm-breaks-rule|vm-duplicate-identity|ca-key|reserve-broken"}) == 1
+          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|directory-unwritable|out-of-descriptors|optional-work-skipped|store-failed|device-loses-writes|path-black-hole|host-emulating|host-lacks-cpu|qemu-defect|storage-unavailable|storage-unreachable|vm-hung|vm-panicked|vm-frozen|vm-out-of-space|vm-lacks-device|vm-path-lost|vm-watchdog-off|vm-service-failing|vm-service-unknown|vm-not-redundant|vm-breaks-rule|vm-duplicate-identity|ca-key|reserve-broken"}) == 1
         for: 10m
         labels:
           severity: warning

@@ -8,6 +8,7 @@ import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import { releaseBuffer, takeBuffer } from '../ports/buffers.ts';
 import { pause } from '../ports/clock.ts';
+import { Jobs } from '../ports/jobs.ts';
 import type { TransportEvents } from '../ports/transport.ts';
 import { decodeFrame, encodeFrame, type FrameKind, noPayload } from './frame.ts';
 import { createPeer, type Peer, type Reply } from './peer.ts';
@@ -15,6 +16,7 @@ import { createPeer, type Peer, type Reply } from './peer.ts';
 const a = hostId('a');
 
 let clock: VirtualClock;
+let jobs: Jobs;
 let peer: Peer;
 let isHeard: boolean;
 /** What the transport tells the peer, which the test does in its place. */
@@ -27,7 +29,9 @@ beforeEach(() => {
   isHeard = true;
   sent = [];
   replies = [];
+  jobs = new Jobs({ clock, log: new SilentLog() });
   peer = createPeer({
+    jobs,
     self: hostId('b'),
     network: 'storage',
     isHeard: () => isHeard,
@@ -192,4 +196,17 @@ test('a removed host is sent only the member list', () => {
   peer.request(a, 'settings', 'secret', noPayload, 1000, () => {});
   peer.send(a, 'members', 'list');
   expect(sent).toEqual(['oneWay "list"']);
+});
+
+test('a bug in a handler fails its request and is counted, unlike a refusal', async () => {
+  const self = hostId('b');
+  peer.on('throws', () => JSON.parse('null').field);
+  peer.serve('rejects', async () => JSON.parse('null').field);
+  peer.serve('refuses', () => Promise.reject(new HoldfastError('conflict', 'no')));
+  const codeOf = (type: string) =>
+    clock.wait(peer.ask(self, type, null, 1000).catch(({ code }) => code));
+  expect(await codeOf('throws')).toBe('internal');
+  expect(await codeOf('rejects')).toBe('internal');
+  expect(await codeOf('refuses')).toBe('conflict');
+  expect([...jobs.failures.totals.keys()]).toEqual(['message throws', 'message rejects']);
 });

@@ -54,4 +54,6 @@ export interface Snapshot {
   readonly guests: readonly GuestMeasurement[];
   /** The events of this host since its daemon started. */
   readonly events: Counts<EventType>;
+  /** By the name of the background job, since the daemon started. */
+  readonly jobFailures: ReadonlyMap<string, Readonly<Record<'expected' | 'unexpected', number>>>;
 }

@@ -89,6 +89,7 @@ export class HostMonitoring {
       objects,
       guests,
       events: new Map(this.#observations.events),
+      jobFailures: this.#context.jobs.failures.totals,
     };
   }
 

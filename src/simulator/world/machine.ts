@@ -223,7 +223,7 @@ export class Machine {
   readonly #world: Surroundings;
   readonly cpus: number;
   /** Passed to its next daemon. */
-  capacityOptions: Pick<HostOptions, 'thresholds' | 'spareAfterMs'> = {};
+  hostOptions: Partial<HostOptions> = {};
   readonly #workerMovesMs: number | undefined;
   readonly #diskClass: DeviceClass | undefined;
   readonly #drift: number;
@@ -590,7 +590,7 @@ export class Machine {
         socketPath: (vm, disk) => `${vm}/${disk}`,
         ...(this.#diskClass === undefined ? {} : { diskClass: this.#diskClass }),
         capacityBytes: null,
-        ...this.capacityOptions,
+        ...this.hostOptions,
       },
       parts,
     );

@@ -506,6 +506,20 @@ const daemonMetrics: readonly StateMetric[] = [
     "Whether the host's daemon has stalled in the last hour, long enough to pause guests.",
     'daemon-stalled',
   ),
+  hostsWarned(
+    'host_job_failing',
+    'Whether a background job of the host keeps failing.',
+    'background-job-failing',
+  ),
+  {
+    name: 'holdfast_background_job_failures_total',
+    help: 'Failures of the background jobs of this host, by the kind of error.',
+    labelNames: ['name', 'error'],
+    read: ({ jobFailures }) =>
+      [...jobFailures].flatMap(([name, counts]) =>
+        Object.entries(counts).map(([kind, count]): Sample => [[name, kind], count]),
+      ),
+  },
   single(
     'heap_used_bytes',
     'Heap that the control thread uses.',

@@ -255,7 +255,7 @@ it('is refused if the replicas fit nowhere, or not all together', async () => {
 it("is refused if an overcommitted disk's data does not fit", async () => {
   const { cluster, make, drain, drained, device } = await site({}, ({ machines }) => {
     const thresholds = { ...defaultThresholds, overcommit: { ratio: 2, isStrict: false } };
-    for (const { virtual } of machines) virtual.capacityOptions = { thresholds };
+    for (const { virtual } of machines) virtual.hostOptions = { thresholds };
   });
   await make('big', { policy: triple, disks: [{ sizeBytes: 3 * GiB }] });
   const used = vi.spyOn(device('old').disk, 'usedBytes', 'get').mockReturnValue(1.5 * GiB);

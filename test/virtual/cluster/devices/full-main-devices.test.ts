@@ -6,7 +6,7 @@ import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a VM of a dead host is started, and another one removed, where all devices are full in the first minute', async () => {
   const cluster = new Cluster({ hosts: 3 });
-  for (const { virtual } of cluster.machines) virtual.capacityOptions = { spareAfterMs: 500 };
+  for (const { virtual } of cluster.machines) virtual.hostOptions = { spareAfterMs: 500 };
   await cluster.start();
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   await cluster.makeWeb({ name: 'big', disks: [{ sizeBytes: 512 * MiB }] });

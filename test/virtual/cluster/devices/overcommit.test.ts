@@ -11,7 +11,7 @@ const pinned = ['host-1', 'host-2', 'host-3'];
 async function withRatio(ratio: number, isStrict: boolean, hosts = 3) {
   const cluster = new Cluster({ hosts, timings: { repairDelayMs: 10_000 } });
   for (const { virtual } of cluster.machines) {
-    virtual.capacityOptions = {
+    virtual.hostOptions = {
       thresholds: { ...defaultThresholds, overcommit: { ratio, isStrict } },
     };
   }

@@ -102,7 +102,7 @@ it('loses its replica of an overcommitted disk', async () => {
   const cluster = new Cluster({ hosts: 3, timings: { slowDeviceAfterMs: 4000 } });
   const overcommit = { ratio: 2, isStrict: false };
   for (const { virtual } of cluster.machines) {
-    virtual.capacityOptions = { thresholds: { ...defaultThresholds, overcommit } };
+    virtual.hostOptions = { thresholds: { ...defaultThresholds, overcommit } };
   }
   await cluster.start();
   for (const { disk } of cluster.machines) disk.capacityBytes = 32 * MiB;

@@ -13,7 +13,7 @@ async function withDisk(hosts: number, witnesses: string[] = [], sizeBytes = GiB
   const devices = fastDevices.map((one) => ({ ...one, diskBytes: 4 * GiB }));
   const cluster = new Cluster({ hosts, witnesses, devices, timings: { repairDelayMs } });
   const thresholds = { ...defaultThresholds, overcommit: { ratio: 2, isStrict: false } };
-  for (const { virtual } of cluster.machines) virtual.capacityOptions = { thresholds };
+  for (const { virtual } of cluster.machines) virtual.hostOptions = { thresholds };
   await cluster.start();
   await cluster.makeWeb({ disks: [{ sizeBytes }], policy: fastPolicy });
   const { manager, virtual } = cluster.machine('host-1');
