@@ -130,6 +130,13 @@ const thread = await rolldown({
 });
 await thread.write({ file: `${program}.new/io-thread.cjs`, format: 'cjs' });
 await thread.close();
+// Alone, because it runs beside every daemon and must stay small.
+const keeper = await rolldown({
+  ...common,
+  input: join(root, modules, `daemon/keeper/keeper-process${ending}`),
+});
+await keeper.write({ file: `${program}.new/keeper.cjs`, format: 'cjs' });
+await keeper.close();
 // Copied, because an upgrade reinstalls node_modules, and a daemon may have to start meanwhile.
 const packages = dirname(dirname(createRequire(import.meta.url).resolve(native)));
 for (const name of [native, '@koromix']) {

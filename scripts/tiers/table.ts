@@ -209,6 +209,11 @@ export const suites: readonly Suite[] = [
     rotation: [search('explore', 10, 'SEEDS=500', `${exploreFrom} --beyond-policy`)],
   },
   {
+    name: 'daemon-faults',
+    paths: ['src/host/', 'src/storage/lock/', 'src/ha/', 'src/runner/'],
+    rotation: [search('explore', 10, 'SEEDS=500', `${exploreFrom} --daemon-faults`)],
+  },
+  {
     name: 'terraform',
     limitMinutes: { test: 15, hook: 10 },
     hasSetUp: true,

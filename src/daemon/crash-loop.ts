@@ -16,6 +16,8 @@ export async function backOffAfterCrashLoop(options: {
   readonly clock: Clock;
   readonly log: Log;
   readonly leaseDurationMs: number;
+  /** Called before the silence, in which no keeper must ask the other hosts to wait. */
+  readonly onBackOff?: () => void;
 }): Promise<() => Promise<void>> {
   const { file, clock, log } = options;
   // On a full device the starts are not kept, which must not prevent a daemon from starting.
@@ -31,6 +33,7 @@ export async function backOffAfterCrashLoop(options: {
     log.warn(
       `the daemon crashed ${starts.length} times within a minute; waiting ${seconds} s so that other hosts can restart its VMs`,
     );
+    options.onBackOff?.();
     await pause(clock, delayMs);
   }
   await keep([...starts, clock.now()]);

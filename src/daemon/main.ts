@@ -52,6 +52,7 @@ import { assertCurrentInstallation } from './installation.ts';
 import { jailSettings } from './jail-settings.ts';
 import type { IssuerHost } from './join/names.ts';
 import { createJoinTokens, type JoinTokens } from './join/tokens.ts';
+import { dismissKeeper } from './keeper/keeper-link.ts';
 import { openMemberPorts } from './member-ports.ts';
 import { hostNetwork } from './network/host-network.ts';
 import { takePrecedence } from './precedence.ts';
@@ -102,6 +103,7 @@ async function runOnce(
     clock,
     log,
     leaseDurationMs: configured.timings.leaseDurationMs,
+    onBackOff: () => dismissKeeper(configured.runDir),
   });
   const random = createRandom();
   const config = await withRunDirInUse(configured, log);
@@ -121,7 +123,7 @@ async function runOnce(
   const { promise: restartWanted, resolve: restart } = new Deferred<string>();
   const membersChanged = () => host?.membersChanged();
   const daemon = { config, members, certificates, clock, random, log, tokens, membersChanged };
-  const { storageNetwork, haNetwork, migrations, workers } = createTransports({
+  const { storageNetwork, haNetwork, migrations, workers, keepers } = createTransports({
     ...daemon,
     isDetoured: (name) => host?.isDetoured(name) === true,
   });
@@ -145,6 +147,7 @@ async function runOnce(
       devices: config.devices.map((device) => deviceOf(config.file, device)),
       streams: createStreams(),
       workers,
+      keepers,
       guests,
       ...(await besideGuests(config, certificates.clusterId, clock, log)),
       ceph,
@@ -184,6 +187,7 @@ async function runOnce(
     throw error;
   } finally {
     daemonFaults.stop();
+    keepers.close();
     files.stop();
     logs.stop();
     faults.stop();

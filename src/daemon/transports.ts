@@ -1,4 +1,4 @@
-// The daemon's connections to other hosts: its two networks, the streams of migrations, and those of its I/O workers.
+// The daemon's connections to other hosts: its two networks, the streams of migrations, and those of its I/O workers and of keepers.
 
 import { HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
@@ -11,6 +11,7 @@ import type { HostCredentials } from './ca/host-credentials.ts';
 import type { HostConfig } from './config.ts';
 import { noteSuperseded } from './installation.ts';
 import type { JoinTokens } from './join/tokens.ts';
+import { KeeperLink } from './keeper/keeper-link.ts';
 import { defaultWorkerCount, IoThreads } from './workers/io-threads.ts';
 
 interface Daemon extends Pick<HostPorts, 'clock' | 'random' | 'log'> {
@@ -34,6 +35,7 @@ export function createTransports(daemon: Daemon) {
   // Between two heartbeats a session may well be silent.
   const idleTimeoutMs = Math.max(2000, 4 * config.timings.heartbeatIntervalMs);
   const workers = openWorkers(daemon, idleTimeoutMs);
+  const keepers = new KeeperLink({ ...daemon, log: log.child('keeper') });
   const network = (name: string, address: string) =>
     createTlsTransport({
       self: config.name,
@@ -48,6 +50,7 @@ export function createTransports(daemon: Daemon) {
       onSuperseded(by) {
         if (noteSuperseded(members, config.name, by)) membersChanged();
       },
+      onHoldRequest: keepers.received.bind(keepers),
       onMigrationStream: migrations.accept.bind(migrations),
       onMigrationChannel: migrations.channels.accept.bind(migrations.channels),
       ...(name === 'storage' && workers
@@ -73,7 +76,7 @@ export function createTransports(daemon: Daemon) {
     members.onChange(() => clock.defer(() => user?.closeRevoked()));
   }
   for (const user of [migrations, workers]) certificates.onChange(() => user?.closeRevoked());
-  return { storageNetwork, haNetwork, migrations, workers };
+  return { storageNetwork, haNetwork, migrations, workers, keepers };
 }
 
 function openWorkers(

@@ -10,13 +10,14 @@ import type { Levels } from '../model/feature-level.ts';
 import type { HostId } from '../model/ids.ts';
 import type { ClusterSettings, SetSetting } from '../model/settings/settings.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
-import type { Clock } from '../ports/clock.ts';
+import type { Clock, Timer } from '../ports/clock.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { StorageCatalog } from '../storage/api/storage.ts';
 import { type CaKeyShare, CaKeySharing } from './ca-key-sharing.ts';
 import { CaRotation } from './ca-rotation.ts';
 import { CertificateRotation, type RotatedCertificate } from './certificate-rotation.ts';
 import { watchFailedStore } from './failed-store.ts';
+import { startPulse } from './keeper/pulse.ts';
 import { createMemberRemoval } from './member-removal.ts';
 import { gossipMembers, type MemberGossip } from './members.ts';
 import { type Base, createModules, openBase, presentsOtherCa } from './modules.ts';
@@ -61,6 +62,7 @@ export class Host {
   /** When the start was complete; null until then. */
   #upSinceMs: number | null = null;
   #wasRemoved = false;
+  #pulse: Timer | null = null;
 
   constructor(base: Base, parts: HostParts) {
     const { ports, options, clock, timings, log, networks, storage, upgrade } = base;
@@ -99,6 +101,7 @@ export class Host {
       certificates && new CertificateRotation(base, certificates, () => this.membersChanged());
     this.#caRotation = this.#createCaRotation();
     this.#nameReuse = new NameReuse(base);
+    ports.keepers?.onRequest((from, request) => storage.holdLocks(from, request));
     this.claimName = createNameClaims({
       peer: networks.storage,
       clock,
@@ -127,6 +130,7 @@ export class Host {
     await this.#modules.runner.adoptGuests();
     this.#modules.downtime.start();
     this.#base.storage.start();
+    if (ports.keepers) this.#pulse = startPulse(ports.keepers, this.#base, this.#modules.runner);
     this.#base.storage.startBackgroundWork();
     networks.ha.start();
     this.#applyMembers();
@@ -139,6 +143,7 @@ export class Host {
   /** Guests keep running under their guards until their deadlines. */
   async stop(): Promise<void> {
     await this.#fallBackToConfiguredLease();
+    this.#pulse?.cancel();
     this.#failedStore.stop();
     this.#base.upgrade.stop();
     this.#modules.downtime.stop();

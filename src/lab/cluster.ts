@@ -78,7 +78,15 @@ export class LabCluster {
     if (options.guestNetwork === true) await makeGuestNetwork(lab.id, names);
     const hosts = cluster.hosts.map(
       (host, index) =>
-        new LabHost({ lab: lab.id, labFolder: lab.folder, index, host, networks, program }),
+        new LabHost({
+          lab: lab.id,
+          labFolder: lab.folder,
+          index,
+          host,
+          networks,
+          program,
+          sparesKeeper: cluster.keepers,
+        }),
     );
     const made = new LabCluster(options, hosts, linkFaults);
     await made.filter();

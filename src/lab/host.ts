@@ -38,6 +38,8 @@ export interface HostOptions {
   readonly index: number;
   readonly host: ScenarioHost;
   readonly networks: readonly LabNetwork[];
+  /** Absent: its keeper is killed whenever its daemon is stopped or frozen, so that the host seems dead. */
+  readonly sparesKeeper?: true | undefined;
   /** Absent: the built program. */
   readonly program?: string | undefined;
 }
@@ -191,11 +193,21 @@ export class LabHost {
     child.once('exit', (code, name) => onEnd(name ?? `exit status ${code}`));
   }
 
-  /** Kills the daemon alone, with SIGKILL. */
+  killKeeper(): void {
+    const isKeeper = (pid: number) => readArguments(pid).some((it) => it.endsWith('/keeper.cjs'));
+    for (const pid of this.processes().filter(isKeeper)) signal(pid, 'SIGKILL');
+  }
+
+  #daemonFellSilent(): void {
+    if (this.#options.sparesKeeper !== true) this.killKeeper();
+  }
+
+  /** Kills the daemon with SIGKILL, and leaves the guests alone. */
   stopDaemon(): void {
     if (this.#daemon === null) return;
     this.#ended.add(this.#daemon);
     signal(this.#daemon, 'SIGKILL');
+    this.#daemonFellSilent();
     this.#daemon = null;
     this.isFrozen = false;
   }
@@ -212,6 +224,7 @@ export class LabHost {
       if (Date.now() > giveUpAtMs) this.stopDaemon();
       await delay(2);
     }
+    if (this.#daemon === null) this.#daemonFellSilent();
     return this.#isPowered && this.#daemon === null;
   }
 
@@ -219,6 +232,7 @@ export class LabHost {
     if (this.#daemon === null) return;
     this.isFrozen = true;
     signal(this.#daemon, 'SIGSTOP');
+    this.#daemonFellSilent();
   }
 
   thaw(): void {

@@ -39,6 +39,7 @@ export function requestsTo(client: ApiClient): Requests {
       arm: () => client.call('POST /v1/ha/arm'),
       disarm: (body) => client.call('POST /v1/ha/disarm', { body }),
       setTimingProfile: (profile) => client.call('PUT /v1/ha/timing', { body: { profile } }),
+      setGrace: (graceMs) => client.call('PUT /v1/ha/grace', { body: { graceMs } }),
       setSecondPath: (enabled) => client.call('PUT /v1/ha/second-path', { body: { enabled } }),
     },
     capacity: {

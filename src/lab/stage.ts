@@ -51,6 +51,7 @@ function hostOf(host: LabHost, world: World): StageHost {
     },
     shutDown: () => void shutDown(host, world),
     killDaemon: () => host.stopDaemon(),
+    killKeeper: () => host.killKeeper(),
     startDaemon: () => start(host, world),
     async restartDaemon() {
       if (await host.endDaemon()) start(host, world);

@@ -132,6 +132,7 @@ export const features = {
   // Release 0.7.0
   incompleteCopy: { level: 6, subject: 'Skipping unreadable blocks' },
   foundReplicas: { level: 6, subject: 'Giving a found replica back to its disk' },
+  keeper: { level: 6, subject: 'A grace for a silent daemon' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
 } as const;
 

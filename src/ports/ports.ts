@@ -18,6 +18,7 @@ import type { GuestConsoles } from './hypervisor/consoles.ts';
 import type { LoadPort } from './hypervisor/load.ts';
 import type { ProbePorts } from './hypervisor/probe-ports.ts';
 import type { ImageDownloads } from './image-downloads.ts';
+import type { Keepers } from './keepers.ts';
 import type { Log } from './log.ts';
 import type { MachineTests } from './machine-tests.ts';
 import type { MailSender, WebhookSender } from './notifications.ts';
@@ -42,6 +43,8 @@ export interface HostPorts {
   /** Absent: disk I/O runs on the host's own thread. */
   readonly workers?: WorkerThreads | undefined;
   readonly guests: GuestDriver;
+  /** Absent: the host has no keeper, and holds no locks for those of other hosts. */
+  readonly keepers?: Keepers;
   /** Absent if the host does not probe the networks of its guests. */
   readonly probePorts?: ProbePorts | undefined;
   /** Absent if the host cannot have private networks. */

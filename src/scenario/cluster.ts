@@ -66,6 +66,8 @@ export interface ScenarioCluster {
   readonly balance?: true;
   /** Storage traffic takes the HA network when its own path fails. */
   readonly secondPath?: true;
+  /** The hosts' keepers work. Otherwise the other hosts treat a silent daemon like a dead host. */
+  readonly keepers?: true;
   /** Admission control. It begins at time 0, so the VMs that run then may break the reserve. */
   readonly admission?: Reserve;
 }

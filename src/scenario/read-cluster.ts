@@ -188,6 +188,7 @@ export function readCluster(place: Place | null): {
     guest: optional(oneOf('qemu', 'process'), defaultCluster.guest),
     balance: optional(boolean, false),
     secondPath: optional(boolean, false),
+    keepers: optional(boolean, false),
     master: orNull((inner) => names.fullHost(inner)),
     admission: orNull(reserve),
     pools: orNull(table(poolName, oneOf(...poolKinds))),
@@ -196,7 +197,7 @@ export function readCluster(place: Place | null): {
   const known = { names, hasCeph: read.backend === 'ceph' };
   const whole = complete(read, shape);
   if (whole === undefined) return { cluster: undefined, ...known };
-  const { balance, secondPath, admission, master, pools, ...rest } = whole;
+  const { balance, secondPath, keepers, admission, master, pools, ...rest } = whole;
   if (admission !== null && admission.hostFailures >= rest.hosts.length) {
     place?.child('admission').report(`needs at least ${admission.hostFailures + 1} hosts`);
   }
@@ -204,6 +205,7 @@ export function readCluster(place: Place | null): {
     ...rest,
     ...(balance && { balance }),
     ...(secondPath && { secondPath }),
+    ...(keepers && { keepers }),
     ...present({ admission, master, pools }),
   };
   return { cluster, ...known };

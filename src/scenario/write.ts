@@ -71,12 +71,13 @@ export function writeScenario(scenario: Scenario, comment: readonly string[] = [
 // --- cluster -------------------------------------------------------------------------------------
 
 function writeCluster(cluster: ScenarioCluster): Plain {
-  const { hosts, options, drift, loss, balance, secondPath, ...rest } = cluster;
+  const { hosts, options, drift, loss, balance, secondPath, keepers, ...rest } = cluster;
   return present({
     hosts: same(hosts, numberedHosts(hosts.length)) ? hosts.length : hosts.map(writeHost),
     ...changes(rest, defaultCluster),
     balance: balance && 'on',
     secondPath: secondPath && 'on',
+    keepers: keepers && 'on',
     options: unlessEmpty(
       Object.fromEntries(
         Object.entries(options).map(([name, ms]) => [optionKey(name), timeText(ms)]),

@@ -2,7 +2,8 @@
 // starts and stops them in order.
 
 import { HoldfastError } from '../model/errors.ts';
-import { vmId } from '../model/ids.ts';
+import type { HoldRequest, LeaseStanding } from '../model/ha/keeper.ts';
+import { type HostId, type VmId, vmId } from '../model/ids.ts';
 import { withDetours } from '../model/link-health.ts';
 import { isVmRecord } from '../model/names.ts';
 import { diskName, specOf, type VmSpec } from '../model/vm/vm.ts';
@@ -52,7 +53,17 @@ interface Lifecycle {
   stop(): Promise<void>;
 }
 
-export type Store = Storage & Floor & Lifecycle;
+/** The store's part in the protocol of keepers. */
+interface KeptLeases {
+  /** Null: this host has given the lease up. A lock that is still being adopted counts as lapsed. */
+  leaseStanding(vm: VmId): LeaseStanding | null;
+  /** Whether the host votes on a lease of this one. */
+  isLeaseVoter(host: HostId): boolean;
+  /** The keeper of that host asks this voter to hold its locks. */
+  holdLocks(from: HostId, request: HoldRequest): void;
+}
+
+export type Store = Storage & Floor & Lifecycle & KeptLeases;
 
 export async function createStore(options: StoreOptions): Promise<Store> {
   const parts = await assembleStore(options);
@@ -63,6 +74,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...catalogApi(parts),
     ...metadataApi(parts),
     ...locksApi(parts),
+    ...keptLeases(parts),
     ...accessApi(parts),
     ...disksApi(parts),
     ...lockTransferApi(parts),
@@ -152,6 +164,20 @@ function locksApi(parts: StoreParts): StorageLocks {
     leaseDeadline: (vm) => holder.deadline(vm),
     onLease: (events) => holder.onLease(events),
     onYield: (release) => locks.onYield(release),
+  };
+}
+
+function keptLeases({ holder, voter, clock, inForce }: StoreParts): KeptLeases {
+  return {
+    leaseStanding(vm) {
+      const deadlineMs = holder.deadline(vm);
+      if (deadlineMs === null) return holder.isGivenUp(vm) ? null : 'lapsed';
+      const { leaseDurationMs, safetyMarginMs, heartbeatIntervalMs } = inForce();
+      const renewedAtMs = deadlineMs - (leaseDurationMs - safetyMarginMs);
+      return clock.now() - renewedAtMs < 2 * heartbeatIntervalMs ? 'renewed' : 'valid';
+    },
+    isLeaseVoter: (host) => holder.isVoter(host),
+    holdLocks: (from, request) => voter.onHoldRequest(from, request),
   };
 }
 

@@ -88,6 +88,7 @@ it('goes on elsewhere while its old guest stands still, which is ended later', a
   const daemon = cluster.daemons.get('host-2')?.pid as number;
   const old = cluster.guestOf('host-2', id) as number;
   process.kill(daemon, 'SIGSTOP');
+  cluster.killKeeper('host-2');
   await until('the old guest stands still', () => stateOf(old) === 'T');
   // It may have been stopped between a write and its report.
   const held = numberHeld();

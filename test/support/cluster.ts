@@ -48,6 +48,8 @@ export interface ClusterOptions {
   readonly workers?: readonly number[];
   /** Further devices of each host, beside its main one. */
   readonly devices?: readonly DeviceSize[];
+  /** The hosts have keepers. Otherwise the other hosts treat a silent daemon like a dead host. */
+  readonly keepers?: true;
   readonly timings?: Partial<Timings>;
   readonly parts?: WorldOptions['parts'];
   /** Guests can open images on `world.ceph`, which has this shape; `true`: 3 OSDs, `size` 3 and `min_size` 2. */
@@ -110,6 +112,7 @@ export class Cluster {
       machine.build = firstRelease;
       machine.config.levelFile = null;
     }
+    if (options.keepers) for (const machine of this.world.machines) machine.installKeeper();
     this.machines = this.world.machines.map((machine) => new Machine(this, machine));
     this.#invariants = new Invariants(this.world);
     onTestFinished(() => {

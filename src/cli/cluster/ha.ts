@@ -1,7 +1,9 @@
-// `holdfast ha status|disarm|arm|timing|second-path`.
+// `holdfast ha status|disarm|arm|timing|grace|second-path`.
 
 import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
+import { defaultGraceMs, maxGraceMs } from '../../model/ha/keeper.ts';
+import { formatDuration } from '../../model/quantities.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import type { HaStatusReply } from '../../schema/cluster/ha.ts';
 import type { Io } from '../shell/io.ts';
@@ -57,6 +59,20 @@ export function haCommands(session: Session): Command {
       printSaved(session, change, text);
     });
 
+  ha.command('grace')
+    .description('Set how long HA waits for a silent daemon whose guests are intact')
+    .argument('<duration>', `at most ${formatDuration(maxGraceMs)}, or off`, grace)
+    .note(`The default is ${formatDuration(defaultGraceMs)}. A dead or cut-off host gets no grace.`)
+    .examples('holdfast ha grace 90s', 'holdfast ha grace off')
+    .action(async (graceMs) => {
+      const change = await session.call('PUT /v1/ha/grace', { body: { graceMs } });
+      const text =
+        graceMs === 0
+          ? 'The grace is off: HA treats a silent daemon like a dead host.'
+          : `HA waits up to ${formatDuration(graceMs)} longer for a silent daemon than for a dead host.`;
+      printSaved(session, change, text);
+    });
+
   ha.command('second-path')
     .description('Let storage traffic take the HA network when its own path fails')
     .addArgument(new Argument('<state>', 'whether it may').choices(['on', 'off'] as const))
@@ -73,6 +89,10 @@ export function haCommands(session: Session): Command {
   return ha;
 }
 
+function grace(text: string): number {
+  return text === 'off' ? 0 : Math.round(durationUpTo(maxGraceMs)(text));
+}
+
 function expiry(text: string): number {
   const durationMs = Math.round(durationUpTo(maxDisarmMs)(text));
   if (durationMs > 0) return durationMs;
@@ -83,6 +103,11 @@ function utcText(wallTimeMs: number): string {
   return `${timeText(wallTimeMs)} UTC`;
 }
 
+/** An older daemon reports none. */
+function graceText({ graceMs = 0 }: Partial<HaStatusReply>): string {
+  return graceMs === 0 ? 'off' : formatDuration(graceMs);
+}
+
 function statusText(io: Io, status: HaStatusReply): string {
   const { armed, disarmedSince, disarmedUntil, master, waiting } = status;
   const until = disarmedUntil === null ? '`holdfast ha arm`' : utcText(disarmedUntil);
@@ -91,6 +116,7 @@ function statusText(io: Io, status: HaStatusReply): string {
     ['Since', disarmedSince === null ? null : utcText(disarmedSince)],
     ['Until', disarmedSince === null ? null : until],
     ['Timing', status.timingProfile],
+    ['Grace', graceText(status)],
     ['Second path', status.secondPath ? 'on' : 'off'],
     ['Master', master ?? io.style('red', 'none')],
   ]);

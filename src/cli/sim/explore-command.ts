@@ -17,6 +17,7 @@ import { explorePool, type PoolOptions, type PoolResult, type Progress } from '.
 import {
   type Finding,
   findingOf,
+  type PlanKind,
   planFor,
   replayCommand,
   runSeed,
@@ -39,6 +40,7 @@ export function addExplore(sim: Command, session: Session): void {
       '--beyond-policy',
       'Inject more faults than the storage policy tolerates, in the middle of repairs',
     )
+    .option('--daemon-faults', 'Crash and stall daemons that have keepers, with second faults')
     .option('--minutes <number>', 'Stop after this many minutes', wholeNumber(1, 60 * 24 * 365))
     .option(
       '--jobs <number>',
@@ -60,9 +62,10 @@ export function addExplore(sim: Command, session: Session): void {
     )
     .action(async (options) => {
       const json = session.json || options.json === true;
-      const { seed, beyondPolicy = false } = options;
+      const { seed } = options;
+      const kind = planKindOf(options);
       if (seed !== undefined) {
-        if (!(await replay(session, { seed, beyondPolicy }, json))) throw new AlreadyReported();
+        if (!(await replay(session, { seed, kind }, json))) throw new AlreadyReported();
         return;
       }
       const { from, seeds } = options;
@@ -71,7 +74,7 @@ export function addExplore(sim: Command, session: Session): void {
       const result = await run(session, {
         from,
         seeds,
-        beyondPolicy,
+        kind,
         json,
         jobs: Math.min(options.jobs ?? availableParallelism(), seeds),
         minutes: options.minutes ?? Number.POSITIVE_INFINITY,
@@ -81,6 +84,13 @@ export function addExplore(sim: Command, session: Session): void {
       });
       if (result.found > 0) throw new AlreadyReported();
     });
+}
+
+function planKindOf(options: { beyondPolicy?: true; daemonFaults?: true }): PlanKind {
+  if (options.beyondPolicy && options.daemonFaults)
+    throw new UsageError('--beyond-policy and --daemon-faults exclude each other.');
+  if (options.daemonFaults) return 'daemon-faults';
+  return options.beyondPolicy ? 'beyond-policy' : 'usual';
 }
 
 async function replay({ io, format }: Session, asked: Seed, json: boolean): Promise<boolean> {
@@ -120,10 +130,7 @@ async function replay({ io, format }: Session, asked: Seed, json: boolean): Prom
 }
 
 interface RunOptions
-  extends Pick<
-    PoolOptions,
-    'from' | 'seeds' | 'beyondPolicy' | 'jobs' | 'stopAfter' | 'skipsRecovery'
-  > {
+  extends Pick<PoolOptions, 'from' | 'seeds' | 'kind' | 'jobs' | 'stopAfter' | 'skipsRecovery'> {
   readonly minutes: number;
   /** Folder for the shrunk findings; null if they are not to be shrunk. */
   readonly out: string | null;
@@ -180,10 +187,11 @@ function report(
   seconds: number,
 ): void {
   const { seeds, simulatedMs, events, faults, midCopy, findings, shrunk } = result;
-  const { beyondPolicy } = options;
+  const { kind } = options;
+  const beyondPolicy = kind === 'beyond-policy';
   const found = findings.map((finding) => ({
     ...finding,
-    replay: replayCommand({ seed: finding.seed, beyondPolicy }),
+    replay: replayCommand({ seed: finding.seed, kind }),
     file: files.get(finding.seed) ?? null,
     shrunkFaults: shrunk.get(finding.seed)?.faults ?? null,
     fileReplays: shrunk.get(finding.seed)?.replays ?? null,
@@ -202,7 +210,7 @@ function report(
       one.fileReplays === true ? '' : ' (the file alone does not reproduce it; see its header)';
     io.out(`  shrunk to ${one.shrunkFaults} faults: ${one.file}${needs}\n`);
   }
-  const hits = Object.entries(midCopy).map(([kind, count]) => `${kind} ${count}`);
+  const hits = Object.entries(midCopy).map(([copy, count]) => `${copy} ${count}`);
   if (beyondPolicy) io.out(`faults in the middle of a copy: ${hits.join(', ')}\n`);
   const verdict = found.length === 0 ? io.style('green', 'nothing found') : `${found.length} found`;
   io.out(`${verdict}: ${progressText(result, options.seeds, seconds)}\n`);

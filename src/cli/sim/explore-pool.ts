@@ -9,14 +9,14 @@ import {
   copyKinds,
   noCopyHits,
 } from '../../simulator/explore/fault-points/copies.ts';
-import type { Finding, ShrunkFinding } from './explore-seed.ts';
+import type { Finding, PlanKind, ShrunkFinding } from './explore-seed.ts';
 import type { WorkerMessage, WorkerReply, WorkerTask } from './explore-worker.ts';
 
 export interface PoolOptions {
   /** The first seed, and how many to run. */
   readonly from: number;
   readonly seeds: number;
-  readonly beyondPolicy: boolean;
+  readonly kind: PlanKind;
   readonly jobs: number;
   /** When to stop, by `performance.now()`. */
   readonly untilMs: number;
@@ -45,7 +45,7 @@ export interface PoolResult extends Progress {
 }
 
 export async function explorePool(options: PoolOptions): Promise<PoolResult> {
-  const { from, beyondPolicy, skipsRecovery } = options;
+  const { from, kind, skipsRecovery } = options;
   let begun = 0;
   const findings: Finding[] = [];
   const shrunk = new Map<number, ShrunkFinding>();
@@ -61,10 +61,10 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
 
   function nextTask(): WorkerTask | null {
     if (!isOver() && begun < options.seeds)
-      return { task: 'explore', seed: from + begun++, beyondPolicy, skipsRecovery };
+      return { task: 'explore', seed: from + begun++, kind, skipsRecovery };
     const finding = toShrink.shift();
     if (finding === undefined || options.shrinkRuns === 0 || options.closed.aborted) return null;
-    return { task: 'shrink', seed: finding.seed, beyondPolicy, maxRuns: options.shrinkRuns };
+    return { task: 'shrink', seed: finding.seed, kind, maxRuns: options.shrinkRuns };
   }
 
   function take(reply: WorkerReply): void {
@@ -76,7 +76,7 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
     sum.simulatedMs += reply.simulatedMs;
     sum.events += reply.events;
     sum.faults += reply.faults;
-    for (const kind of copyKinds) sum.midCopy[kind] += reply.midCopy[kind];
+    for (const copy of copyKinds) sum.midCopy[copy] += reply.midCopy[copy];
     if (reply.found !== null && findings.length < options.stopAfter) {
       findings.push(reply.found);
       sum.found += 1;

@@ -6,6 +6,7 @@ import type { Scenario } from '../../scenario/scenario.ts';
 import { writeScenario } from '../../scenario/write.ts';
 import { asScenario } from '../../simulator/explore/as-scenario.ts';
 import { planBeyondPolicy } from '../../simulator/explore/draw/beyond-policy.ts';
+import { planDaemonFaults } from '../../simulator/explore/draw/daemon-faults.ts';
 import { planOf } from '../../simulator/explore/draw/plan-of-seed.ts';
 import { type Exploration, explore } from '../../simulator/explore/explore-run.ts';
 import { faultPointText } from '../../simulator/explore/fault-points/actions.ts';
@@ -22,17 +23,26 @@ export interface Finding {
   readonly text: string;
 }
 
+/** The kinds of plans. All but the first are named after their options. */
+const plans = {
+  usual: planOf,
+  'beyond-policy': planBeyondPolicy,
+  'daemon-faults': planDaemonFaults,
+};
+
+export type PlanKind = keyof typeof plans;
+
 export interface Seed {
   readonly seed: number;
-  readonly beyondPolicy: boolean;
+  readonly kind: PlanKind;
 }
 
-export function planFor({ seed, beyondPolicy }: Seed): Plan {
-  return beyondPolicy ? planBeyondPolicy(seed) : planOf(seed);
+export function planFor({ seed, kind }: Seed): Plan {
+  return plans[kind](seed);
 }
 
-export function replayCommand({ seed, beyondPolicy }: Seed): string {
-  return `holdfast sim explore${beyondPolicy ? ' --beyond-policy' : ''} --seed ${seed}`;
+export function replayCommand({ seed, kind }: Seed): string {
+  return `holdfast sim explore${kind === 'usual' ? '' : ` --${kind}`} --seed ${seed}`;
 }
 
 export function runSeed(
@@ -89,8 +99,13 @@ export function shrinkFound(plan: Plan, settle: () => void, maxRuns: number): Sh
   };
 }
 
+function kindOf({ faultBound, scenario }: Plan): PlanKind {
+  if (scenario.cluster.keepers) return 'daemon-faults';
+  return faultBound === 'beyond' ? 'beyond-policy' : 'usual';
+}
+
 function commentOf(plan: Plan, small: Plan, replays: boolean): string[] {
-  const seed = { seed: plan.scenario.seed, beyondPolicy: plan.faultBound === 'beyond' };
+  const seed = { seed: plan.scenario.seed, kind: kindOf(plan) };
   const original = `To replay the full run: ${replayCommand(seed)}`;
   if (replays) return [original];
   const { intervalMs, blocks } = small.workload;

@@ -16,6 +16,10 @@ import { lockFingerprint, type WaitList } from './wait-list.ts';
 /** The shortest pause between two queries of the same lock. */
 const minPauseMs = 20;
 
+function awaitsDaemon({ isForRestart, graceLeftMs }: LockStatus): boolean {
+  return isForRestart === true || graceLeftMs !== undefined;
+}
+
 export class LockWait {
   readonly #context: FailoverContext;
   readonly #waitList: WaitList;
@@ -48,7 +52,7 @@ export class LockWait {
     if (!answer.ok) this.#queryFailed(entry, answer, nowMs);
     else if (!answer.status.isProtected) entries.dismiss(entry, 'it was powered off', nowMs);
     else if (answer.status.remainingMs <= 0) this.#lockIsFree(entry, answer.status, nowMs);
-    else if (answer.status.isForRestart === true) this.#awaitRestart(entry, answer.status, nowMs);
+    else if (awaitsDaemon(answer.status)) this.#awaitRestart(entry, answer.status, nowMs);
     else this.#leaseIsLive(entry, answer.status, nowMs);
   }
 
@@ -69,9 +73,12 @@ export class LockWait {
     this.#waitList.add(entry, { reason: 'storage', text: cause, notBeforeMs }, nowMs, { isSilent });
   }
 
-  /** The holder's silence was announced, and its guest may well be running. So no failure is reported yet. */
-  #awaitRestart(entry: Entry, { holder, remainingMs }: LockStatus, nowMs: number): void {
-    const text = `the lease of ${holder} was extended for a restart of its daemon`;
+  /** The holder's silence was announced or explained, and its guest may well go on. So no failure is reported yet. */
+  #awaitRestart(entry: Entry, status: LockStatus, nowMs: number): void {
+    const { holder, remainingMs, isForRestart } = status;
+    const text = isForRestart
+      ? `the lease of ${holder} was extended for a restart of its daemon`
+      : `the keeper of ${holder} reports that the guest is intact, and waits for its daemon`;
     const queryAtMs = nowMs + this.#untilNextQueryMs(remainingMs);
     this.#waitList.add(entry, { reason: 'lock', text, queryAtMs }, nowMs, { isSilent: true });
   }

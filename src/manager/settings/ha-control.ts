@@ -1,6 +1,7 @@
-// `holdfast ha status|disarm|arm|timing|second-path`: reads and writes the settings `disarmed`, `timingProfile` and
-// `secondPath`. Each host acts on them by itself.
+// `holdfast ha status|disarm|arm|timing|grace|second-path`: reads and writes the settings `disarmed`, `timingProfile`,
+// `daemonGrace` and `secondPath`. Each host acts on them by itself.
 
+import { daemonGraceMs } from '../../model/ha/keeper.ts';
 import { hasSecondPath, isDisarmed, type SettingWrite } from '../../model/settings/settings.ts';
 import { type TimingProfile, timingProfileOf } from '../../model/settings/timing-profile.ts';
 import type { HaStatusReply } from '../../schema/cluster/ha.ts';
@@ -18,6 +19,7 @@ export function createHaControl(context: HostContext) {
       disarmedUntil: disarmed?.until ?? null,
       timingProfile: timingProfileOf(settings),
       secondPath: hasSecondPath(settings),
+      graceMs: upgrade.has('keeper') ? daemonGraceMs(settings) : 0,
       master: ha.master(),
       // An agent's copy of the wait list is some seconds old.
       waiting: ha.waiting().filter(({ reason }) => disarmed !== null || reason !== 'disarmed'),
@@ -25,7 +27,7 @@ export function createHaControl(context: HostContext) {
   }
 
   async function write(
-    feature: 'disarm' | 'secondPath' | 'timingProfile',
+    feature: 'disarm' | 'keeper' | 'secondPath' | 'timingProfile',
     store: () => Promise<SettingWrite>,
   ): Promise<HaStatusReply & SettingWrite> {
     upgrade.require(feature);
@@ -44,6 +46,7 @@ export function createHaControl(context: HostContext) {
       );
     },
     arm: () => write('disarm', () => settings.set('disarmed', null)),
+    setGrace: (ms: number) => write('keeper', () => settings.change('daemonGrace', () => ({ ms }))),
     setSecondPath: (isOn: boolean) =>
       write('secondPath', () => settings.change('secondPath', () => ({ isOn }))),
     setTimingProfile: (name: TimingProfile) =>

@@ -56,6 +56,8 @@ export interface VmFacts {
   readonly isExported: boolean;
   /** How long the voters still protect the lock of a VM without a known guest; null if they could not be asked. */
   readonly leaseLeftMs: number | null;
+  /** How long the voters still wait at most for the daemon of the VM's host; null if its keeper does not ask them to. */
+  readonly graceLeftMs: number | null;
   /** As the master of this host's partition has it. */
   readonly failover: Failover | null;
   readonly hosts: readonly HaHostView[];
@@ -95,7 +97,7 @@ export async function vmFacts(
   survivals: Survivals,
 ): Promise<VmFacts> {
   const { storage, ha, views, settings, clock, timings } = context;
-  const leaseLeftMs = await leaseLeft(context, vm);
+  const lock = await lockStatusOf(context, vm);
   const poolLack = settings.isDamaged() ? null : poolLackOf(vm.spec, settings);
   const start = poolLack?.exists === false ? null : await tryStart(context, vm);
   const { survival } = await survivals.addTo(views.info(views.find(vm.vm)));
@@ -112,7 +114,8 @@ export async function vmFacts(
     timings,
     view,
     place,
-    leaseLeftMs,
+    leaseLeftMs: lock?.remainingMs ?? null,
+    graceLeftMs: lock?.graceLeftMs ?? null,
     start,
     hosts,
     hostCount: countHosts(context.members(), context.isWitness),
@@ -184,13 +187,13 @@ function rivalsOf({ ha, storage }: ManagerContext): VmFacts['rivals'] {
   );
 }
 
-async function leaseLeft({ storage, views }: ManagerContext, view: VmView): Promise<number | null> {
-  if (view.lock.holder === null || views.running(view) !== null) return 0;
+async function lockStatusOf(
+  { storage, views }: ManagerContext,
+  view: VmView,
+): Promise<{ readonly remainingMs: number; readonly graceLeftMs?: number } | null> {
+  if (view.lock.holder === null || views.running(view) !== null) return { remainingMs: 0 };
   if (storage.accessibility([view.vm], 'namespace').get(view.vm)?.accessible !== true) return null;
-  return storage.lockStatus(view.vm).then(
-    ({ remainingMs }) => remainingMs,
-    () => null,
-  );
+  return storage.lockStatus(view.vm).catch(() => null);
 }
 
 async function tryStart(

@@ -20,6 +20,8 @@ export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStar
   const hasRecord = facts.objects.some((it) => it.kind === 'namespace' && it.accessible.accessible);
   if (!hasRecord) return withoutRecord(facts);
   const isHeld = holder !== null && leaseLeftMs !== 0;
+  if (isHeld && facts.graceLeftMs !== null)
+    return { state: 'waiting', main: awaitingDaemon(facts, holder, facts.graceLeftMs) };
   if (isHeld && servedBy !== null && facts.isExported) {
     const main = finding('disk-served', `VM ${view.name} is off and cannot start: ${servedBy}`, {
       next: 'It stays locked until that command ends.',
@@ -208,6 +210,20 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
 
 function failedStarts({ failedAttempts: count }: Failover): string[] {
   return count === 0 ? [] : [`${count} ${count === 1 ? 'attempt has' : 'attempts have'} failed.`];
+}
+
+function awaitingDaemon({ view, info }: VmFacts, host: HostId, leftMs: number): Finding<VmReason> {
+  const text = `VM ${view.name} waits for the daemon of ${host}, which has stopped answering`;
+  const then =
+    info.protection.status === 'protected'
+      ? 'HA restarts the VM on another host'
+      : 'the VM can be started on another host';
+  return finding('daemon-silent', text, {
+    details: [`The keeper of ${host} reports that the host is up and the guest is intact.`],
+    next: `The guest goes on when the daemon is back. Otherwise the grace ends ${soon(leftMs)}, and ${then}.`,
+    hosts: [host],
+    actions: [byHand(`Start the daemon of ${host}, if nothing else restarts it`)],
+  });
 }
 
 function awaitingLock({ view, leaseLeftMs }: VmFacts, text: string): Finding<VmReason> {

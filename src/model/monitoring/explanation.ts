@@ -30,6 +30,7 @@ export const vmReasons = [
   'hung',
   'paused',
   'host-silent',
+  'daemon-silent',
   'host-failed',
   'other-partition',
   'disk-served',

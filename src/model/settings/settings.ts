@@ -41,6 +41,8 @@ export interface SettingValues {
   readonly disarmed: { readonly since: number; readonly until: number | null };
   /** Not set: `default`. */
   readonly timingProfile: { readonly name: string };
+  /** How long voters wait beyond its lease for a daemon whose keeper asks for that. Not set: `defaultGraceMs`. */
+  readonly daemonGrace: { readonly ms: number };
   /** Not set: `normal`. */
   readonly repairPriority: { readonly name: string };
   /** Storage traffic takes the HA network when its own path fails. Not set: it does not. */

@@ -19,6 +19,7 @@ import {
   TLSSocket,
 } from 'node:tls';
 import { supportedLevel } from '../../model/feature-level.ts';
+import { type HoldRequest, isHoldRequest } from '../../model/ha/keeper.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type CertificateVersion, isOlder } from '../../model/revocation.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -29,6 +30,8 @@ import { bindServer } from './bind.ts';
 import { createSortingListener, type SortingEvents } from './data/sorting-listener.ts';
 import { type HostIdentity, hostAt, readIdentity, type TlsCredentials } from './identity.ts';
 import { type JoinHandler, serveJoin } from './join-channel.ts';
+import { readJsonLines } from './json-lines.ts';
+import { keepAliveMs, keeperProtocol } from './keeper-connections.ts';
 import { levelProtocols, negotiatedLevel } from './level-negotiation.ts';
 import { migrationProtocol } from './migration-streams.ts';
 import { TlsDialer } from './tls-dialer.ts';
@@ -53,6 +56,8 @@ export interface TlsTransportOptions {
   readonly onMigrationChannel?: SortingEvents['channel'];
   /** Takes the connections of other hosts' workers. Default: they are refused. */
   readonly onWorkerConnection?: SortingEvents['worker'];
+  /** Takes the requests of members' keepers. Default: their connections are refused. */
+  readonly onHoldRequest?: (host: HostId, request: HoldRequest) => void;
   /** The member entry of a host. A certificate that is older than it gets no session. */
   readonly memberOf?: (
     host: HostId,
@@ -132,6 +137,8 @@ class MutualTlsTransport implements TlsTransport {
   readonly #dialer: TlsDialer;
   /** The sessions that are up. */
   readonly #sessions = new Map<HostId, TlsSession>();
+  /** The newest connection of each host's keeper. */
+  readonly #keepers = new Map<HostId, TLSSocket>();
   /** Every connection, including those in their handshake. */
   readonly #sockets = new Set<Socket>();
   #secureContext: SecureContext;
@@ -166,7 +173,11 @@ class MutualTlsTransport implements TlsTransport {
         return this.#openSession(host, socket);
       },
     });
-    const served = options.onMigrationStream ? [...protocols, migrationProtocol] : protocols;
+    const served = [
+      ...protocols,
+      ...(options.onMigrationStream ? [migrationProtocol] : []),
+      ...(options.onHoldRequest ? [keeperProtocol] : []),
+    ];
     this.#server = createServer({
       ...tls,
       ...(protocols.length > 0 ? { ALPNProtocols: served } : {}),
@@ -339,10 +350,26 @@ class MutualTlsTransport implements TlsTransport {
     if (identity.role === 'host' && socket.alpnProtocol === migrationProtocol) {
       return this.#options.onMigrationStream?.(identity.name, socket);
     }
+    if (identity.role === 'host' && socket.alpnProtocol === keeperProtocol) {
+      return this.#acceptKeeper(identity, socket);
+    }
     if (identity.role !== 'join') return this.#acceptHost(identity.name, socket);
     const { onJoin } = this.#options;
     if (onJoin === undefined) return this.#refuse(socket, 'this listener does not accept joins');
     serveJoin(socket, identity, onJoin, this.#log);
+  }
+
+  #acceptKeeper(identity: HostIdentity, socket: TLSSocket): void {
+    const { memberOf, onHoldRequest } = this.#options;
+    const { name } = identity;
+    this.#keepers.get(name)?.destroy();
+    this.#keepers.set(name, socket.setKeepAlive(true, keepAliveMs));
+    readJsonLines(socket, (request) => {
+      // Checked for each request, because the host may be removed or its certificate revoked meanwhile.
+      const isMember = memberOf?.(name)?.removed !== true && this.#refusalOf(identity) === null;
+      if (isMember && isHoldRequest(request)) onHoldRequest?.(name, request);
+      else socket.destroy();
+    });
   }
 
   #acceptHost(host: HostId, socket: TLSSocket): void {

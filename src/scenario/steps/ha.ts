@@ -1,11 +1,14 @@
 // Steps that ask HA for migrations and maintenance, or change its settings.
 
+import { maxGraceMs } from '../../model/ha/keeper.ts';
 import { hostId } from '../../model/ids.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import { boolean } from '../fields.ts';
+import { timeText } from '../values.ts';
 import { at, during, step } from './definition.ts';
 import {
+  duration,
   flag,
   forMs,
   host,
@@ -80,6 +83,14 @@ export const haSteps = {
     text: ({ profile, via }) => `an administrator sets the timing profile ${profile}${at(via)}`,
     request: async ({ profile }, { ha }) =>
       `the timing profile is ${(await ha.setTimingProfile(profile)).timingProfile}`,
+  }),
+  grace: step({
+    keys: { graceMs: duration(0), via },
+    problem: ({ graceMs }) =>
+      graceMs > maxGraceMs ? { key: 'grace', text: `is at most ${timeText(maxGraceMs)}` } : null,
+    text: ({ graceMs, via }) => `an administrator sets the grace to ${timeText(graceMs)}${at(via)}`,
+    request: async ({ graceMs }, { ha }) =>
+      `the grace is ${timeText((await ha.setGrace(graceMs)).graceMs)}`,
   }),
   secondPath: step({
     keys: { on: key(boolean, (on) => (on ? 'on' : 'off')), via },

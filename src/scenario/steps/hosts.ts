@@ -58,6 +58,11 @@ export const hostSteps = {
     affects: itsHost,
     apply: ({ host }, stage) => stage.host(host).restartDaemon(),
   }),
+  killKeeper: step({
+    keys: { host },
+    text: ({ host }) => `the keeper of ${host} is killed`,
+    apply: ({ host }, stage) => stage.host(host).killKeeper(),
+  }),
   prepareRestart: step({
     keys: { host, forMs: named('for', restartTime) },
     text: ({ host, forMs }) =>

@@ -69,6 +69,7 @@ export interface StageHost {
   powerOn(): Done;
   shutDown(): void;
   killDaemon(): Done;
+  killKeeper(): Done;
   startDaemon(): Done;
   restartDaemon(): Done;
 }
@@ -181,6 +182,7 @@ export interface Requests {
     arm(): Promise<{ armed: boolean }>;
     disarm(request: { forMs: number | undefined }): Promise<{ armed: boolean }>;
     setTimingProfile(profile: TimingProfile): Promise<{ timingProfile: string }>;
+    setGrace(graceMs: number): Promise<{ graceMs: number }>;
     setSecondPath(isOn: boolean): Promise<{ secondPath: boolean }>;
   };
   readonly capacity: {

@@ -1,7 +1,8 @@
-// Schemas of disarming and arming HA, of its timing profile, and of the second path for storage.
+// Schemas of disarming and arming HA, of its timing profile, of the grace for daemons, and of the second path for storage.
 
 import { Type } from 'typebox';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
+import { maxGraceMs } from '../../model/ha/keeper.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import {
   between,
@@ -31,12 +32,20 @@ const secondPath = boolean('Whether storage traffic takes the HA network when it
 
 export const SecondPathRequestSchema = closed({ enabled: secondPath });
 
+const graceMs = field(
+  between(0, maxGraceMs),
+  'How long the other hosts wait, beyond the lease, for a silent daemon whose guests are intact. 0: they do not wait.',
+);
+
+export const GraceRequestSchema = closed({ graceMs });
+
 const status = {
   armed: boolean('Whether HA restarts and moves VMs by itself.'),
   disarmedSince: numberOrNull('When it was disarmed, in Unix milliseconds.'),
   disarmedUntil: numberOrNull('When it arms itself; null without an expiry.'),
   timingProfile,
   secondPath,
+  graceMs,
   master: textOrNull('The HA master.'),
   waiting: ClusterStatusSchema.properties.waiting,
 };

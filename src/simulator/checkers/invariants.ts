@@ -16,6 +16,7 @@ import { type Machine, type Observer } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { Bystanders } from './bystanders.ts';
 import { Disarm } from './disarm.ts';
+import { Grace } from './grace.ts';
 import { Guests } from './guests.ts';
 import { HardRules } from './hard-rules.ts';
 import { Kills } from './kills.ts';
@@ -103,6 +104,13 @@ export class Invariants implements Observer {
     world.observe(
       new LastCopies(world, this.ledger, this.spoiled, (name, text) => this.#violated(name, text)),
     );
+  }
+
+  /** Adds the two invariants of keepers, unless lost packets can delay anything. */
+  watchKeepers(world: World): void {
+    const { loss } = world.options;
+    if (loss.storage + loss.ha > 0) return;
+    world.observe(new Grace(world, this.ledger, (name, text) => this.#violated(name, text)));
   }
 
   results(): { readonly name: InvariantName; readonly violations: number }[] {

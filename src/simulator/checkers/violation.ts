@@ -12,6 +12,10 @@ export const invariantNames = [
   'ends-only-hung',
   /** No guest that would have gone on is killed, except by fencing or by a user. Any other kill has its evidence. */
   'spares-healthy-guests',
+  /** With keepers, HA takes no guest whose daemon alone has failed, until the grace is over. */
+  'daemon-fault-spares-guests',
+  /** With keepers, HA waits no longer for a dead or cut-off host, and for a silent daemon no longer than the grace. */
+  'grace-is-bounded',
   /** A service check ends a guest only if its VM has opted in and its service is down, and no more often than its limit. */
   'ends-only-failing',
   /** HA takes the lock only of a VM that is protected at that very step. */

@@ -347,6 +347,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'startAgent',
     'ignoreUnplug',
     'prepareRestart',
+    'grace',
     'cancelMigration',
     'ha',
     'protect',

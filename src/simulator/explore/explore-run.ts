@@ -82,6 +82,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   world.observe(memory);
   const faults = new Faults(world, plan, invariants.ledger);
   if (plan.faultBound === 'beyond') invariants.watchLastCopies(world);
+  if (scenario.cluster.keepers) invariants.watchKeepers(world);
   const violations = () => relevant(plan, invariants.violations);
   const isBroken = () => violations().length > 0;
   let livenessProblems = play(setUp(world, scenario));

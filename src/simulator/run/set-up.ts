@@ -69,6 +69,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
         machine.passthrough.add(kind, { name: pool });
     }
     machine.software = virtualSoftware(machine, world.time);
+    if (cluster.keepers) machine.installKeeper();
     if (changesNetworks) void new VirtualHostNetwork(machine, world);
     const bridges = scenario.vms.flatMap(({ suitableHosts: hosts }) =>
       hosts?.includes(name) ? bridgeOf(hosts) : [],

@@ -44,6 +44,7 @@ import type { GuestLoad } from './guest/load.ts';
 import type { StreamReceiver } from './guest/migration.ts';
 import { VirtualPassthrough } from './guest/passthrough.ts';
 import type { DisksOfVm, DiskWriter, ProgramSurroundings, Workload } from './guest/program.ts';
+import { VirtualKeeper } from './keeper.ts';
 import type { VirtualNetwork } from './network.ts';
 import { overheardLog, overheardManager } from './overhearing.ts';
 import { VirtualPrivateBridges } from './private-bridges.ts';
@@ -161,6 +162,8 @@ export class Machine {
   readonly #diskUsers = new Set<DiskUser>();
   /** The daemon, once it is up. */
   host: Host | null = null;
+  /** Null: its daemons have no keeper, so the other hosts treat their silence as the machine's death. */
+  keeper: VirtualKeeper | null = null;
   isPowered = false;
   boots = 0;
   /** Memory for guests; a test may take some away. */
@@ -315,6 +318,24 @@ export class Machine {
     return this.#shutdown !== null;
   }
 
+  /** From its next daemon on. */
+  installKeeper(): void {
+    const world = this.#world;
+    this.keeper = new VirtualKeeper({
+      name: this.name,
+      time: world.time,
+      networks: [world.storageNetwork, world.haNetwork],
+      newProcess: () => new Process(world.time, this.#clock),
+      keeperOf: (host) => world.machine(host).keeper,
+      hasExited: (vm) => (this.guests.get(vm)?.state ?? 'exited') === 'exited',
+      killDaemon: () => this.#failed('is killed by its keeper'),
+    });
+  }
+
+  killKeeper(): void {
+    this.keeper?.kill();
+  }
+
   /** Turns a shutdown that is under way into a reboot. */
   powerOn(): void {
     if (this.#shutdown !== null) this.#shutdown.reboots = true;
@@ -330,6 +351,7 @@ export class Machine {
     if (!this.isPowered) return;
     this.isPowered = false;
     this.#shutdown = null;
+    this.killKeeper();
     this.#endDaemon(true);
     this.privateBridges.powerOff();
     for (const guest of [...this.guests.values()]) guest.exit(false, 'power');
@@ -454,12 +476,14 @@ export class Machine {
     const guests = [...this.guests.values(), ...this.incoming.keys()];
     const daemon = this.#process;
     daemon?.freeze();
+    this.keeper?.process?.freeze();
     for (const guest of guests) guest.freezeWithGuard();
     time.after(forMs, () => {
       if (daemon?.isFrozen === true) this.#world.tell(`${this.name} wakes up`);
       for (const guest of guests) guest.thawWithGuard(guardLagMs);
       time.after(guardLagMs, () => {
         this.#isHostFrozen = false;
+        this.keeper?.process?.thaw();
         this.thawDaemon();
       });
     });
@@ -525,6 +549,7 @@ export class Machine {
     const world = this.#world;
     process.kill();
     world.notify('daemonEnded', this);
+    this.keeper?.daemonEnded();
     this.#process = null;
     this.host = null;
     this.threads = null;
@@ -564,6 +589,7 @@ export class Machine {
           floatingAddress: this.floatingAddress(process, this.#clock),
         }),
         privateBridges: this.privateBridges,
+        ...(this.keeper && { keepers: this.keeper.port(process) }),
         ...(this.software && { software: this.software() }),
         ...(this.hostNetwork && { hostNetwork: this.hostNetwork(process) }),
         ...(this.system && { system: this.system }),

@@ -16,6 +16,8 @@ export interface LockStatus {
   readonly remainingMs: number;
   /** The lease was extended for a planned restart of the holder's daemon. */
   readonly isForRestart?: true;
+  /** The holder's daemon is silent, and its keeper asks for time. The voters wait for at most this long. */
+  readonly graceLeftMs?: number;
 }
 
 export interface LockOptions {

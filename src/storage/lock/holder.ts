@@ -76,6 +76,7 @@ export class LeaseHolder {
       isPaused: false,
       acquiringSinceMs: this.#clock.now(),
       retryAtMs: Number.NEGATIVE_INFINITY,
+      withheldUntilMs: Number.NEGATIVE_INFINITY,
       isYielded: false,
       everValid: false,
       deadlineMs: Number.NEGATIVE_INFINITY,
@@ -119,7 +120,8 @@ export class LeaseHolder {
   withhold(vm: VmId, forMs = Number.POSITIVE_INFINITY): void {
     const lease = this.#leases.get(vm);
     if (lease === undefined) return;
-    lease.retryAtMs = Math.max(lease.retryAtMs, this.#clock.now() + forMs);
+    lease.withheldUntilMs = Math.max(lease.withheldUntilMs, this.#clock.now() + forMs);
+    lease.retryAtMs = Math.max(lease.retryAtMs, lease.withheldUntilMs);
     if (lease.state === 'lapsed' && lease.isPaused) return;
     this.#lapse(lease, 'its guest cannot be served on this host');
   }
@@ -185,6 +187,12 @@ export class LeaseHolder {
     if (lease?.state !== 'valid') return null;
     // The clock decides, not the timer: it may be late on a busy host.
     return this.#clock.now() < lease.deadlineMs ? lease.deadlineMs : null;
+  }
+
+  /** Whether this host has let the lease lapse so that another host takes the lock. */
+  isGivenUp(vm: VmId): boolean {
+    const lease = this.#leases.get(vm);
+    return lease !== undefined && (lease.isYielded || this.#clock.now() < lease.withheldUntilMs);
   }
 
   /** Another host holds the lock, or the lock is gone. This may be reported late, for a lock that was released since,

@@ -28,6 +28,8 @@ export interface Lease {
   /** No new attempt to acquire the lease before this time: one has just failed, and other hosts get one lease duration
    * to take over. Infinity: never again. */
   retryAtMs: number;
+  /** Until when this host gives the lease up on purpose, because it cannot serve the guest. */
+  withheldUntilMs: number;
   /** The lock is offered to the target of a migration. The lease is not requested until that is revoked. */
   isYielded: boolean;
   everValid: boolean;

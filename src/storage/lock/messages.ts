@@ -79,6 +79,8 @@ export interface StatusAnswer {
   readonly remainingMs: number;
   /** A lease that the holder asked for with `isForRestart` is still running. */
   readonly isForRestart?: true;
+  /** The holder's keeper asks the voter to hold the lock, which it does for at most this long. */
+  readonly graceLeftMs?: number;
   readonly revision: number;
   /** The voters of the record, which decide on the next one. */
   readonly voting: Voting;

@@ -48,12 +48,14 @@ export function serveLockStatus(
       reply.fail(new HoldfastError('not-a-voter', text));
       return;
     }
+    const graceLeftMs = voter.graceLeftMs(record, from);
     reply.ok({
       holder: record.lock.holder,
       epoch: record.lock.epoch,
       ...(record.lock.use === undefined ? {} : { use: record.lock.use }),
       remainingMs: Math.ceil(voter.remainingMs(record, from)),
       ...(voter.expectsRestart(record.lock.holder) ? { isForRestart: true } : {}),
+      ...(graceLeftMs === null ? {} : { graceLeftMs }),
       revision: record.revision,
       voting: votingOf(record),
       isProtected: isProtected(record),
@@ -87,6 +89,9 @@ export async function queryLockStatus(
   const isForRestart = [...answers.values()].some(
     (answer) => answer.isForRestart === true && answer.holder === newest.holder,
   );
+  const graces = [...answers.values()].flatMap(({ holder, graceLeftMs }) =>
+    holder === newest.holder ? (graceLeftMs ?? []) : [],
+  );
   return {
     holder: newest.holder,
     epoch: newest.epoch,
@@ -94,6 +99,7 @@ export async function queryLockStatus(
     ...(newest.use === undefined ? {} : { use: newest.use }),
     remainingMs: remainingMs(voting, answers),
     ...(isForRestart ? { isForRestart } : {}),
+    ...(graces.length === 0 ? {} : { graceLeftMs: Math.max(...graces) }),
   };
 }
 

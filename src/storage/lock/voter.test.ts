@@ -46,6 +46,7 @@ function make(run = 1): LeaseVoter {
     incarnation: run,
     longestLeaseMs: () => longestLeaseMs,
     reachableSince: (host) => heardSince.get(host) ?? null,
+    graceMs: () => 45_000,
     regainMs: 2000,
   });
 }
@@ -220,5 +221,35 @@ describe('a voter', () => {
     expect(voter.number(a)).not.toBe(ended);
     expect(voter.number(b)).toBe(other);
     expect(make(2).number(a)).not.toBe(make(1).number(a));
+  });
+});
+
+describe("a voter that the holder's keeper asks", () => {
+  const ask = (forMs = 2000) =>
+    voter.onHoldRequest(a, { locks: [[vm, record(a, 1).lock.epoch]], forMs });
+  const waitMs = () => voter.remainingMs(record(a, 1), b);
+
+  it('holds only the lock that was named, for half a lease at most, and not against its holder', () => {
+    beat(a, { lapsed: true });
+    ask(60_000);
+    expect(voter.admit(record(a, 1), record(b, 2), b)).toBe(2000);
+    expect(voter.remainingMs(record(a, 1), b, true)).toBe(0);
+    expect([record(a, 2), record(c, 1)].map((it) => voter.remainingMs(it, b))).toEqual([0, 0]);
+    expect(voter.admit(record(a, 1), record(null, 1), a)).toBe(0);
+  });
+
+  it('bounds the grace and the budget of a keeper that never stops', () => {
+    const heldMs = (): number => {
+      beat(a);
+      let ms = -4000;
+      for (ask(); waitMs() > 0 && ms < 60_000; ms += 250) {
+        clock.advance(250);
+        ask();
+      }
+      return ms;
+    };
+    expect([heldMs(), heldMs(), heldMs(), heldMs()]).toEqual([45_000, 45_000, 45_000, 0]);
+    clock.advance(600_000);
+    expect(heldMs()).toBe(45_000);
   });
 });

@@ -9,6 +9,7 @@
 // A voter that restarts has forgotten its promises. One that was cut off may have missed the renewals of promises
 // that others rely on. Both wait for the longest lease that they ever granted.
 
+import type { HoldRequest } from '../../model/ha/keeper.ts';
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import {
   groupsOf,
@@ -21,6 +22,7 @@ import {
 import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Admission } from '../register/admission.ts';
+import { Holds } from './holds.ts';
 import type { Heartbeat, VoterNumber } from './messages.ts';
 import { usesTicket } from './ticket.ts';
 
@@ -49,6 +51,7 @@ interface LeaseVoterOptions {
   readonly reachableSince: (host: HostId) => number | null;
   /** How long a holder that is back may need to regain its leases. */
   readonly regainMs: number;
+  readonly graceMs: () => number;
 }
 
 export class LeaseVoter implements Admission {
@@ -61,10 +64,12 @@ export class LeaseVoter implements Admission {
   readonly #restartUntilMs = new Map<HostId, number>();
   readonly #reliedOn = new Map<ObjectId, Lock>();
   readonly #firstNumber: VoterNumber;
+  readonly #holds: Holds;
 
   constructor(options: LeaseVoterOptions) {
     this.#options = options;
     this.#startedAtMs = options.clock.now();
+    this.#holds = new Holds(options.graceMs);
     this.#firstNumber = `${options.incarnation}.0`;
   }
 
@@ -98,6 +103,16 @@ export class LeaseVoter implements Admission {
     return this.number(from);
   }
 
+  /** The holder's keeper asks for time. No hold lasts longer than half a lease, so a host that dies is not waited for. */
+  onHoldRequest(from: HostId, { locks, forMs }: HoldRequest): void {
+    const now = this.#options.clock.now();
+    const grant = this.#grants.get(from);
+    const isNeeded =
+      grant === undefined || grant.untilMs < now || locks.some(([vm]) => grant.lapsed.has(vm));
+    const request = { locks, forMs: Math.min(forMs, this.#options.longestLeaseMs() / 2) };
+    this.#holds.asked(from, request, isNeeded, now);
+  }
+
   number(holder: HostId): VoterNumber {
     return this.#numbers.get(holder) ?? this.#firstNumber;
   }
@@ -110,6 +125,17 @@ export class LeaseVoter implements Admission {
   /** Milliseconds for which the lock in `record` is still protected if `from` wants to take it; 0 for a free lock.
    * `isTransfer`: for a migration. */
   remainingMs(record: NamespaceRecord, from?: HostId, isTransfer = false): number {
+    const heldMs = isTransfer ? 0 : this.#holds.remainingMs(record, this.#options.clock.now());
+    return Math.max(heldMs, this.#leasedMs(record, from, isTransfer));
+  }
+
+  /** How long the holder's keeper can keep the lock protected at most; null if the keeper does not ask for that. */
+  graceLeftMs(record: NamespaceRecord, from: HostId): number | null {
+    const leftMs = this.#holds.graceLeftMs(record, this.#options.clock.now());
+    return leftMs === null ? null : leftMs + Math.ceil(this.#leasedMs(record, from, false));
+  }
+
+  #leasedMs(record: NamespaceRecord, from: HostId | undefined, isTransfer: boolean): number {
     const holder = record.lock.holder;
     if (holder === null) return 0;
     const now = this.#options.clock.now();

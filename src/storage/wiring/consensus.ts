@@ -1,6 +1,7 @@
 // Wires heartbeats, leases, registers and locks. They refer to each other, so the earlier ones get callbacks.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { daemonGraceMs } from '../../model/ha/keeper.ts';
 import { followTimingProfile } from '../../model/settings/timing-profile.ts';
 import { OperationSpace } from '../devices/operation-space.ts';
 import { SlowDevices } from '../devices/slow-devices.ts';
@@ -35,6 +36,7 @@ export function addConsensus(parts: Local) {
     longestLeaseMs: () => longestLease?.ms ?? timings.leaseDurationMs,
     reachableSince: (host) => heartbeats.reachableSince(host),
     regainMs: 4 * timings.heartbeatIntervalMs,
+    graceMs: () => daemonGraceMs(options.settings),
   });
   const holder: LeaseHolder = new LeaseHolder({
     clock,
@@ -119,7 +121,18 @@ export function addConsensus(parts: Local) {
     commitLatency: () => commitLatency(journal),
   });
   const isReachable = storeReachability(heartbeats);
-  return { ...parts, holder, heartbeats, registers, records, locks, isReachable, inForce, space };
+  return {
+    ...parts,
+    voter,
+    holder,
+    heartbeats,
+    registers,
+    records,
+    locks,
+    isReachable,
+    inForce,
+    space,
+  };
 }
 
 function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {

@@ -1,7 +1,7 @@
 // A cluster of real daemons on loopback addresses, created with the commands that a user has. All its files are in one
 // folder, and `end` kills every process whose arguments name that folder.
 
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import {
@@ -20,6 +20,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../../../src/api/client/client.ts';
+import { signal } from '../../../src/lab/infra/processes.ts';
 import { patienceMs } from '../../machine/patience.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
@@ -56,7 +57,8 @@ export class RealCluster {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
-  readonly #network = `127.${randomInt(1, 255)}.${randomInt(0, 256)}`;
+  /** The first three numbers of its loopback addresses. */
+  readonly network = `127.${randomInt(1, 255)}.${randomInt(0, 256)}`;
 
   /** Runs `holdfast` and waits for its end. */
   run(...args: string[]): Promise<Ran> {
@@ -115,7 +117,7 @@ export class RealCluster {
   }
 
   async #make(host: string, edit: (config: string) => string, ...command: string[]): Promise<void> {
-    const address = `${this.#network}.${host.replace('host-', '')}`;
+    const address = `${this.network}.${host.replace('host-', '')}`;
     const made = await this.run(
       ...command,
       ...['--dir', join(this.folder, host)],
@@ -163,25 +165,46 @@ export class RealCluster {
     return join(this.folder, `${host}.log`);
   }
 
-  /** SIGKILL of the daemon alone. Resolves when it has ended, and so writes nothing more. */
+  /** SIGKILL of the daemon and its keeper, so that the host seems dead. Resolves when the daemon has ended, and so writes nothing more. */
   async killDaemon(host: string): Promise<void> {
     const child = this.daemons.get(host);
     const isAlive = child !== undefined && child.exitCode === null && child.signalCode === null;
     const ended = isAlive ? once(child, 'exit') : null;
     this.#kill(join(this.folder, host, 'config.yaml'));
     await ended;
+    this.killKeeper(host);
   }
 
-  /** Tells the daemon to end, as an upgrade does, and waits until it has. */
+  /** Tells the daemon to end, as an upgrade does, and waits until it has. Then kills its keeper. */
   async stopDaemon(host: string): Promise<void> {
     const child = this.daemons.get(host);
     if (child === undefined) throw new Error(`no daemon of ${host} was started`);
     const ended = once(child, 'exit');
     child.kill('SIGTERM');
     await ended;
+    this.killKeeper(host);
   }
 
-  /** SIGKILL of all that runs there, as a loss of power: daemon, guards and guests. */
+  keeperOf(host: string, except?: number): number | null {
+    const isKeeper = (pid: number) =>
+      pid !== except && argumentsOf(pid).some((it) => it.endsWith('/keeper.cjs'));
+    return this.#processes(`${join(this.folder, host)}/`).find(isKeeper) ?? null;
+  }
+
+  /** The number of connections that the host's keeper has to voters. */
+  keeperConnections(host: string, except?: number): number {
+    const pid = this.keeperOf(host, except);
+    const sockets = execFileSync('ss', ['-Htnp', 'state', 'established'], { encoding: 'utf8' });
+    return sockets.split(`,pid=${pid},`).length - 1;
+  }
+
+  /** A daemon that runs starts another. */
+  killKeeper(host: string): void {
+    const pid = this.keeperOf(host);
+    if (pid !== null) signal(pid, 'SIGKILL');
+  }
+
+  /** SIGKILL of all that runs there, as a loss of power: daemon, keeper, guards and guests. */
   cutPower(host: string): void {
     this.#kill(`${join(this.folder, host)}/`);
   }

@@ -21,6 +21,10 @@ it('sets the timing profile, and refuses an unknown one', async () => {
   expect((await run('ha timing quick')).status).toBe(2);
   expect((await run('ha timing fast')).out).toContain('can pause them');
   expect((await run('ha status')).out).toMatch(/Timing:? +fast/);
+  expect((await run('ha grace 90s')).out).toContain('HA waits up to');
+  expect((await run('ha status')).out).toMatch(/Grace:? +(90s|1m30s)/);
+  expect((await run('ha grace off')).out).toContain('The grace is off');
+  expect(await run('ha grace 3min')).toMatchObject({ status: 2 });
   const back = JSON.parse((await run('ha timing default -o json')).out);
   expect(back).toMatchObject({ timingProfile: 'default' });
 });

@@ -136,6 +136,21 @@ it('operating/faulty-links.md', async () => {
   await next('host list');
 });
 
+it('operating/daemon-faults.md', async () => {
+  const { prepare, next, rest, cluster } = await manual('operating/daemon-faults.md', {
+    keepers: true,
+  });
+  await prepare('vm create web --memory 2G --disk size=1G');
+  await prepare('vm start web --on h2');
+  await cluster.run(2000);
+  cluster.machine('h2').killDaemon();
+  await cluster.run(10_000);
+  await next('vm why');
+  await cluster.machine('h2').boot();
+  await cluster.run(5000);
+  await rest();
+});
+
 it('operating/clocks.md', async () => {
   const { rest, cluster } = await manual('operating/clocks.md');
   cluster.machine('h2').virtual.setClock(-600_000);

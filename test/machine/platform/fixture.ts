@@ -115,6 +115,7 @@ export async function startHost(
     idleTimeoutMs?: number;
     memberOf?: () => { generation: number };
     onJoin?: JoinHandler;
+    onHoldRequest?: (host: HostId, request: unknown) => void;
     onWorkerConnection?: (worker: number, descriptor: number) => void;
     supportedLevel?: number;
   } = {},
@@ -131,6 +132,7 @@ export async function startHost(
     idleTimeoutMs: options.idleTimeoutMs ?? 60_000,
     ...(options.supportedLevel === undefined ? {} : { supportedLevel: options.supportedLevel }),
     ...(options.onWorkerConnection && { onWorkerConnection: options.onWorkerConnection }),
+    ...(options.onHoldRequest && { onHoldRequest: options.onHoldRequest }),
     ...(options.memberOf && { memberOf: options.memberOf }),
     ...(options.onJoin ? { onJoin: options.onJoin } : {}),
   });

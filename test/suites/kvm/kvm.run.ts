@@ -193,6 +193,7 @@ it('keeps the guest silent once its guard has stopped it', async () => {
     );
   await machine.sh(`systemd-run --unit=ping ping -q -i 0.1 ${address}`);
   await signalDaemons('STOP');
+  await machine.sh('rm /run/holdfast*/keeper.sock'); // the keepers exit, and kill no daemon
   const whileRunning = await framesSent();
   await machine.until('the guard has stopped the guest', async () =>
     /^State:\s+T/m.test(await guestStatus()),

@@ -176,6 +176,7 @@ it('has killed the guest of a frozen daemon before the VM starts on the other ho
     `systemd-run sh -c 'while [ -e /proc/${pid} ]; do sleep 1; done; cat /proc/uptime >/run/gone'`,
   );
   await signal('STOP');
+  await machine.sh(`rm ${runDirs.h1}/keeper.sock`); // the keeper exits, and does not kill the daemon
   expect(await usesDevicesOf('h2')).not.toBe(before);
 
   const goneAtSeconds = Number.parseFloat(await machine.sh('cat /run/gone'));

@@ -207,7 +207,8 @@ it('rolls back by its timer while the daemon hangs', async () => {
   await apply(toDeadPort('beta'), '--no-wait');
   const pid = await beta.daemonPid();
   await eventually('beta is cut off', async () => !(await answers(beta)));
-  await beta.sh(`kill -STOP ${pid}`);
+  // Without its socket the keeper exits, and does not kill the daemon.
+  await beta.sh(`kill -STOP ${pid}; rm /run/holdfast/keeper.sock`);
   const cutAtMs = Date.now();
   await eventually('beta is back', () => answers(beta));
   console.log(`The host was back after ${Math.round((Date.now() - cutAtMs) / 1000)} s.`);

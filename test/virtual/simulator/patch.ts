@@ -20,6 +20,8 @@ export interface PlantedBug extends Patch {
   readonly seed?: number;
   /** It takes more faults than the policy tolerates. */
   readonly beyondPolicy?: true;
+  /** It takes a cluster with keepers. */
+  readonly daemonFaults?: true;
   /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
   readonly scenario?: string;
   /** An end-to-end test that is run in place of the simulator, which lacks this code. It needs root. */

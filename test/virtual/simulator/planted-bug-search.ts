@@ -74,6 +74,7 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
     const firstFinding = async (from: number, seeds: number): Promise<Finding | undefined> => {
       const range = ['--from', from, '--seeds', seeds, '--jobs', Math.min(jobs, seeds)];
       if (bug.beyondPolicy) range.push('--beyond-policy');
+      if (bug.daemonFaults) range.push('--daemon-faults');
       return (await explore(program, '--no-recovery', '--stop-after', 1, ...range)).found[0];
     };
     const counts = ({ invariant }: Finding): boolean =>

@@ -1,7 +1,8 @@
-// Routes for disarming and arming HA, its timing profile, and the second path for storage.
+// Routes for disarming and arming HA, its timing profile, the grace for daemons, and the second path for storage.
 
 import {
   DisarmRequestSchema,
+  GraceRequestSchema,
   HaChangeSchema,
   HaStatusSchema,
   SecondPathRequestSchema,
@@ -31,6 +32,12 @@ export const haRoutes = {
     role: 'admin',
     summary: "Set the cluster's timing profile.",
     body: TimingRequestSchema,
+    reply: HaChangeSchema,
+  },
+  'PUT /v1/ha/grace': {
+    role: 'admin',
+    summary: 'Set how long HA waits for a silent daemon.',
+    body: GraceRequestSchema,
     reply: HaChangeSchema,
   },
   'PUT /v1/ha/second-path': {

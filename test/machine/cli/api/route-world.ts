@@ -100,6 +100,7 @@ const settingKinds = [
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),
   ...(['apiToken', 'timingProfile', 'secondPath', 'email', 'project', 'projectGrant'] as const),
   'privateNetwork',
+  'daemonGrace',
 ];
 
 export class RouteWorld {

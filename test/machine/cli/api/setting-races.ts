@@ -166,6 +166,7 @@ export const races: readonly Race[] = [
     ['PATCH /v1/cluster/repair', { priority: 'high' }],
     ['PATCH /v1/cluster/repair', { priority: 'low' }],
   ),
+  both(['PUT /v1/ha/grace', { graceMs: 0 }], ['PUT /v1/ha/grace', { graceMs: 90_000 }]),
   both(['PUT /v1/ha/timing', { profile: 'fast' }], ['PUT /v1/ha/timing', { profile: 'default' }]),
   both(
     ['PUT /v1/ha/second-path', { enabled: true }],

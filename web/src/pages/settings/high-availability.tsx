@@ -1,4 +1,4 @@
-// Whether HA is armed, its timing profile, and the second path for storage.
+// Whether HA is armed, its timing profile, the grace for daemons, and the second path for storage.
 
 import { useState } from 'preact/hooks';
 import { namesText } from '../../../../src/model/text/names-text.ts';
@@ -13,6 +13,7 @@ import { SelectField } from '../../components/fields.tsx';
 import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { LoadedCard } from '../../components/states.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
+import { Grace } from './grace.tsx';
 import { SecondPath } from './second-path.tsx';
 import { Timing } from './timing.tsx';
 
@@ -66,7 +67,7 @@ export function HighAvailability() {
   );
   return (
     <LoadedCard title="High availability" actions={ha.data && action} resource={ha}>
-      {({ armed, disarmedSince, disarmedUntil, waiting, timingProfile, secondPath }) => (
+      {({ armed, disarmedSince, disarmedUntil, waiting, timingProfile, graceMs, secondPath }) => (
         <Facts
           items={[
             [
@@ -77,6 +78,7 @@ export function HighAvailability() {
             !armed && ['Arms itself', disarmedUntil === null ? 'Never' : formatTime(disarmedUntil)],
             waiting.length > 0 && ['Waiting VMs', namesText(waiting.map(({ name }) => name))],
             ['Timing profile', <Timing profile={timingProfile} />],
+            ['Grace for a silent daemon', <Grace graceMs={graceMs} />],
             ['Second path for storage', <SecondPath isOn={secondPath} />],
           ]}
         />

@@ -1,0 +1,77 @@
+// The daemon's pulse: tells the host's keeper that the control thread runs, and which locks are worth waiting for if it stops.
+
+import { daemonGraceMs, type Pulse } from '../../model/ha/keeper.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
+import { timingsInForce } from '../../model/settings/timing-profile.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import type { Keepers } from '../../ports/keepers.ts';
+import type { Runner } from '../../runner/api.ts';
+import type { Store } from '../../storage/store.ts';
+
+const minHungAfterMs = 20_000;
+
+interface PulseParts {
+  readonly clock: Clock;
+  readonly timings: Timings;
+  readonly settings: Pick<ClusterSettings, 'get'>;
+  readonly upgrade: { has(feature: 'keeper'): boolean };
+  readonly members: () => readonly HostId[];
+  readonly storage: Pick<Store, 'leaseStanding' | 'isLeaseVoter'>;
+}
+
+type Guests = Pick<Runner, 'running' | 'guest' | 'onChange'>;
+
+/** Call it once the guests of an earlier daemon are adopted: the keeper drops the locks that a pulse does not list. */
+export function startPulse(keepers: Keepers, parts: PulseParts, guests: Guests): Timer {
+  const { clock, timings, settings } = parts;
+  let timer: Timer | null = null;
+  let isDue = false;
+  const beat = (): void => {
+    timer = atTick(clock, timingsInForce(timings, settings).heartbeatIntervalMs, beat);
+    keepers.pulse(pulseOf(parts, guests));
+  };
+  guests.onChange(() => {
+    if (isDue) return;
+    isDue = true;
+    clock.defer(() => {
+      isDue = false;
+      if (timer !== null) keepers.pulse(pulseOf(parts, guests));
+    });
+  });
+  beat();
+  return {
+    cancel() {
+      timer?.cancel();
+      timer = null;
+    },
+  };
+}
+
+function pulseOf(parts: PulseParts, guests: Guests): Pulse {
+  const { timings, settings, upgrade, members, storage } = parts;
+  const { heartbeatIntervalMs, leaseDurationMs } = timingsInForce(timings, settings);
+  // Older releases refuse a keeper's connections.
+  const graceMs = upgrade.has('keeper') ? daemonGraceMs(settings) : 0;
+  const locks = graceMs === 0 ? [] : intactLocks(parts, guests);
+  return {
+    locks,
+    voters: locks.length === 0 ? [] : members().filter((host) => storage.isLeaseVoter(host)),
+    graceMs,
+    leaseMs: leaseDurationMs,
+    silentAfterMs: 2 * heartbeatIntervalMs,
+    hungAfterMs: Math.max(minHungAfterMs, 2 * timings.leaseDurationMs),
+    regainMs: 3 * timings.leaseDurationMs,
+  };
+}
+
+function intactLocks({ storage }: PulseParts, guests: Guests): Pulse['locks'] {
+  return guests.running().flatMap(({ vm, epoch, state, endsAtDeadline }) => {
+    const guest = guests.guest(vm);
+    const isUp = state === 'running' || state === 'paused';
+    if (!isUp || guest === null || guest.state === 'exited' || endsAtDeadline === true) return [];
+    const lease = storage.leaseStanding(vm);
+    return lease === null ? [] : [[vm, epoch, lease] as const];
+  });
+}

@@ -1,0 +1,189 @@
+// What a keeper holds, what it leaves alone, and what users see meanwhile. The scenarios in `scenarios/daemons/` have the plain
+// faults of a daemon.
+
+import { expect, it } from 'vitest';
+import { thisBuild } from '../../../../src/model/feature-level.ts';
+import { hostId } from '../../../../src/model/ids.ts';
+import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
+import { install } from '../../../support/upgrades.ts';
+
+async function withWeb(options: Partial<ClusterOptions> = {}) {
+  const cluster = await Cluster.started({
+    hosts: 3,
+    keepers: true,
+    writeIntervalMs: 2000,
+    ...options,
+  });
+  if (options.isFirstRelease)
+    for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
+  await cluster.runWeb({ disks: [{ sizeBytes: MiB }] });
+  const [home, other] = [cluster.machine('host-1'), cluster.machine('host-2')];
+  const restartsWithin = (ms: number) => cluster.until(() => cluster.boots('web') === 2, ms);
+  const goesOn = async () => {
+    const before = cluster.writes('web');
+    await cluster.until(() => cluster.writes('web') > before + 1, 15_000);
+    expect([cluster.running('web'), cluster.boots('web')]).toEqual([['host-1'], 1]);
+  };
+  const setGrace = (ms: number) => cluster.wait(other.manager.ha.setGrace(ms));
+  return { cluster, home, other, restartsWithin, goesOn, setGrace };
+}
+
+it('says what the VM waits for, and reports no failure of the VM', async () => {
+  const { cluster, home, other, goesOn } = await withWeb();
+  home.killDaemon();
+  await cluster.run(19_000);
+  const why = await cluster.wait(other.manager.why.vm('web'));
+  expect(why).toMatchObject({ state: 'waiting', reason: 'daemon-silent' });
+  expect(why.findings[0]?.next).toMatch(/the grace ends in 30 s, and HA restarts the VM/);
+  await expect(other.startVm('web')).rejects.toMatchObject({ code: 'lock-held' });
+  await home.boot();
+  await goesOn();
+  const types = cluster.machines.flatMap((one) => one.manager.events().map(({ type }) => type));
+  expect(types.filter((type) => type.startsWith('failover'))).toEqual([]);
+});
+
+it('holds the lock while a daemon that has woken lists the VM as lapsed', async () => {
+  const { cluster, home, goesOn } = await withWeb();
+  home.virtual.freezeDaemon();
+  await cluster.run(8000);
+  // Its heartbeats arrive, but the answers are too slow to give it a lease.
+  const { manners } = cluster.world.storageNetwork;
+  const usual = { ...manners };
+  Object.assign(manners, { minDelayMs: 900, maxDelayMs: 900 });
+  home.virtual.thawDaemon();
+  await cluster.run(7000);
+  Object.assign(manners, usual);
+  await goesOn();
+});
+
+it('gives no grace to a host whose daemon runs and has lost the storage network', async () => {
+  const takenAfterMs = async (graceMs: number) => {
+    const { cluster, setGrace, restartsWithin } = await withWeb();
+    await setGrace(graceMs);
+    await cluster.run(1000);
+    const cutAtMs = cluster.now();
+    cluster.world.isolate('storage', 'host-1');
+    await restartsWithin(20_000);
+    return cluster.now() - cutAtMs;
+  };
+  expect(await takenAfterMs(45_000)).toBeLessThan((await takenAfterMs(0)) + 100);
+});
+
+it('gives up a lease that the next daemon cannot regain', async () => {
+  const { cluster, home, restartsWithin } = await withWeb();
+  home.killDaemon();
+  cluster.world.isolate('storage', 'host-1');
+  await home.boot();
+  await cluster.run(11_000);
+  expect(cluster.boots('web')).toBe(1);
+  await restartsWithin(4000);
+});
+
+it('stops holding a guest that exits, and then exits itself', async () => {
+  const { cluster, home, restartsWithin } = await withWeb();
+  home.killDaemon();
+  await cluster.run(8000);
+  home.guest('web').exit(false, 'killed');
+  await restartsWithin(2500);
+  expect(home.virtual.keeper?.process).toBeNull();
+});
+
+it('holds no lease that the daemon withholds', async () => {
+  const { cluster, home, restartsWithin } = await withWeb();
+  home.killDaemon();
+  await cluster.run(5000);
+  // Without a store the next daemon cannot open the guest's disks.
+  home.disk.isFailed = true;
+  await home.boot();
+  await expect(restartsWithin(4500)).resolves.toBeUndefined();
+});
+
+it('lets the target of a migration take the lock of a source whose daemon has died', async () => {
+  const { cluster, home, other } = await withWeb();
+  cluster.world.observe({
+    reached: (_, { at }) =>
+      void (at === 'migration.yielded' && cluster.world.time.after(1, () => home.killDaemon())),
+  });
+  await cluster.wait(other.manager.migrations.start('web', { to: hostId('host-2') }));
+  await cluster.until(() => home.host === null, 30_000);
+  await cluster.until(() => cluster.running('web').some((host) => host !== 'host-1'), 6500);
+  expect(home.guest('web').state).toBe('paused');
+});
+
+it('ends the grace of a daemon that fails again and again', async () => {
+  const { cluster, home, setGrace, goesOn, restartsWithin } = await withWeb();
+  await setGrace(6000);
+  // Each outage outlasts the lease by 5 s, and the budget is 18 s.
+  for (let outages = 0; outages < 3; outages += 1) {
+    await cluster.run(1000);
+    home.virtual.stickThread('control', 9000);
+    await cluster.run(9000);
+    await goesOn();
+  }
+  home.virtual.stickThread('control', 9000);
+  await restartsWithin(8000);
+});
+
+it('spends nothing on stalls that the lease covers', async () => {
+  const { cluster, home, setGrace, goesOn } = await withWeb();
+  await setGrace(3000);
+  for (let stalls = 0; stalls < 12; stalls += 1) {
+    home.virtual.stickThread('control', 1400);
+    await cluster.run(2000);
+  }
+  home.virtual.stickThread('control', 5500);
+  await cluster.run(5500);
+  await goesOn();
+  expect(cluster.boots('web')).toBe(1);
+});
+
+it('follows the fast profile', async () => {
+  const { cluster, home, other, goesOn, restartsWithin } = await withWeb();
+  await cluster.wait(other.manager.ha.setTimingProfile('fast'));
+  await cluster.run(5000);
+  home.virtual.stickThread('control', 6000);
+  await cluster.run(6000);
+  await goesOn();
+  home.virtual.freezeDaemon();
+  await cluster.run(3000);
+  home.crash();
+  await expect(restartsWithin(1300)).resolves.toBeUndefined();
+});
+
+it('treats a silent daemon like a dead host while the grace is off, and still kills a hung one', async () => {
+  const { cluster, home, setGrace, restartsWithin } = await withWeb();
+  await setGrace(0);
+  await cluster.run(1000);
+  home.virtual.freezeDaemon();
+  await restartsWithin(4500);
+  await cluster.until(() => !home.virtual.hasDaemon, 17_000);
+  expect(cluster.log.join('\n')).toContain('the daemon of host-1 is killed by its keeper');
+});
+
+it('ends a wait when the grace is turned off', async () => {
+  const { cluster, home, setGrace, restartsWithin } = await withWeb();
+  home.killDaemon();
+  await cluster.run(8000);
+  await setGrace(0);
+  await expect(restartsWithin(2500)).resolves.toBeUndefined();
+});
+
+it('kills no daemon when the whole machine wakes from a freeze', async () => {
+  const { cluster, home } = await withWeb();
+  // The guests of a frozen host run before their guards do.
+  await cluster.wait(home.manager.stopVm('web', { force: true }));
+  const { host } = home;
+  home.virtual.freezeDaemon();
+  await cluster.run(1500);
+  home.virtual.freezeFor(30_000);
+  await cluster.run(33_000);
+  expect(home.host).toBe(host);
+});
+
+it('asks for nothing until the upgrade of the cluster is finished', async () => {
+  const { home, other, setGrace, restartsWithin } = await withWeb({ isFirstRelease: true });
+  expect(other.manager.ha.status().graceMs).toBe(0);
+  await expect(setGrace(10_000)).rejects.toThrow('A grace for a silent daemon');
+  home.killDaemon();
+  await restartsWithin(4500);
+});
