@@ -60,6 +60,7 @@ const mayImport = {
     'platform/loop-delay.ts',
     'platform/net/identity.ts',
     'platform/net/nbd-socket.ts',
+    'platform/turn.ts',
   ],
   yaml: ['model', 'schema/network/host-network.ts'],
   import: [
@@ -192,7 +193,7 @@ export default {
       from: { path: [pureModules, '^src/api/(client/|routes/call)'], pathNot: test },
       to: {
         path: '^src/(schema|api/routes)/',
-        pathNot: '^src/(schema/protocol|api/routes/call)\\.ts$',
+        pathNot: '^src/(schema/protocol|api/routes/(call|overload))\\.ts$',
         dependencyTypesNot: ['type-only'],
       },
     },

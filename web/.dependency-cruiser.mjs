@@ -29,7 +29,7 @@ export default {
       from: page,
       to: {
         path: '^src/(schema|api/routes)/',
-        pathNot: '^src/(schema/protocol|api/routes/call)\\.ts$',
+        pathNot: '^src/(schema/protocol|api/routes/(call|overload))\\.ts$',
         dependencyTypesNot: ['type-only'],
       },
     },

@@ -1,16 +1,17 @@
 // The limits of the API, for docs/reference/sizes.md.
 
 import { routeList } from '../../src/api/routes/route-list.ts';
-import { maxRequestsPerUser } from '../../src/api/server/access/guard.ts';
 import {
   maxConnections,
   maxConnectionsPerAddress,
-  serverLimits,
-} from '../../src/api/server/access/https-listener.ts';
+} from '../../src/api/server/access/connections.ts';
+import { maxRequestsPerUser } from '../../src/api/server/access/guard.ts';
+import { serverLimits } from '../../src/api/server/access/https-listener.ts';
 import { maxWaiting } from '../../src/api/server/access/pipelining.ts';
 import { maxBodyBytes } from '../../src/api/server/app.ts';
 import { maxSecretBodyBytes } from '../../src/api/server/bind.ts';
 import { maxKeysPerObject } from '../../src/api/server/json-body.ts';
+import { queueLimits } from '../../src/api/server/load/request-queue.ts';
 import { maxUnsentBytes } from '../../src/api/server/monitoring/event-stream.ts';
 import { maxSockets, maxSocketsPerUser } from '../../src/api/server/vm/open-consoles.ts';
 import { taskLimits } from '../../src/model/operations/task.ts';
@@ -26,6 +27,7 @@ const always = {
   'Any other body': `${formatSize(maxBodyBytes)}, or ${formatSize(maxSecretBodyBytes)} with a password. More is refused with status 413.`,
   'An upload over NBD': 'The size of its disk',
   'An event stream': `A client that falls ${formatSize(maxUnsentBytes)} behind is disconnected.`,
+  'Requests that wait for their turn': `${queueLimits.maxPerLane} of one user for one route, for ${formatDuration(queueLimits.maxWaitMs)} each. Others are [refused with status 429](../operating/api.md#an-overloaded-host).`,
   'Ended tasks': `The last ${taskLimits.maxEnded} of each host, for ${formatDuration(taskLimits.keepMs)}`,
   '`Prefer: respond-async`': `Refused with status 429 while the host has ${taskLimits.maxAsync} tasks in progress`,
   Users: `${accessLimits.maxUsers} local ones, and ${signInLimits.maxExternalUsers} with single sign-on or LDAP`,
@@ -38,8 +40,8 @@ const overHttps = {
   'Steps of single sign-on': `${signInLimits.ssoStepsPerAddressPerMinute} a minute from one address, and ${signInLimits.maxOpenSsoSteps} at a time`,
   'Password checks': `One at a time, and ${maxPendingHashes} pending`,
   'New tokens and login links': `${accessLimits.credentialsPerUserPerMinute} a minute for a user who is not an admin`,
-  Connections: `${maxConnections}, and ${maxConnectionsPerAddress} from one address`,
-  'Open requests and streams': `${maxRequestsPerUser} for one user`,
+  Connections: `${maxConnections}, and ${maxConnectionsPerAddress} from one address. At a limit, the oldest one on which nobody has signed in is closed.`,
+  'Open requests and streams': `${maxRequestsPerUser} for one user, and as many power actions`,
   'Pipelined requests': `Answered in turn; ${maxWaiting} may wait on a connection`,
   'A handshake': formatDuration(serverLimits.handshakeTimeout),
   Headers: `${formatSize(serverLimits.maxHeaderSize)}, within ${formatDuration(serverLimits.headersTimeout)}`,

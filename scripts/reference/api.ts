@@ -314,6 +314,7 @@ function indexPage(): string {
       `- ${valueTypes.name}`,
       '- A request with an unknown key is refused. A body has a [size limit](sizes.md#api), and may be left out if no key is required.',
       '- A failure has a status of 400 or more and an [Error](#error) as its body. [Errors](errors.md) lists the codes.',
+      '- An [overloaded host](../operating/api.md#an-overloaded-host) can answer any request with status 429 and `Retry-After`. That request has had no effect.',
       '- While a request other than `GET` runs, the host sends `102 Processing` every 5 s.',
     ].join('\n'),
     '## Common types',

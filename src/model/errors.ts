@@ -229,7 +229,8 @@ export const errorCatalogue = {
     hint: '',
   },
   'rate-limited': {
-    meaning: 'There are too many login attempts, or a user has too many open requests.',
+    meaning:
+      'The host is overloaded, there are too many login attempts, or a user has too many open requests.',
     hint: 'Try again in a minute.',
   },
   'unknown-user': {
@@ -278,6 +279,8 @@ export const plainErrorKinds = {
   'io-error': 'A disk has answered one request with an I/O error, and is still connected.',
   'unreadable-block':
     'A copy has met a block that no replica can read. `skipUnreadable` copies the rest.',
+  overloaded:
+    'The host has shed the request, which has had no effect. Repeat it after `Retry-After`.',
   'unknown-route': "The host's release lacks the route.",
   'untrusted-certificate': "The client does not trust the host's certificate.",
 } as const;

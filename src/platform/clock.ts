@@ -10,7 +10,7 @@ import koffi from 'koffi';
 import type { Clock, Timer } from '../ports/clock.ts';
 import { isClockSynchronised } from './linux/time-sync.ts';
 import { Ticks } from './ticks.ts';
-import { defer } from './turn.ts';
+import { budget, defer } from './turn.ts';
 
 /** Where the time comes from, in milliseconds with fractions; replaced in tests. */
 export interface TimeSources {
@@ -99,6 +99,7 @@ export function createClock(sources: TimeSources = systemSources): RunClock {
     },
     tick: (intervalMs, callback) => ticks.add(intervalMs, callback),
     defer,
+    budget,
     stop() {
       isStopped = true;
       for (const timer of timers) timer.cancel();

@@ -2,6 +2,11 @@
 // `setImmediate` from within a deferred callback would wait for the end of the next turn, which adds to the latency of
 // each request.
 
+import { PassBudget } from '../ports/pass-budget.ts';
+
+/** One for the thread, which all its clocks share. */
+export const budget = new PassBudget({ now: () => performance.now(), defer });
+
 /** Deferred callbacks that wait for the next turn, and those of this turn that have not returned. */
 let queued = 0;
 let left = 0;

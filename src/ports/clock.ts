@@ -1,6 +1,8 @@
 // The clock port: time and timers as one host sees them. Decisions use only `now`, which never steps and keeps counting
 // while the machine is suspended, so that a lease cannot outlive a suspend.
 
+import type { PassBudget } from './pass-budget.ts';
+
 export interface Timer {
   cancel(): void;
 }
@@ -20,6 +22,8 @@ export interface Clock {
   tick?(intervalMs: number, callback: () => void): Timer;
   /** Calls back soon, after the code that runs now has returned. */
   defer(callback: () => void): void;
+  /** Of this thread's event loop. A clock on which computing takes no time need not have it. */
+  readonly budget?: PassBudget | undefined;
 }
 
 /** Schedules the next round of periodic work. Unlike `after` it may call back early,

@@ -1,22 +1,26 @@
 // Cooperative time slicing for long computations. Each is a generator that yields wherever it may be interrupted, so
-// that heartbeats and disk requests are served in between.
+// that heartbeats and disk requests are served in between. All computations share the clock's budget (pass-budget.ts).
 
 import type { Clock } from './clock.ts';
 
 export type Work<Result> = Generator<void, Result, void>;
 
-const sliceMs = 2;
+type SliceClock = Pick<Clock, 'now' | 'defer' | 'budget'>;
 
-export async function inSlices<Result>(
-  clock: Pick<Clock, 'now' | 'defer'>,
-  work: Work<Result>,
-): Promise<Result> {
-  let endMs = clock.now() + sliceMs;
+const sliceMs = 2;
+/** The first slice takes no turn, so it is short if other work waits for one. */
+const firstSliceMs = ({ budget }: SliceClock): number => (budget?.isContended ? 0.2 : sliceMs);
+
+const nextSlice = (clock: SliceClock): Promise<void> =>
+  new Promise((resolve) => (clock.budget ? clock.budget.take(resolve) : clock.defer(resolve)));
+
+export async function inSlices<Result>(clock: SliceClock, work: Work<Result>): Promise<Result> {
+  let endMs = clock.now() + firstSliceMs(clock);
   for (;;) {
     const step = work.next();
     if (step.done === true) return step.value;
     if (clock.now() < endMs) continue;
-    await new Promise<void>((resolve) => clock.defer(resolve));
+    await nextSlice(clock);
     endMs = clock.now() + sliceMs;
   }
 }
@@ -29,11 +33,11 @@ export function atOnce<Result>(work: Work<Result>): Result {
 }
 
 /** For a loop whose steps are asynchronous, but may never wait: await the returned function between them. */
-export function pacing(clock: Pick<Clock, 'now' | 'defer'>): () => Promise<void> {
-  let endMs = clock.now() + sliceMs;
+export function pacing(clock: SliceClock): () => Promise<void> {
+  let endMs = clock.now() + firstSliceMs(clock);
   return async () => {
     if (clock.now() < endMs) return;
-    await new Promise<void>((resolve) => clock.defer(resolve));
+    await nextSlice(clock);
     endMs = clock.now() + sliceMs;
   };
 }

@@ -1,7 +1,7 @@
 // The API client of the CLI, the demo and the tests. It knows the sockets of several hosts and uses the first that
 // answers, so it keeps working when a host is dead or frozen. The kernel still accepts connections for a frozen daemon,
 // so only a timeout detects one. A command that may have been sent is never retried on another host: it fails with
-// `outcome-unknown`.
+// `outcome-unknown`. One that the host has shed is sent again (routes/overload.ts).
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorCatalogue } from '../../model/errors.ts';
@@ -21,7 +21,7 @@ import { type ApiRequest, type CallArguments, type ReplyOf, requestOf } from '..
 import type { RouteKey } from '../routes/table.ts';
 import { ApiError, explainOldDaemon } from './errors.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
-import { exchange, NoAnswer, type Precondition } from './exchange.ts';
+import { exchange, NoAnswer, type Precondition, probe } from './exchange.ts';
 import { isRemote } from './remote/transport.ts';
 import { type DiskPlace, followService, type ServeOptions } from './serve-client.ts';
 
@@ -123,7 +123,7 @@ export class ApiClient {
 
   /** A host that asks for a login has answered. It refuses the command too, unless that is the login. */
   async answeringSocket(): Promise<string> {
-    return (await this.#askAny(requestOf('GET /v1/hosts'), 'unauthenticated')).socket;
+    return (await this.#askAny(requestOf('GET /v1/hosts'), true)).socket;
   }
 
   /** Serves a disk from the host that answers. Resolves with why the service ended; null: because of `signal`. */
@@ -160,12 +160,12 @@ export class ApiClient {
   /** Tries one host after the other: a GET is safe to repeat. */
   async #askAny(
     sent: ApiRequest,
-    acceptedError?: string,
+    isProbe = false,
   ): Promise<{ readonly reply: unknown; readonly socket: string }> {
     const untilMs = performance.now() + (isRemote(this.#preferred ?? '') ? moveMs : 0);
     for (; ; await sleep(retryMs)) {
       try {
-        return await this.#askEach(sent, acceptedError);
+        return await this.#askEach(sent, isProbe);
       } catch (error) {
         if (!(error instanceof NoHostAnswers) || performance.now() >= untilMs) throw error;
       }
@@ -174,17 +174,17 @@ export class ApiClient {
 
   async #askEach(
     sent: ApiRequest,
-    acceptedError?: string,
+    isProbe = false,
   ): Promise<{ readonly reply: unknown; readonly socket: string }> {
     const failures: Failures = new Map();
     const others = this.#sockets.filter((socket) => socket !== this.#preferred);
     for (const socket of this.#preferred === null ? others : [this.#preferred, ...others]) {
       try {
-        const reply = await exchange(socket, sent, this.#questionTimeoutMs);
+        const reply = await (isProbe ? probe : exchange)(socket, sent, this.#questionTimeoutMs);
         this.#preferred = socket;
         return { reply, socket };
       } catch (error) {
-        if (error instanceof ApiError && error.code === acceptedError)
+        if (isProbe && error instanceof ApiError && error.code === 'unauthenticated')
           return { reply: null, socket };
         if (!(error instanceof NoAnswer)) throw error;
         failures.set(socket, error);

@@ -8,7 +8,9 @@ import type { ErrorReply } from '../../schema/common.ts';
 import { vncProtocol } from '../../schema/protocol.ts';
 import type { ConsoleReply, LogReply } from '../../schema/vm/console.ts';
 import { type ApiRequest, type InputOf, requestOf } from '../routes/call.ts';
+import { untilAdmitted } from '../routes/overload.ts';
 import { type ApiClient, ApiError } from './client.ts';
+import { retryDelayOf } from './exchange.ts';
 import { request } from './remote/transport.ts';
 
 /** Both exceed what a working host needs to report that the VM's host or its guest does not answer. */
@@ -29,6 +31,7 @@ interface Answer {
   readonly body: Buffer;
   /** The connection, after a protocol upgrade. */
   readonly socket: Socket | null;
+  readonly retryMs: number | null;
 }
 
 export class ConsoleClient {
@@ -87,7 +90,8 @@ export class ConsoleClient {
   async #call(call: Call): Promise<Answer> {
     const socketPath = (this.#socketPath ??= await this.#client.answeringSocket());
     this.#signal.throwIfAborted();
-    const answer = await exchange(socketPath, call, this.#signal).catch((cause: Error) => {
+    const send = () => exchange(socketPath, call, this.#signal);
+    const answer = await untilAdmitted(send, ({ retryMs }) => retryMs).catch((cause: Error) => {
       this.#signal.throwIfAborted();
       if (this.#socketPath === socketPath) this.#socketPath = null;
       throw new HostLost(socketPath, cause);
@@ -115,11 +119,15 @@ function exchange(socketPath: string, call: Call, signal: AbortSignal): Promise<
       socket.setTimeout(0);
       socket.on('error', () => socket.destroy());
       if (head.length > 0) socket.unshift(head);
-      resolve({ status: 101, body: Buffer.alloc(0), socket });
+      resolve({ status: 101, body: Buffer.alloc(0), socket, retryMs: null });
     });
     sent.once('response', (response: IncomingMessage) => {
       const status = response.statusCode ?? 0;
-      buffer(response).then((bytes) => resolve({ status, body: bytes, socket: null }), reject);
+      const retryMs = retryDelayOf(response);
+      buffer(response).then(
+        (bytes) => resolve({ status, body: bytes, socket: null, retryMs }),
+        reject,
+      );
     });
     sent.end(body === undefined ? undefined : JSON.stringify(body));
   });

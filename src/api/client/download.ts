@@ -6,7 +6,7 @@ import type { ErrorReply } from '../../schema/common.ts';
 import { errorTrailer } from '../../schema/protocol.ts';
 import { type InputOf, requestOf } from '../routes/call.ts';
 import { ApiError } from './errors.ts';
-import { begin, parseReply } from './exchange.ts';
+import { admittedResponse, begin, parseReply } from './exchange.ts';
 
 const route = 'GET /v1/backups/:backup/files/content';
 export type DownloadRequest = InputOf<typeof route>;
@@ -24,17 +24,26 @@ export async function download(
   request: DownloadRequest,
   signal: AbortSignal,
 ): Promise<AsyncIterable<Buffer>> {
+  const response = await admittedResponse(() => ask(socket, request, signal));
+  if (response.statusCode !== 200) parseReply(response.statusCode ?? 0, await text(response));
+  return contentOf(response);
+}
+
+function ask(
+  socket: string,
+  request: DownloadRequest,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  signal.throwIfAborted();
   const call = begin(socket, requestOf(route, request)).setHeader('te', 'trailers');
   call.setTimeout(silenceMs, () => call.destroy(new Error('the host is silent')));
   signal.addEventListener('abort', () => call.destroy());
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+  return new Promise((resolve, reject) => {
     call
       .on('error', (error) => reject(brokenOff(error)))
       .once('response', resolve)
       .end();
   });
-  if (response.statusCode !== 200) parseReply(response.statusCode ?? 0, await text(response));
-  return contentOf(response);
 }
 
 async function* contentOf(response: IncomingMessage): AsyncGenerator<Buffer> {

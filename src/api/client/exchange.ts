@@ -5,6 +5,7 @@ import { text as readText } from 'node:stream/consumers';
 import { errorCatalogue } from '../../model/errors.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import type { ApiRequest } from '../routes/call.ts';
+import { retryAfterMs, untilAdmitted } from '../routes/overload.ts';
 import { noteReplyDate } from './cluster-time.ts';
 import { ApiError } from './errors.ts';
 import { request } from './remote/transport.ts';
@@ -37,12 +38,32 @@ export class NoAnswer extends Error {
   }
 }
 
-export function exchange(
-  socketPath: string,
-  sent: ApiRequest,
-  timeoutMs: number,
-  condition?: Precondition,
-): Promise<unknown> {
+export const retryDelayOf = ({ statusCode, headers }: IncomingMessage): number | null =>
+  retryAfterMs(statusCode, headers['retry-after']);
+
+/** Sends the request again while the host sheds it. */
+export const admittedResponse = (send: () => Promise<IncomingMessage>): Promise<IncomingMessage> =>
+  untilAdmitted(send, retryDelayOf, (response) => response.destroy());
+
+type Exchange = [socketPath: string, sent: ApiRequest, timeoutMs: number, condition?: Precondition];
+
+export async function exchange(...what: Exchange): Promise<unknown> {
+  const { status, text } = await untilAdmitted(
+    () => send(...what),
+    ({ retryMs }) => retryMs,
+  );
+  return parseReply(status, text);
+}
+
+/** For a request that only asks whether the host answers, which an overloaded host does. */
+export async function probe(...what: Exchange): Promise<void> {
+  const { status, text, retryMs } = await send(...what);
+  if (retryMs === null) parseReply(status, text);
+}
+
+function send(
+  ...[socketPath, sent, timeoutMs, condition]: Exchange
+): Promise<{ status: number; text: string; retryMs: number | null }> {
   return new Promise((resolve, reject) => {
     let connected = false;
     const call = begin(socketPath, sent);
@@ -64,13 +85,9 @@ export function exchange(
     call.once('response', (response) => {
       noteReplyDate(response.headers.date);
       if (condition !== undefined) condition.etag = response.headers.etag ?? condition.etag;
-      readText(response).then((answer) => {
+      readText(response).then((text) => {
         clearInterval(timer);
-        try {
-          resolve(parseReply(response.statusCode ?? 0, answer));
-        } catch (error) {
-          reject(error);
-        }
+        resolve({ status: response.statusCode ?? 0, text, retryMs: retryDelayOf(response) });
       }, fail);
     });
     call.end(JSON.stringify(sent.body));

@@ -9,7 +9,7 @@ import type { ImportBegun, ImportEnded } from '../../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { type ApiRequest, requestOf } from '../routes/call.ts';
 import { ApiError, createClient } from './client.ts';
-import { begin, linesOf } from './exchange.ts';
+import { admittedResponse, begin, linesOf } from './exchange.ts';
 import { withTunnels } from './remote/import-tunnel.ts';
 import { isRemote } from './remote/transport.ts';
 
@@ -108,7 +108,7 @@ async function runImport<Created>(
   fill: WriteDisks,
   signal: AbortSignal,
 ): Promise<Created> {
-  const response = await post(socketPath, target, signal);
+  const response = await admittedResponse(() => post(socketPath, target, signal));
   const lines = valuesOf(response, hostGone(socketPath, target));
   try {
     const first = (await lines.next()).value;

@@ -6,7 +6,7 @@ import { errorCatalogue } from '../../model/errors.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import type { ServeEndReply, ServeReply, ServeRequestBody } from '../../schema/storage/disk.ts';
 import { type ApiRequest, type ParamsOf, requestOf } from '../routes/call.ts';
-import { begin, linesOf } from './exchange.ts';
+import { admittedResponse, begin, linesOf } from './exchange.ts';
 
 /** A live host sends a keep-alive every 5 s. */
 const silenceMs = 15_000;
@@ -35,15 +35,15 @@ export async function followService(
   });
   try {
     const serve = requestOf('POST /v1/vms/:vm/disks/:disk/serve', { ...place, body });
-    const response = await post(socketPath, serve, signal);
+    const response = await admittedResponse(() => post(socketPath, serve, signal));
     // Only the snapshots of a disk can be served several times at once.
     const query = body.snapshot === undefined ? {} : { socket: body.socket };
     const end = requestOf('DELETE /v1/vms/:vm/disks/:disk/serve', { ...place, query });
     const finish = () =>
-      begin(socketPath, end)
-        .on('response', (answer) => answer.resume())
-        .on('error', (error) => response.destroy(error))
-        .end();
+      void admittedResponse(() => post(socketPath, end, null)).then(
+        (answer) => answer.resume(),
+        (error: Error) => response.destroy(error),
+      );
     if (signal.aborted) finish();
     signal.addEventListener('abort', finish, { once: true });
     const isServing = response.statusCode === 200;
@@ -70,16 +70,23 @@ export async function followService(
 /** Marks a request that was aborted before the host answered. */
 const notBegun = new Error('not begun');
 
-function post(socketPath: string, sent: ApiRequest, signal: AbortSignal): Promise<IncomingMessage> {
+/** Without a signal it waits for the answer without a limit. */
+function post(
+  socketPath: string,
+  sent: ApiRequest,
+  signal: AbortSignal | null,
+): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const call = begin(socketPath, sent);
-    const timer = setTimeout(() => call.destroy(new Error('no answer')), beginMs);
+    const timer = signal
+      ? setTimeout(() => call.destroy(new Error('no answer')), beginMs)
+      : undefined;
     const leave = () => call.destroy(notBegun);
-    if (signal.aborted) leave();
-    signal.addEventListener('abort', leave, { once: true });
+    if (signal?.aborted) leave();
+    signal?.addEventListener('abort', leave, { once: true });
     call.once('response', (response) => {
       clearTimeout(timer);
-      signal.removeEventListener('abort', leave);
+      signal?.removeEventListener('abort', leave);
       resolve(response);
     });
     call.on('error', (error) => {

@@ -58,6 +58,10 @@ export interface RouteDefinition {
 
   /** A GET that may take minutes. Like any other method, it gets `102 Processing` meanwhile. */
   readonly isSlow?: true;
+  /** It waits for something to report, and so does not count as in progress in the queue of requests. */
+  readonly isLongPoll?: true;
+  /** It goes before all other requests that wait. */
+  readonly isPowerAction?: true;
   readonly supports?: readonly Convention[];
   /** It reads or writes a cluster setting, whose `ETag` is made of these keys of the reply. */
   readonly settingKeys?: readonly string[];

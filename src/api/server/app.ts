@@ -1,4 +1,4 @@
-// The Fastify application without its routes: validation, error replies and keep-alives.
+// The Fastify application without its routes: admission, validation, error replies and keep-alives.
 
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import { HoldfastError } from '../../model/errors.ts';
@@ -11,6 +11,8 @@ import { assertHeadersSupported } from './conventions/headers.ts';
 import { errorReply } from './error-replies.ts';
 import { createFailureLog } from './failure-log.ts';
 import { parseJsonExactly } from './json-body.ts';
+import { Admission } from './load/admission.ts';
+import { turns } from './turns.ts';
 
 export type App = FastifyInstance;
 
@@ -31,6 +33,10 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
         todo: '',
       }),
   });
+  app.decorate('admission', new Admission());
+  app.addHook('onRequest', (request, { raw }, done) => app.admission.admit(request, raw, done));
+  // Node accepts one connection in each pass, and the kernel's queue of the others knows no priorities.
+  app.server.on('connection', () => turns.budget.skipPass());
   parseJsonExactly(app);
   app.decorateRequest('user', {
     getter() {

@@ -12,6 +12,9 @@ import { answers } from '../../platform/linux/socket-probe.ts';
 /** `sun_path` of Linux has 108 bytes with the final NUL; Node cuts longer paths silently. */
 const maxSocketPathBytes = 107;
 
+/** Linux refuses a connection to a Unix socket at once if so many wait to be accepted. */
+const backlog = 4096;
+
 function checkSocketPath(path: string): void {
   const bytes = Buffer.byteLength(path);
   if (bytes <= maxSocketPathBytes) return;
@@ -37,7 +40,7 @@ export async function listenPrivately(server: Server, path: string): Promise<voi
     // file that another thread creates in between.
     const previous = process.umask(0o077);
     try {
-      server.listen(path);
+      server.listen(path, backlog);
       chmodSync(path, 0o600);
     } catch {
       // Not bound: the error event says why.

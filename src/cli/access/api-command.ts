@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { text as readAll } from 'node:stream/consumers';
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import { parseReply } from '../../api/client/exchange.ts';
+import { admittedResponse, parseReply } from '../../api/client/exchange.ts';
 import { request } from '../../api/client/remote/transport.ts';
 import { UsageError } from '../shell/failure.ts';
 import { resultText } from '../shell/formats.ts';
@@ -25,17 +25,19 @@ export function apiCommands(session: Session): Command {
     .action(async (path) => {
       const { io } = session;
       const socketPath = await (await session.client()).answeringSocket();
-      const call = request({ socketPath, path, agent: false, signal: io.closed });
-      call.setTimeout(silenceMs, () => call.destroy());
-      call.on('error', () => undefined); // `once` and the response report it
-      const [response] = (await once(call.end(), 'response')) as [IncomingMessage];
+      const response = await admittedResponse(async () => {
+        const call = request({ socketPath, path, agent: false, signal: io.closed });
+        call.setTimeout(silenceMs, () => call.destroy());
+        call.on('error', () => undefined); // `once` and the response report it
+        return ((await once(call.end(), 'response')) as [IncomingMessage])[0];
+      });
       const type = response.headers['content-type'] ?? '';
       if (type.startsWith('application/json')) {
         const reply = parseReply(response.statusCode ?? 0, await readAll(response));
         return session.print(reply, () => resultText('json', reply));
       }
       if (!type.startsWith('text/')) {
-        call.destroy();
+        response.destroy();
         throw new UsageError(`The reply is ${type}, which is not text.`, '');
       }
       try {

@@ -29,6 +29,7 @@ const maxRuns = 150;
 
 export class ClusterClock implements Clock {
   readonly tick?: (intervalMs: number, callback: () => void) => Timer;
+  readonly budget: Clock['budget'];
   /** Called at once when the time of the whole cluster steps. It must only change state. */
   onSharedStep: (byMs: number, wallTimeMs: number) => void = () => {};
   /** Called soon after each step, and at the latest by `announceSteps`. */
@@ -52,6 +53,7 @@ export class ClusterClock implements Clock {
 
   constructor(machine: Clock, run: string, members: () => readonly HostId[]) {
     this.#machine = machine;
+    this.budget = machine.budget;
     this.#run = run;
     this.#members = members;
     this.#read = { wallMs: machine.wallTime(), nowMs: machine.now() };

@@ -10,6 +10,7 @@ import {
   clusterRules,
 } from '../../model/operations/cluster-conflicts.ts';
 import { hasTaskEnded } from '../../model/operations/task.ts';
+import type { Fenced } from '../../model/settings/editor.ts';
 import type { SetSetting } from '../../model/settings/settings.ts';
 import type { HostContext } from '../context/host.ts';
 import type { Tasks } from '../tasks/tasks.ts';
@@ -22,7 +23,10 @@ export interface Wanted {
   readonly partOf?: string | undefined;
 }
 
-type Context = Pick<HostContext, 'settings'> & { readonly tasks: Tasks };
+type Context = Pick<HostContext, 'settings' | 'clock'> & { readonly tasks: Tasks };
+
+/** Longer than an honest host can keep its turn. */
+const maxTurnWaitMs = 60_000;
 
 export class Rivals {
   readonly #context: Context;
@@ -55,13 +59,24 @@ export class Rivals {
     refusal: (reasons: readonly string[]) => Error,
     start: (set: SetSetting) => Result | Promise<Result>,
   ): Promise<Result> {
-    return this.#context.settings.edit(async (set, fenced) => {
-      const tasks = await this.#tasksOfRivals(wanted);
-      // A task writes no setting, so nothing else would notice that the turn was lost meanwhile.
-      if (clusterRules[wanted.kind].task !== undefined) await fenced(0, async () => {});
-      const reasons = this.knownRefusals(wanted, tasks);
-      if (reasons.length > 0) throw refusal(reasons);
-      return start(set);
+    const { settings, clock } = this.#context;
+    return new Promise((resolve, reject) => {
+      let isLate = false;
+      const limit = clock.after(maxTurnWaitMs, () => {
+        isLate = true;
+        reject(refusal(['another host keeps the settings locked']));
+      });
+      const inTurn = async (set: SetSetting, fenced: Fenced): Promise<void> => {
+        limit.cancel();
+        if (isLate) return;
+        const tasks = await this.#tasksOfRivals(wanted);
+        // A task writes no setting, so nothing else would notice that the turn was lost meanwhile.
+        if (clusterRules[wanted.kind].task !== undefined) await fenced(0, async () => {});
+        const reasons = this.knownRefusals(wanted, tasks);
+        if (reasons.length > 0) throw refusal(reasons);
+        resolve(await start(set));
+      };
+      settings.edit(inTurn).catch(reject);
     });
   }
 

@@ -7,6 +7,7 @@ import {
   type ReplyOf,
   requestOf,
 } from '../../../src/api/routes/call.ts';
+import { retryAfterMs, untilAdmitted } from '../../../src/api/routes/overload.ts';
 import type { RouteKey } from '../../../src/api/routes/table.ts';
 import type { ErrorReply } from '../../../src/schema/common.ts';
 import { binaryType, csrfHeader } from '../../../src/schema/protocol.ts';
@@ -58,7 +59,7 @@ export async function send(
 ): Promise<Response> {
   const isBytes = body instanceof Uint8Array || body instanceof Blob;
   const type = isBytes ? binaryType : 'application/json';
-  const response = await fetch(url, {
+  const init = {
     method,
     headers: {
       ...(body === undefined ? {} : { 'content-type': type }),
@@ -68,7 +69,12 @@ export async function send(
     // Chromium copies an array several times, and once more as text for an attached debugger.
     body: isBytes ? new Blob([body as BlobPart]) : (JSON.stringify(body) ?? null),
     signal: signal ?? null,
-  }).catch(() => {
+  };
+  const response = await untilAdmitted(
+    () => fetch(url, init),
+    (reply) => retryAfterMs(reply.status, reply.headers.get('retry-after')),
+    (reply) => void reply.body?.cancel(),
+  ).catch(() => {
     throw noAnswer(method);
   });
   if (response.ok) return response;

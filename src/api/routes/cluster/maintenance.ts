@@ -42,6 +42,7 @@ export const maintenanceRoutes = {
     reply: StopVerdictSchema,
   },
   'POST /v1/host/shutdown': {
+    isPowerAction: true,
     role: 'admin',
     summary: 'Empty this host before it is powered off.',
     details: 'The reply comes when that is done. A second request joins the first.',
@@ -61,6 +62,7 @@ export const maintenanceRoutes = {
     reply: HostShutdownSchema,
   },
   'POST /v1/cluster/shutdown': {
+    isPowerAction: true,
     role: 'admin',
     summary: 'Shut down all guests until the cluster is back.',
     details: 'The reply comes when they have stopped or the time is up. Check `vms` in it.',
@@ -75,6 +77,7 @@ export const maintenanceRoutes = {
     reply: ClusterShutdownSchema,
   },
   'DELETE /v1/cluster/shutdown': {
+    isPowerAction: true,
     role: 'admin',
     summary: 'End a cluster shutdown, so that the guests start again.',
     reply: ClusterShutdownSchema,

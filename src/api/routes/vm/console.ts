@@ -23,6 +23,7 @@ export const consoleRoutes = {
       'A serial console is a loop over this route with `follow=true` and `cursor`, plus one `console/input` request at a time.',
     query: LogQuerySchema,
     reply: LogReplySchema,
+    isLongPoll: true,
   },
   'GET /v1/vms/:vm/console': {
     role: 'operator',

@@ -19,7 +19,7 @@ import { isLocal, setToken } from './callers.ts';
 import { hostReach } from './host-reach.ts';
 import { markedFields } from './marked-fields.ts';
 
-/** Requests in progress, streams included. */
+/** Requests in progress, streams included. A user may have as many power actions besides. */
 export const maxRequestsPerUser = 128;
 /** Expiry comes without a notification. */
 const recheckMs = 1000;
@@ -28,6 +28,8 @@ interface OpenRequest {
   readonly reply: FastifyReply;
   readonly token: TokenInfo;
   readonly needed: Role;
+  /** Its key in the counts of open requests. */
+  readonly counter: string;
 }
 
 export function addGuard(
@@ -40,12 +42,12 @@ export function addGuard(
   const countByUser = new Map<string, number>();
 
   function forget(request: FastifyRequest): void {
-    const userId = open.get(request)?.token.userId;
-    if (userId === undefined) return;
+    const counter = open.get(request)?.counter;
+    if (counter === undefined) return;
     open.delete(request);
-    const count = (countByUser.get(userId) ?? 0) - 1;
-    if (count > 0) countByUser.set(userId, count);
-    else countByUser.delete(userId);
+    const count = (countByUser.get(counter) ?? 0) - 1;
+    if (count > 0) countByUser.set(counter, count);
+    else countByUser.delete(counter);
   }
 
   function authorise(
@@ -53,9 +55,7 @@ export function addGuard(
     needed: Role,
     reach: string | null = null,
   ): TokenInfo {
-    const { authorization } = request.headers;
-    const cookie = authorization === undefined ? sessionCookie(request) : null;
-    const secret = cookie ?? /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1];
+    const { cookie, secret } = credentialsOf(request);
     if (secret === undefined)
       throw new HoldfastError('unauthenticated', 'This request needs a token');
     const token = access.tokens.authenticate(secret);
@@ -77,13 +77,15 @@ export function addGuard(
     if (needed === 'anyone') return;
     const token = authorise(request, needed);
     assertOpenToHttps(request);
-    const count = countByUser.get(token.userId) ?? 0;
+    const isPower = request.routeOptions.config.route?.isPowerAction === true;
+    const counter = isPower ? `${token.userId} power` : token.userId;
+    const count = countByUser.get(counter) ?? 0;
     if (count >= maxRequestsPerUser) {
       const text = `User ${token.user} has ${maxRequestsPerUser} open requests and streams`;
       throw new HoldfastError('rate-limited', text, { hint: 'Close some of them.' });
     }
-    open.set(request, { reply, token, needed });
-    countByUser.set(token.userId, count + 1);
+    open.set(request, { reply, token, needed, counter });
+    countByUser.set(counter, count + 1);
     reply.raw.once('close', () => forget(request));
   });
 
@@ -128,6 +130,22 @@ export function addGuard(
       unsubscribe?.();
     },
   };
+}
+
+function credentialsOf(request: FastifyRequest) {
+  const { authorization } = request.headers;
+  const cookie = authorization === undefined ? sessionCookie(request) : null;
+  return { cookie, secret: cookie ?? /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1] };
+}
+
+/** The id of the user whose valid token the request carries. It only chooses the request's place in the queue. */
+export function claimedUser(access: Access, request: FastifyRequest): string | null {
+  const { secret } = credentialsOf(request);
+  try {
+    return secret === undefined ? null : access.tokens.authenticate(secret).userId;
+  } catch {
+    return null; // the guard says why, in the request's turn
+  }
 }
 
 function assertOpenToHttps(request: FastifyRequest): void {

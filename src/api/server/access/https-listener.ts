@@ -17,7 +17,9 @@ import { hostCertificateProtocol } from '../../../schema/protocol.ts';
 import type { App } from '../app.ts';
 import { isForWebUi, WebFiles } from '../browser/web-files.ts';
 import { routeUpgrade } from '../console-upgrade.ts';
+import { turns } from '../turns.ts';
 import { AddressPort, localIp } from './address-port.ts';
+import { Connections, maxConnections } from './connections.ts';
 import { inTurn } from './pipelining.ts';
 
 export interface HttpsOptions {
@@ -54,8 +56,6 @@ export type ListenerStatus = Pick<
   'url' | 'fingerprint' | 'certificateFingerprint' | 'problem'
 >;
 
-export const maxConnections = 2048;
-export const maxConnectionsPerAddress = 256;
 const retryMs = 5000;
 /** The request that has closed the port still gets its reply. */
 const drainMs = 5000;
@@ -101,11 +101,11 @@ function fingerprintsOf({ chain, key }: Credentials) {
 }
 
 export class HttpsListener {
+  readonly connections = new Connections();
   readonly #app: App;
   readonly #access: Access;
   readonly #options: HttpsOptions;
   readonly #log: Log;
-  readonly #byAddress = new Map<string, Set<Socket>>();
   #open: { readonly server: Server; readonly port: number } | null = null;
   #credentials: Credentials | null = null;
   readonly #addressPort = new AddressPort();
@@ -145,7 +145,7 @@ export class HttpsListener {
     this.#stopFollowing?.();
     this.#stopFollowing = null;
     await this.sync();
-    for (const socket of this.#connections()) socket.destroy();
+    for (const socket of this.connections.all()) socket.destroy();
   }
 
   async #step(): Promise<void> {
@@ -189,7 +189,7 @@ export class HttpsListener {
 
   /** Clients are disconnected while the address still works, so that they need not wait for a timeout. */
   #followAddress(): void {
-    for (const socket of this.#connections()) {
+    for (const socket of this.connections.all()) {
       if (localIp(socket) === this.#heldIp) socket.destroy();
     }
     this.#heldIp = this.#options.clusterAddress?.holder.heldIp ?? null;
@@ -234,7 +234,7 @@ export class HttpsListener {
     if (this.#open === null) return;
     this.#open.server.close();
     this.#open = null;
-    const remaining = this.#connections();
+    const remaining = this.connections.all();
     setTimeout(() => {
       for (const socket of remaining) socket.destroy();
     }, drainMs).unref();
@@ -249,7 +249,13 @@ export class HttpsListener {
       response.setHeaders(securityHeaders);
       if (request.method === 'GET' && request.url === revocationListPath)
         response.setHeader('content-type', 'text/plain').end(this.#options.revoked?.());
-      else if (isForWebUi(request)) void web.serve(request, response);
+      else if (isForWebUi(request))
+        this.#app.admission.admitAnonymous(
+          request,
+          response,
+          'web',
+          () => void web.serve(request, response),
+        );
       else this.#app.routing(request, response);
     });
     const negotiate = this.#negotiate.bind(this);
@@ -268,8 +274,12 @@ export class HttpsListener {
     server.prependListener('connection', (socket: Socket) =>
       this.#chooseCertificate(server, socket),
     );
-    server.maxConnections = maxConnections;
-    server.on('connection', (socket: Socket) => this.#admit(socket));
+    // One more, for which an anonymous connection can make room.
+    server.maxConnections = maxConnections + 1;
+    server.on('connection', (socket: Socket) => {
+      turns.budget.skipPass();
+      this.connections.add(socket);
+    });
     server.on('upgrade', (request, socket: Socket, head: Buffer) => {
       routeUpgrade(this.#app, request, socket, head, securityHeaders);
     });
@@ -284,25 +294,5 @@ export class HttpsListener {
       this.#log.warn(`cannot publish the URL of this host: ${error.message}`);
     });
     return { url: this.#options.url ?? url, ...fingerprints, problem: null };
-  }
-
-  #admit(socket: Socket): void {
-    const address = socket.remoteAddress ?? '';
-    const sockets = this.#byAddress.get(address) ?? new Set();
-    if (sockets.size >= maxConnectionsPerAddress) {
-      socket.destroy();
-      return;
-    }
-    // Finds clients that have vanished with a console open.
-    socket.setKeepAlive(true, 60_000);
-    this.#byAddress.set(address, sockets.add(socket));
-    socket.once('close', () => {
-      sockets.delete(socket);
-      if (sockets.size === 0) this.#byAddress.delete(address);
-    });
-  }
-
-  #connections(): Socket[] {
-    return [...this.#byAddress.values()].flatMap((sockets) => [...sockets]);
   }
 }

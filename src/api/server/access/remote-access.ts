@@ -12,7 +12,8 @@ import { projectHandlers } from '../projects/project-handlers.ts';
 import { accessHandlers } from './access-handlers.ts';
 import { addAuditHooks } from './audit-hooks.ts';
 import { browserSessionHandlers, type SessionOptions } from './browser-session-handlers.ts';
-import { addGuard } from './guard.ts';
+import { isLocal } from './callers.ts';
+import { addGuard, claimedUser } from './guard.ts';
 import { HttpsListener, type HttpsOptions } from './https-listener.ts';
 import { ldapHandlers } from './ldap-handlers.ts';
 import { signInHandlers } from './sign-in-handlers.ts';
@@ -32,6 +33,12 @@ export function addRemoteAccess(
   const { host, access, https } = options;
   const listener = new HttpsListener(app, access, https, log);
   const guard = addGuard(app, access, manager, () => https.url);
+  app.admission.identify = (request) => {
+    if (isLocal(request)) return '';
+    const user = claimedUser(access, request);
+    if (user !== null) listener.connections.signedIn(request.raw.socket);
+    return user;
+  };
   hideSecretsFromViewers(app);
   addAuditHooks(app, access, manager, host);
   bindRoutes<typeof remoteRoutes>(app, manager, {

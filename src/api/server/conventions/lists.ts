@@ -1,13 +1,13 @@
 // Gives each GET route that returns a list the parameters `limit` and `cursor`. The reply stays a list, and a `Link`
 // header names the next page. Without them the list is whole, in the route's own order.
 
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { nameKey } from '../../../manager/name-order.ts';
 import type { Route } from '../../routes/route-list.ts';
 import type { RouteKey } from '../../routes/table.ts';
 import { visibleJson } from '../access/viewer-replies.ts';
 import type { AnyHandler } from '../handlers.ts';
+import { turns } from '../turns.ts';
 import { type PageQuery, pageOf, timeKey } from './paging.ts';
 
 /** What identifies and orders the items of the lists. */
@@ -67,7 +67,7 @@ async function serialised(items: readonly Item[], reply: FastifyReply): Promise<
   if (items.length <= itemsPerTurn) return items;
   const parts: Buffer[] = [];
   for (let at = 0; at < items.length; at += itemsPerTurn) {
-    await nextTurn();
+    await new Promise<void>((resolve) => turns.budget.take(resolve));
     const json = JSON.stringify(items.slice(at, at + itemsPerTurn));
     const inner = visibleJson(reply.request, json).slice(1, -1);
     parts.push(Buffer.from(`${at === 0 ? '[' : ','}${inner}`));

@@ -34,6 +34,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
           backupAges: manager.backupAges(),
           standbys: manager.standbys.own(),
           pools: manager.pools.counts(),
+          requests: app.admission.queue,
         },
         scopes.get(reply.request),
       );

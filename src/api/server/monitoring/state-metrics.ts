@@ -17,6 +17,7 @@ import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { StandbyReply } from '../../../schema/standby/standbys.ts';
 import type { StorageReply } from '../../../schema/storage/ceph.ts';
 import type { DeviceView } from '../../../storage/api/storage.ts';
+import { type RequestQueue, requestClasses } from '../load/request-queue.ts';
 
 type Receiver = DeliveryStatus & { readonly name: string };
 
@@ -29,6 +30,7 @@ export interface State extends Snapshot {
   readonly backupAges: readonly VmAges[];
   readonly standbys: readonly StandbyReply[];
   readonly pools: readonly PoolCount[];
+  readonly requests: Pick<RequestQueue, 'waiting' | 'shed'>;
   /** Only those on Ceph. */
   readonly storages: readonly StorageReply[];
 }
@@ -542,6 +544,21 @@ const daemonMetrics: readonly StateMetric[] = [
   ),
 ];
 
+const requestMetrics: readonly StateMetric[] = [
+  counted(
+    'api_requests_waiting',
+    'Requests that wait for their turn on this host.',
+    ['class', requestClasses],
+    ({ requests }) => new Map(Object.entries(requests.waiting)),
+  ),
+  counted(
+    'api_requests_shed_total',
+    'Requests that this host has refused with status 429, because it was overloaded.',
+    ['class', requestClasses],
+    ({ requests }) => new Map(Object.entries(requests.shed)),
+  ),
+];
+
 const poolMetrics: readonly StateMetric[] = [
   perPool('pool_devices', 'PCI or USB devices of the host in the pool.', (it) => it.total),
   perPool(
@@ -560,6 +577,7 @@ export const stateMetrics: readonly StateMetric[] = [
   ...clusterMetrics,
   ...hostMetrics,
   ...poolMetrics,
+  ...requestMetrics,
   ...vmMetrics,
   ...guestMetrics,
   ...storageMetrics,

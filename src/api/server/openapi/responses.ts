@@ -36,10 +36,11 @@ function errorText(status: string): string {
 
 export function errorResponses(): Record<string, object> {
   const content = json(jsonSchema(ErrorSchema, 'reply'));
+  const headers = { 'Retry-After': header('Seconds to wait, if the host has shed the request.') };
   return Object.fromEntries(
     Object.entries(errorNames).map(([status, name]) => [
       name,
-      { description: errorText(status), content },
+      { description: errorText(status), ...(status === '429' && { headers }), content },
     ]),
   );
 }
@@ -56,7 +57,6 @@ export function responsesOf(route: Route): Record<string, object> {
     412: supports.includes('if-match'),
     413: body !== undefined,
     422: supports.includes('idempotency-key'),
-    429: role !== 'anyone' || isChange,
     504: isChange,
   };
   const errors = Object.entries(errorNames)

@@ -166,3 +166,12 @@ it('begins no script if a shutdown comes while the host records that step', asyn
   expect(reply).toMatchObject({ phase: 'stopped' });
   expect([...scripts.begun]).toEqual([]);
 });
+
+it('refuses an operation whose turn does not come, and does not begin it later', async () => {
+  const { cluster, begin, taskOf } = await started();
+  const { settings } = cluster.machine('host-1').host!;
+  for (let count = 0; count < 3; count += 1) void settings.edit(() => new Promise(() => {}));
+  await expect(begin('caRotation', 1)).rejects.toThrow('keeps the settings locked');
+  await cluster.run(35_000);
+  expect(await taskOf('rotate-ca')).toBeUndefined();
+});
