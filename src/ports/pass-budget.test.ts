@@ -51,8 +51,8 @@ it('skips passes on request, but not for long', async () => {
     });
   }
   for (; budget.isContended; time.ms += 1) {
-    budget.skipPass();
+    budget.skipPass(8);
     await pass();
   }
-  expect(turnsAtMs).toEqual([0, 12, 24]);
+  expect(turnsAtMs).toEqual([0, 13, 26]);
 });

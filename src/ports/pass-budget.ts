@@ -6,7 +6,7 @@ const turnsPerPass = 16;
 /** After so many urgent turns an ordinary one follows, so that urgent work cannot starve the rest. */
 const maxUrgentInRow = 8;
 /** For how long `skipPass` can keep the work waiting. */
-const maxSkipMs = 2 * passBudgetMs;
+const maxSkipMs = 250;
 
 interface Loop {
   now(): number;
@@ -19,7 +19,9 @@ export class PassBudget {
   readonly #ordinary: (() => void)[] = [];
   #urgentInRow = 0;
   #isScheduled = false;
-  #wantsSkip = false;
+  #skippedInRow = 0;
+  /** Zero unless the present pass is to be skipped. */
+  #maxSkipsInRow = 0;
   #isExhausted = false;
   /** When the budget of the latest pass ends. */
   #endMs = Number.NEGATIVE_INFINITY;
@@ -45,8 +47,8 @@ export class PassBudget {
   }
 
   /** Keeps the present pass short, for work of which the event loop does only one piece in each pass. */
-  skipPass(): void {
-    this.#wantsSkip = this.#isScheduled;
+  skipPass(maxInRow: number): void {
+    if (this.#isScheduled) this.#maxSkipsInRow = maxInRow;
   }
 
   /** Each turn is a callback of its own, so the promises that it settles run, and are timed, before the next. */
@@ -72,8 +74,9 @@ export class PassBudget {
   /** Returns false if the pass is skipped. */
   #beginPass(): boolean {
     const nowMs = this.#loop.now();
-    const isSkipped = this.#wantsSkip && nowMs < this.#endMs + maxSkipMs;
-    this.#wantsSkip = false;
+    const isSkipped = this.#skippedInRow < this.#maxSkipsInRow && nowMs < this.#endMs + maxSkipMs;
+    this.#maxSkipsInRow = 0;
+    this.#skippedInRow = isSkipped ? this.#skippedInRow + 1 : 0;
     if (!isSkipped) this.#endMs = nowMs + passBudgetMs;
     return !isSkipped;
   }

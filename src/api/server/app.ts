@@ -20,6 +20,9 @@ export const maxBodyBytes = 256 * 1024;
 /** Enough for the names of ten thousand VMs in a URL. */
 export const maxHeaderBytes = 1024 * 1024;
 
+/** More than the replies of one pass, so that a flood of connections waits in the lanes, and not in the kernel. */
+const acceptsPerBudget = 64;
+
 export function createApp(log: Log, keepAliveMs = 5000): App {
   const app = fastify({
     bodyLimit: maxBodyBytes,
@@ -36,7 +39,7 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
   app.decorate('admission', new Admission());
   app.addHook('onRequest', (request, { raw }, done) => app.admission.admit(request, raw, done));
   // Node accepts one connection in each pass, and the kernel's queue of the others knows no priorities.
-  app.server.on('connection', () => turns.budget.skipPass());
+  app.server.on('connection', () => turns.budget.skipPass(acceptsPerBudget));
   parseJsonExactly(app);
   app.decorateRequest('user', {
     getter() {

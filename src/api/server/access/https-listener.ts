@@ -56,6 +56,8 @@ export type ListenerStatus = Pick<
   'url' | 'fingerprint' | 'certificateFingerprint' | 'problem'
 >;
 
+/** Fewer than on the Unix socket, because anybody may connect, and each handshake takes a millisecond. */
+const acceptsPerBudget = 8;
 const retryMs = 5000;
 /** The request that has closed the port still gets its reply. */
 const drainMs = 5000;
@@ -277,7 +279,7 @@ export class HttpsListener {
     // One more, for which an anonymous connection can make room.
     server.maxConnections = maxConnections + 1;
     server.on('connection', (socket: Socket) => {
-      turns.budget.skipPass();
+      turns.budget.skipPass(acceptsPerBudget);
       this.connections.add(socket);
     });
     server.on('upgrade', (request, socket: Socket, head: Buffer) => {

@@ -61,8 +61,11 @@ it('sheds only from the lane that is full, or has waited too long', () => {
   compute();
   add('a1', queueLimits.maxPerLane + 1);
   add('a2');
+  run(10);
   expect(shed).toEqual(['a1']);
   run(queueLimits.maxWaitMs);
+  expect(shed.length).toBeLessThan(50);
+  run(1500);
   expect(begun).toContain('a2');
   expect(begun).toHaveLength(queueLimits.readsInProgress + 1);
   const count = queueLimits.maxPerLane + 1 - queueLimits.readsInProgress;

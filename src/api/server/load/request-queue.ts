@@ -18,6 +18,8 @@ export const queueLimits = {
   maxCountedMs: 5000,
 } as const;
 
+const refusalsPerTurn = 2;
+
 export const requestClasses = ['power', 'ordinary', 'anonymous'] as const;
 export type RequestClass = (typeof requestClasses)[number];
 
@@ -98,6 +100,8 @@ export class RequestQueue {
   readonly #after: Clock['after'];
   readonly #power = new Lanes();
   readonly #others = new Lanes();
+  /** The requests that were shed, and have not been told yet. */
+  readonly #refused: QueuedRequest[] = [];
 
   constructor(budget: PassBudget, after: Clock['after']) {
     this.#budget = budget;
@@ -176,6 +180,15 @@ export class RequestQueue {
 
   #shed(request: QueuedRequest): void {
     this.shed[request.class] += 1;
-    request.shed();
+    if (this.#refused.push(request) === 1) this.#refuseInTurn();
+  }
+
+  /** Thousands of refusals at once would be a stall too. Their pace also slows a client that retries at once. */
+  #refuseInTurn(): void {
+    this.#budget.take(() => {
+      const due = this.#refused.splice(0, refusalsPerTurn);
+      if (this.#refused.length > 0) this.#refuseInTurn();
+      for (const request of due) request.shed();
+    }, true);
   }
 }
