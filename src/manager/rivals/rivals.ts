@@ -26,7 +26,7 @@ export interface Wanted {
 type Context = Pick<HostContext, 'settings' | 'clock'> & { readonly tasks: Tasks };
 
 /** Longer than an honest host can keep its turn. */
-const maxTurnWaitMs = 60_000;
+const maxTurnWaitMs = 45_000;
 
 export class Rivals {
   readonly #context: Context;

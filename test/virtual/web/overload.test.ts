@@ -1,7 +1,6 @@
 // The web UI's requests to a host that sheds load.
 
 import { afterEach, expect, it, vi } from 'vitest';
-import { maxRetryMs } from '../../../src/api/routes/overload.ts';
 import { call } from '../../../web/src/api/client.ts';
 
 afterEach(() => void vi.useRealTimers().unstubAllGlobals());
@@ -17,7 +16,7 @@ async function startAfter(refusals: number, headers: Record<string, string>) {
       : Response.json(refusal, { status: 429, headers }),
   );
   const reply = call('POST /v1/vms/:vm/start', { vm: 'web', body: {} }).catch((error) => error);
-  await vi.advanceTimersByTimeAsync(2 * maxRetryMs);
+  await vi.advanceTimersByTimeAsync(120_000);
   return { reply: await reply, attempts };
 }
 

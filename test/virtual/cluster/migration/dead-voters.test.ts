@@ -50,7 +50,7 @@ it('balances other VMs, also if balancing has ordered that migration', async () 
     'undecided',
   );
   await cluster.wait(balancing.setAutomatic(true));
-  await cluster.until(() => `${cluster.running('a')}` !== `${cluster.running('b')}`, 360_000, 5000);
+  await cluster.until(() => cluster.running('a')[0] !== cluster.running('b')[0], 360_000, 5000);
   await cluster.run(5000);
   expect(phases()).toEqual(['stuck switching']);
 });

@@ -172,6 +172,6 @@ it('refuses an operation whose turn does not come, and does not begin it later',
   const { settings } = cluster.machine('host-1').host!;
   for (let count = 0; count < 3; count += 1) void settings.edit(() => new Promise(() => {}));
   await expect(begin('caRotation', 1)).rejects.toThrow('keeps the settings locked');
-  await cluster.run(35_000);
+  await cluster.run(50_000);
   expect(await taskOf('rotate-ca')).toBeUndefined();
 });
