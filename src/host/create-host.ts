@@ -58,7 +58,6 @@ export class Host {
   readonly #certificateRotation: CertificateRotation | undefined;
   readonly #caRotation: CaRotation | undefined;
   readonly #nameReuse: NameReuse;
-  readonly #failedStore: { stop(): void };
   /** When the start was complete; null until then. */
   #upSinceMs: number | null = null;
   #wasRemoved = false;
@@ -108,8 +107,8 @@ export class Host {
       timeoutMs: timings.failAfterMs,
       reachableHosts: () => storage.reachableHosts(),
     });
-    this.#failedStore = watchFailedStore({
-      clock,
+    watchFailedStore({
+      jobs: base.jobs,
       disk: ports.disk,
       log,
       failure: () => storage.failure(),
@@ -144,7 +143,6 @@ export class Host {
   async stop(): Promise<void> {
     await this.#fallBackToConfiguredLease();
     this.#pulse?.cancel();
-    this.#failedStore.stop();
     this.#base.upgrade.stop();
     this.#modules.downtime.stop();
     this.#base.settings.stop();

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { SilentLog } from '../../test/support/silent-log.ts';
 import { TestDisk, VirtualClock } from '../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../model/errors.ts';
+import { Jobs } from '../ports/jobs.ts';
 import { watchFailedStore } from './failed-store.ts';
 
 it('a damaged store is recreated only after its directory has been emptied', async () => {
@@ -10,8 +11,8 @@ it('a damaged store is recreated only after its directory has been emptied', asy
   const restarts: string[] = [];
   for (const name of ['age', 'scrub', 'registers/superblock.a'])
     await clock.wait(disk.open(name, { create: true }).then((file) => file.close()));
-  const watch = watchFailedStore({
-    clock,
+  watchFailedStore({
+    jobs: new Jobs({ clock, log: new SilentLog() }),
     disk,
     log: new SilentLog(),
     failure: () => new HoldfastError('store-damaged', 'it is too old'),
@@ -21,6 +22,5 @@ it('a damaged store is recreated only after its directory has been emptied', asy
   expect(restarts).toEqual([]);
   await clock.wait(disk.remove('registers/superblock.a'));
   await clock.run(60_000);
-  watch.stop();
   expect(restarts).toHaveLength(1);
 });

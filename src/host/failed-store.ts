@@ -4,9 +4,9 @@
 // store is recreated as soon as an operator has emptied it.
 
 import type { HoldfastError } from '../model/errors.ts';
-import { atTick, type Clock, type Timer } from '../ports/clock.ts';
 import type { LocalDisk } from '../ports/disk.ts';
 import { tryDevice } from '../ports/disk-calls.ts';
+import type { Jobs } from '../ports/jobs.ts';
 import type { Log } from '../ports/log.ts';
 import { scrubFile } from '../storage/component/scrub/position.ts';
 import { generationFile } from '../storage/devices/generation.ts';
@@ -20,32 +20,28 @@ const pollEveryMs = 5000;
 const minUptimeMs = 15_000;
 
 export function watchFailedStore(options: {
-  readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly disk: LocalDisk;
   readonly log: Log;
   /** Returns why the store is not used, or null if it is. */
   readonly failure: () => HoldfastError | null;
   readonly restart: (reason: string) => void;
-}): { stop(): void } {
-  const { clock, disk, log } = options;
-  const startedAtMs = clock.now();
-  let timer: Timer = atTick(clock, pollEveryMs, poll);
-  let stopped = false;
+}): void {
+  const { jobs, disk, log } = options;
+  const startedAtMs = jobs.clock.now();
+  jobs.start('failed-store', { intervalMs: pollEveryMs, atTick: true, run: poll });
 
-  function poll(): void {
-    timer = atTick(clock, pollEveryMs, poll);
+  async function poll(): Promise<'idle' | undefined> {
     const failure = options.failure();
-    if (failure === null || clock.now() - startedAtMs < minUptimeMs) return;
-    timer.cancel();
-    assertUsable(failure).then(
-      () => {
-        if (!stopped) options.restart(`its store had failed (${failure.message}) and works again`);
-      },
-      (error: unknown) => {
-        log.debug(`the device of the store does not work yet: ${String(error)}`);
-        if (!stopped) timer = atTick(clock, pollEveryMs, poll);
-      },
-    );
+    if (failure === null || jobs.clock.now() - startedAtMs < minUptimeMs) return undefined;
+    try {
+      await assertUsable(failure);
+    } catch (error) {
+      return void log.debug(`the device of the store does not work yet: ${String(error)}`);
+    }
+    if (!jobs.isStopped)
+      options.restart(`its store had failed (${failure.message}) and works again`);
+    return 'idle';
   }
 
   function assertUsable({ code }: HoldfastError): Promise<void> {
@@ -55,13 +51,6 @@ export function watchFailedStore(options: {
       return probeDevice(disk).then(() => assertReadable(disk, storeFolder));
     return code === 'disk-full' ? tryDevice(disk) : assertEmptied(disk);
   }
-
-  return {
-    stop() {
-      stopped = true;
-      timer.cancel();
-    },
-  };
 }
 
 async function assertEmptied(disk: LocalDisk): Promise<void> {

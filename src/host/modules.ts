@@ -119,7 +119,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     ),
     isRemoved: (host) => members.isRemoved(host),
     detours: () => networks.secondPath.detours(),
-    images: createVmImages(cephPools, options.cluster, ports.clock, log.child('ceph')),
+    images: createVmImages(cephPools, options.cluster, jobs, log.child('ceph')),
     floor: loaded.floor,
     level: (): number => upgrade.level,
     build,

@@ -53,7 +53,8 @@ export function within<Value>(
   });
 }
 
-/** Settles as the work does, or rejects with the first obstacle that a poll finds. The work itself continues then. */
+/** Settles as the work does, or rejects with the first obstacle that a poll finds. The work itself continues then.
+ * An exception in a poll is an obstacle too. */
 export function unlessObstacle<Value>(
   clock: Clock,
   pollMs: number,
@@ -62,9 +63,13 @@ export function unlessObstacle<Value>(
 ): Promise<Value> {
   return new Promise((resolve, reject) => {
     const poll = (): void => {
-      const obstacle = obstacleOf();
-      if (obstacle !== null) reject(obstacle);
-      else timer = clock.after(pollMs, poll);
+      try {
+        const obstacle = obstacleOf();
+        if (obstacle !== null) throw obstacle;
+        timer = clock.after(pollMs, poll);
+      } catch (error) {
+        reject(error);
+      }
     };
     let timer = clock.after(pollMs, poll);
     void work.then(resolve, reject).finally(() => timer.cancel());

@@ -189,11 +189,15 @@ export class GuestEvents {
 
   /** Gives the guest back what its definition still has. An operation may be removing the device just now. */
   #restoreDevices(entry: LocalVm, guest: Guest): void {
-    const { clock, timings } = this.#context;
+    const { clock, jobs, timings } = this.#context;
     if (entry.guest !== guest || this.#parts.vms.isStopping(entry)) return;
     entry.deviceSync?.onDeviceLeft();
     if (entry.operation === null && entry.disks !== null) this.#parts.disks.followRecord(entry);
-    else clock.after(timings.resyncRetryMs, () => this.#restoreDevices(entry, guest));
+    else
+      clock.after(
+        timings.resyncRetryMs,
+        jobs.listener('guest-devices', () => this.#restoreDevices(entry, guest)),
+      );
   }
 
   #reportPanic(entry: LocalVm, sequel: string): void {

@@ -12,6 +12,7 @@ import { liveRestoreOf } from '../model/vm/snapshot.ts';
 import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
+import { isBug } from '../ports/job-failures.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
 import type { IncomingVm, RunningVm } from './api.ts';
 import type { RunnerContext } from './context.ts';
@@ -261,10 +262,11 @@ export class LocalVms {
   /** Queues a step of one VM. If the step throws, no other VM is affected: the error is logged once, and the step is
    * retried. */
   step(entry: LocalVm, what: string, action: () => Promise<void>, logged = ''): void {
-    const { clock, log, timings } = this.#context;
+    const { clock, jobs, log, timings } = this.#context;
     entry.steps.run(action).catch((error: unknown) => {
       const text = `${entry.name}: ${what} failed and will be retried: ${String(error)}`;
       if (text !== logged) log.error(text, { vm: entry.vm });
+      if (isBug(error)) jobs.failures.note('guest-steps', entry.vm, error);
       clock.after(timings.resyncRetryMs, () => {
         if (!this.#isClosed && this.isCurrent(entry)) this.step(entry, what, action, text);
       });

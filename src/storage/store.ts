@@ -272,7 +272,6 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       claims.stop();
       await parts.disks.stop();
       parts.jobs.stop();
-      parts.resyncReports.stop();
       await parts.offlineRepair.stop();
       parts.locks.stop();
       parts.tombstones.stop();

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../model/ids.ts';
 import type { HistoryEvent } from '../../model/monitoring/history.ts';
+import { Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import { Archive } from './archive.ts';
 import { historyLimits } from './limits.ts';
@@ -30,7 +31,7 @@ async function opened(limits: object, files = new Map<string, string>()) {
   };
   const log = { warn() {}, info() {} } as unknown as Log;
   const options = { self: hostId('h1'), clock, log, limits: { ...historyLimits, ...limits } };
-  const archive = new Archive(options);
+  const archive = new Archive({ ...options, jobs: new Jobs({ clock, log }) });
   await archive.open({
     list: async () => [...files.keys()],
     async read(name) {
@@ -44,7 +45,7 @@ async function opened(limits: object, files = new Map<string, string>()) {
     },
   });
   async function flush() {
-    for (const callback of timers) {
+    for (const callback of [...timers]) {
       timers.delete(callback);
       callback();
     }

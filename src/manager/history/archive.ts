@@ -4,8 +4,9 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { HistoryEvent } from '../../model/monitoring/history.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import { agesOf } from './ages.ts';
 import type { HistoryLimits } from './limits.ts';
@@ -14,6 +15,7 @@ import { byteLength, formatLines, isSegmentName, parseLines, Segment } from './s
 export interface ArchiveOptions {
   readonly self: HostId;
   readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly log: Log;
   readonly limits: HistoryLimits;
 }
@@ -30,18 +32,24 @@ export class Archive {
   /** Null: events stay in memory. */
   #files: HistoryFiles | null = null;
   #isLoaded = false;
-  #timer: Timer | null = null;
-  #expiry: Timer | null = null;
+  readonly #job: Job;
   #work: Promise<void> | null = null;
   #writeBeganMs: number | null = null;
   #failure: string | null = null;
   #overdueReads = 0;
-  #isStopped = false;
   /** The time of the newest of this host's own events that this daemon has dropped. */
   droppedUntil = 0;
 
   constructor(options: ArchiveOptions) {
     this.#options = options;
+    const intervalMs = (): number => {
+      const { writeRetryMs, writeDelayMs, expiryIntervalMs } = options.limits;
+      if (this.#failure !== null) return writeRetryMs;
+      return this.segments().some(({ unwritten }) => unwritten > 0)
+        ? writeDelayMs
+        : expiryIntervalMs;
+    };
+    this.#job = options.jobs.add('history-files', { intervalMs, run: () => this.#flush() });
   }
 
   /** Why the files cannot be relied on now; null if they can. */
@@ -57,7 +65,8 @@ export class Archive {
   /** Begins to use the files. Resolves when those of earlier runs have been read, or could not be. */
   async open(files: HistoryFiles): Promise<void> {
     this.#files = files;
-    await this.#flush();
+    this.#job.start('now');
+    await this.#work;
   }
 
   segments(): Segment[] {
@@ -88,7 +97,7 @@ export class Archive {
     }
     segment.events?.push(event);
     segment.summarise(event, this.#options.clock.now());
-    this.#flushAfter(limits.writeDelayMs);
+    if (this.#failure === null) this.#job.wake(limits.writeDelayMs);
   }
 
   /** Resolves with null if the file cannot be read in time. While one read hangs, no other is begun. With `vms`,
@@ -119,9 +128,7 @@ export class Archive {
 
   /** Writes what is left. Never rejects, but may never resolve. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-    this.#expiry?.cancel();
+    this.#job.stop();
     await this.#work;
     if (this.#isLoaded) await this.#flush();
   }
@@ -164,14 +171,6 @@ export class Archive {
     if (segment.bytes > 0 || segment.isTorn) this.#obsolete.add(segment.name);
   }
 
-  #flushAfter(delayMs: number): void {
-    if (this.#files === null || this.#timer !== null || this.#isStopped) return;
-    this.#timer = this.#options.clock.after(delayMs, () => {
-      this.#timer = null;
-      void this.#flush();
-    });
-  }
-
   #flush(): Promise<void> {
     const files = this.#files;
     if (files === null) return Promise.resolve();
@@ -183,21 +182,12 @@ export class Archive {
   }
 
   #flushed(failure: string | null): void {
-    const { self, clock, log, limits } = this.#options;
+    const { self, log } = this.#options;
     if (failure !== null && this.#failure === null) log.warn(`${self}: ${failure}`);
     if (failure === null && this.#failure !== null) log.info('history is being written again');
     this.#failure = failure;
     this.#work = null;
     this.#writeBeganMs = null;
-    this.#timer?.cancel();
-    this.#timer = null;
-    this.#expiry?.cancel();
-    if (this.#isStopped) return;
-    this.#expiry = clock.after(limits.expiryIntervalMs, () => this.#flushAfter(0));
-    if (failure !== null) this.#flushAfter(limits.writeRetryMs);
-    else if (this.segments().some(({ unwritten }) => unwritten > 0)) {
-      this.#flushAfter(limits.writeDelayMs);
-    }
   }
 
   async #updateFiles(files: HistoryFiles): Promise<void> {
@@ -217,7 +207,7 @@ export class Archive {
 
   async #load(files: HistoryFiles): Promise<void> {
     for (const name of (await files.list()).filter(isSegmentName)) {
-      if (this.#isStopped) return;
+      if (this.#options.jobs.isStopped) return;
       if (this.#segments.has(name)) continue;
       const text = await files.read(name).catch((error: unknown) => {
         this.#options.log.warn(`cannot read the history file ${name}: ${messageOf(error)}`);

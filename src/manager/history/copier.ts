@@ -2,14 +2,13 @@
 // the receiver says what it has, and then gets the rest in small batches, one at a time, the present run first.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { Archive, ArchiveOptions } from './archive.ts';
 import type { HistoryNetwork } from './network.ts';
 import { eventsAfter } from './search.ts';
 import { fitting } from './selection.ts';
 
 interface CopierOptions extends ArchiveOptions {
-  readonly jobs: Jobs;
   readonly run: string;
   readonly archive: Archive;
   readonly network: HistoryNetwork;

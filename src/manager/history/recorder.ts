@@ -7,7 +7,6 @@ import type { HostId } from '../../model/ids.ts';
 import type { HistoryEvent } from '../../model/monitoring/history.ts';
 import { within } from '../../ports/clock.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
-import type { Jobs } from '../../ports/jobs.ts';
 import type { EventLog } from '../context/event-log.ts';
 import { Archive, type ArchiveOptions } from './archive.ts';
 import { joinStretches } from './availability/coverage.ts';
@@ -18,7 +17,6 @@ import { eventsAfter, searchArchive } from './search.ts';
 import { fitting } from './selection.ts';
 
 export interface RecorderOptions extends ArchiveOptions {
-  readonly jobs: Jobs;
   readonly run: string;
   readonly events: Pick<EventLog, 'all' | 'onEvent'>;
   /** Null: this host neither writes nor copies events. */

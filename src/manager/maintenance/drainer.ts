@@ -42,8 +42,12 @@ export class Drainer {
     const guests = this.#context.runner.running();
     this.#attempts.forget(new Set(guests.map(({ vm }) => vm)));
     this.#reportBlocked();
-    const due = guests.filter((row) => this.#isDue(row)).map(({ vm }) => vm);
-    if (due.length > 0 && !this.#isRequesting) void this.#request(due, reason);
+    const { failures } = this.#context.jobs;
+    const isDue = (row: RunningVm) =>
+      failures.contain('maintenance', row.vm, () => this.#isDue(row));
+    const due = guests.filter(isDue).map(({ vm }) => vm);
+    if (due.length > 0 && !this.#isRequesting)
+      void failures.contain('maintenance', '', () => this.#request(due, reason));
     return guests.length > 0;
   }
 

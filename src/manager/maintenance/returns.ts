@@ -43,8 +43,12 @@ export class Returns {
         return running.map((row) => [row.vm, { host, row }] as const);
       }),
     );
-    const due = bound.filter(([vm, origin]) => this.#review(vm, origin, places.get(vm)));
-    if (due.length > 0 && !this.#isRequesting) void this.#request(due);
+    const { failures } = this.#context.jobs;
+    const due = bound.filter(([vm, origin]) =>
+      failures.contain('maintenance', vm, () => this.#review(vm, origin, places.get(vm))),
+    );
+    if (due.length > 0 && !this.#isRequesting)
+      void failures.contain('maintenance', '', () => this.#request(due));
     return true;
   }
 

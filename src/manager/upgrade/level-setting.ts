@@ -11,7 +11,7 @@ import {
   noLevels,
   parseLevelFile,
 } from '../../model/feature-level.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 
@@ -32,7 +32,7 @@ export interface LevelSettingOptions {
   /** What `loadLevels` found in the file. */
   readonly loaded: Levels;
   readonly store: StoreFloor;
-  readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly log: Log;
   /** Called when `saved` or `problem` has changed. */
   readonly onSaved: () => void;
@@ -59,12 +59,15 @@ export class LevelSetting {
   #inFile: Levels;
   #saveError: string | null = null;
   #isSaving = false;
-  #isStopped = false;
-  #retry: Timer | null = null;
+  readonly #job: Job;
 
   constructor(options: LevelSettingOptions) {
     const { loaded, store } = options;
     this.#options = options;
+    this.#job = options.jobs.add('feature-level', {
+      intervalMs: retryMs,
+      run: () => this.#attempt(),
+    });
     this.#inFile = loaded;
     this.#current = { floor: Math.max(loaded.floor, store.floor()), level: loaded.level };
   }
@@ -95,18 +98,7 @@ export class LevelSetting {
 
   /** Saves in the background what is not durable yet, and retries until it is. */
   save(): void {
-    if (this.#isSaving || this.#isStopped || this.#isSaved()) return;
-    this.#isSaving = true;
-    this.#retry?.cancel();
-    this.#write(this.#current).then(
-      () => this.#finished(null),
-      (error: unknown) => this.#finished(asHoldfastError(error).message),
-    );
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#retry?.cancel();
+    if (!this.#isSaving && !this.#isSaved()) this.#job.start('now');
   }
 
   /** A failed store is not written to. It gets the floor from the file when it is next opened. */
@@ -122,20 +114,24 @@ export class LevelSetting {
       await file.write(formatLevelFile(levels));
       this.#inFile = levels;
     }
-    if (!this.#isStopped && store.failure() === null) await store.raiseFloor(levels.floor);
+    if (!this.#job.isStopped && store.failure() === null) await store.raiseFloor(levels.floor);
   }
 
-  #finished(error: string | null): void {
-    const { clock, log, onSaved } = this.#options;
+  async #attempt(): Promise<'idle' | undefined> {
+    if (this.#isSaved()) return 'idle';
+    const { log, onSaved } = this.#options;
+    this.#isSaving = true;
+    const error = await this.#write(this.#current).then(
+      () => null,
+      (error: unknown) => asHoldfastError(error).message,
+    );
     this.#isSaving = false;
-    if (this.#isStopped) return;
-    const isRepeated = error !== null && error === this.#saveError;
+    if (this.#job.isStopped || (error !== null && error === this.#saveError)) return undefined;
     this.#saveError = error;
     if (error === null) this.save();
-    else this.#retry = clock.after(retryMs, () => this.save());
-    if (isRepeated) return;
-    if (error !== null) log.error(`cannot save the feature level: ${error}`);
+    else log.error(`cannot save the feature level: ${error}`);
     onSaved();
+    return undefined;
   }
 }
 

@@ -15,6 +15,7 @@ import {
 } from '../../model/older-releases.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
+import type { Clock } from '../../ports/clock.ts';
 import { pause } from '../../ports/clock.ts';
 import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import { firstReleaseReport, type LevelReport, readReport } from './level-report.ts';
@@ -30,6 +31,7 @@ const pollMs = 20;
 export interface UpgradeOptions extends Omit<LevelSettingOptions, 'onSaved'> {
   readonly self: HostId;
   readonly build: Build;
+  readonly clock: Clock;
   /** This host's peers, one for each of its networks. */
   readonly peers: readonly Peer[];
   readonly members: () => readonly HostId[];
@@ -76,7 +78,6 @@ export class Upgrade {
 
   stop(): void {
     this.#isStopped = true;
-    this.#setting.stop();
   }
 
   report(): LevelReport {

@@ -3,11 +3,11 @@
 // are durable. So an interrupted import leaves nothing: this host removes the VM, or, if this host has died, the host
 // that finds the VM unfinished and its lease expired.
 
-import { HoldfastError, reworded } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, reworded } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
-import type { Timer } from '../../ports/clock.ts';
+import { unlessObstacle } from '../../ports/clock.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 
@@ -40,7 +40,6 @@ export interface VmImports {
 /** One import, from the moment its disks exist. */
 class Filling {
   reason: HoldfastError | null = null;
-  timer: Timer | null = null;
   io: OpenDisks['io'] = () => [];
   readonly finished = new Deferred();
   readonly aborted = new Deferred();
@@ -88,6 +87,7 @@ export function createVmImports(context: HostContext): VmImports {
     const releaseSpace = storage.space.reserve({ objects }, (error) =>
       filling.abort(reworded(error, (why) => `The copy was stopped: ${why}; ${notCreated}`)),
     );
+    const ended = new Deferred();
     fillings.set(vm, filling);
     try {
       const opened = await context.exportDisks(vm, {
@@ -100,13 +100,13 @@ export function createVmImports(context: HostContext): VmImports {
         filling.abort(new HoldfastError('inaccessible', `${name} cannot be opened: ${reason}`));
       }
       filling.io = () => opened.io();
-      watch(context, vm, filling, clock.now());
+      watch(context, vm, ended.promise).catch((error) => filling.abort(asHoldfastError(error)));
       if (filling.reason === null) onOpen(opened.disks);
       await Promise.race([filling.finished.promise, filling.aborted.promise]);
       await opened.close(filling.reason === null ? filling.aborted.promise : undefined);
       if (filling.reason !== null) throw filling.reason;
     } finally {
-      filling.timer?.cancel();
+      ended.resolve();
       releaseSpace();
       fillings.delete(vm);
     }
@@ -154,15 +154,14 @@ function blocker(context: HostContext, vm: VmId): HoldfastError | null {
   return null;
 }
 
-/** Aborts an import that has been blocked for longer than the restart of a daemon takes. */
-function watch(context: HostContext, vm: VmId, filling: Filling, workedAtMs: number): void {
+/** Rejects if the import has been blocked for longer than the restart of a daemon takes. */
+function watch(context: HostContext, vm: VmId, ended: Promise<void>): Promise<void> {
   const { self, storage, clock, timings } = context;
-  filling.timer = clock.after(timings.resyncRetryMs, () => {
+  let workedAtMs = clock.now();
+  return unlessObstacle(clock, timings.resyncRetryMs, ended, () => {
     const reason = storage.vm(vm) === null ? cutOff(self) : blocker(context, vm);
-    if (reason === null) watch(context, vm, filling, clock.now());
-    else if (clock.now() - workedAtMs < timings.changeTimeoutMs)
-      watch(context, vm, filling, workedAtMs);
-    else filling.abort(reason);
+    if (reason === null) workedAtMs = clock.now();
+    return clock.now() - workedAtMs < timings.changeTimeoutMs ? null : reason;
   });
 }
 

@@ -1,14 +1,14 @@
 // Creates and removes the RBD images of a VM, for the store, which calls this under the VM's lock while the VM's record
 // names them. An interrupted creation or removal is thus completed like that of any disk.
 
-import { HoldfastError, isError, reworded } from '../../model/errors.ts';
+import { HoldfastError, reworded } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import { isRbdDisk, runnerService, specOf } from '../../model/vm/vm.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmImages } from '../../storage/api/storage.ts';
 import type { CephPools } from '../ceph-pools.ts';
@@ -23,23 +23,24 @@ const lateCreationRemovals = 3;
 export function createVmImages(
   cephPools: CephPools,
   cluster: string,
-  clock: Clock,
+  jobs: Jobs,
   log: Log,
 ): VmImages {
-  const fence = new ImageFence(cephPools, clock);
+  const fence = new ImageFence(cephPools, jobs.clock);
   const imagesOf = (record: NamespaceRecord) => (specOf(record).disks ?? []).filter(isRbdDisk);
   const owned = (record: NamespaceRecord) => imagesOf(record).filter((it) => it.adopted !== true);
 
-  function removeLater(disk: RbdDisk, left: number): void {
-    if (left === 0) return;
-    clock.after(lateCreationPollMs, () => {
-      const remove = async () => await cephPools.provider(disk.storage).remove(disk.image);
-      remove().then(
-        () => removeLater(disk, left - 1),
-        (error: unknown) => isError(error, 'unknown-storage') || removeLater(disk, left),
-      );
-    });
-  }
+  const removeLater = jobs.addEach('late-images', (disk: RbdDisk) => {
+    let left = lateCreationRemovals;
+    const run = async () => {
+      if (cephPools.isUndefined(disk.storage)) return 'idle';
+      return cephPools
+        .provider(disk.storage)
+        .remove(disk.image)
+        .then(() => --left === 0 && 'idle');
+    };
+    return { intervalMs: lateCreationPollMs, mayFail: true, run };
+  });
 
   return {
     async create(record) {
@@ -55,7 +56,7 @@ export function createVmImages(
           const lead = `Cannot create ${disk.name} in storage ${disk.storage}`;
           const failure = reworded(error, (why) => `${lead}: ${why}`);
           if (failure.code !== 'outcome-unknown') throw failure;
-          removeLater(disk, lateCreationRemovals);
+          removeLater(disk);
           throw new HoldfastError('storage-unavailable', failure.message);
         }
       }

@@ -36,11 +36,18 @@ export class DiskSets {
   readonly #context: RunnerContext;
   readonly #backendOf: BackendOf;
   readonly #garbage: MoveGarbage;
+  /** A creation that timed out may still take effect when Ceph recovers. The image's name is never used again. */
+  readonly #removeLater: (late: readonly [VmId, SpareDisk]) => void;
 
   constructor(context: RunnerContext, garbage: MoveGarbage, backendOf: BackendOf) {
     this.#context = context;
     this.#garbage = garbage;
     this.#backendOf = backendOf;
+    this.#removeLater = context.jobs.addEach('late-disks', ([vm, target]) => {
+      let left = lateCreationRemovals;
+      const run = () => garbage.remove(vm, target, false).then(() => --left === 0 && 'idle');
+      return { vm, intervalMs: lateCreationPollMs, mayFail: true, run };
+    });
   }
 
   /** Resolves when the change is committed; after any error but `outcome-unknown` it never will be. The disks that it has
@@ -98,20 +105,9 @@ export class DiskSets {
       if (!isNewImage(disk)) throw error;
       const failure = asHoldfastError(error);
       const { code, message } = failure;
-      if (code === 'outcome-unknown') this.#removeLater(held.vm, target, lateCreationRemovals);
+      if (code === 'outcome-unknown') this.#removeLater([held.vm, target]);
       const known = code === 'outcome-unknown' ? 'storage-unavailable' : code;
       throw new HoldfastError(known, `storage ${disk.storage}: ${message}`, { hint: failure });
-    });
-  }
-
-  /** A creation that timed out may still take effect when Ceph recovers. The image's name is never used again. */
-  #removeLater(vm: VmId, target: SpareDisk, left: number): void {
-    if (left === 0) return;
-    this.#context.clock.after(lateCreationPollMs, () => {
-      this.#garbage.remove(vm, target, false).then(
-        () => this.#removeLater(vm, target, left - 1),
-        () => this.#removeLater(vm, target, left),
-      );
     });
   }
 

@@ -4,6 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { runnerService } from '../../model/vm/vm.ts';
+import { unlessObstacle } from '../../ports/clock.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { FillDisk } from '../api.ts';
@@ -35,25 +36,21 @@ export async function fillTarget(
   held.onCancel(fail);
   const opened = await backendOf(target.disk).openTarget(held, target, fail, disks);
 
+  let workedAtMs = clock.now();
   /** Writes wait while the lease has lapsed or the disk has no quorum, which may be forever. */
-  function watch(workedAtMs: number): void {
-    const isBlocked = storage.leaseDeadline(held.vm) === null;
-    const abandoned = abandonmentOf(context, held, target);
-    if (held.isOver()) fail(new HoldfastError('not-running', 'its guest or daemon stopped'));
-    else if (abandoned !== null) fail(abandoned);
-    else if (clock.now() - workedAtMs > timings.changeTimeoutMs && isBlocked) {
-      fail(new HoldfastError('inaccessible', `${self} lost contact with the other hosts`));
-    }
-    const nextMs = isBlocked ? workedAtMs : clock.now();
-    timer = clock.after(timings.resyncRetryMs, () => watch(nextMs));
+  function obstacle(): Error | null {
+    if (held.isOver()) return new HoldfastError('not-running', 'its guest or daemon stopped');
+    if (storage.leaseDeadline(held.vm) !== null) workedAtMs = clock.now();
+    const isCutOff = clock.now() - workedAtMs > timings.changeTimeoutMs;
+    const cutOff = new HoldfastError('inaccessible', `${self} lost contact with the other hosts`);
+    return abandonmentOf(context, held, target) ?? (isCutOff ? cutOff : null);
   }
-  let timer = clock.after(0, () => watch(clock.now()));
   let releaseSpace = (): void => {};
   try {
     if (opened.object) releaseSpace = storage.space.reserve({ objects: [opened.object] }, fail);
-    await Promise.race([failed, fill(opened.served, () => opened.flush())]);
+    const filled = Promise.race([failed, fill(opened.served, () => opened.flush())]);
+    await unlessObstacle(clock, timings.resyncRetryMs, filled, obstacle);
   } finally {
-    timer.cancel();
     releaseSpace();
     await opened.close();
   }

@@ -23,7 +23,11 @@ export class SourceExports {
   follow(wanted: ReadonlyMap<VmId, RestoreSource>): void {
     this.#wanted = wanted;
     for (const [vm, cancel] of this.#cancels) if (!wanted.has(vm)) cancel();
-    for (const [vm, source] of wanted) if (!this.#cancels.has(vm)) void this.#serve(vm, source);
+    for (const [vm, source] of wanted)
+      if (!this.#cancels.has(vm))
+        void this.#context.jobs.failures.contain('live-restores', vm, () =>
+          this.#serve(vm, source),
+        );
   }
 
   async #serve(vm: VmId, { at, backup, disks }: RestoreSource): Promise<void> {

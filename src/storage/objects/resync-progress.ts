@@ -4,7 +4,8 @@
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import { type Clock } from '../../ports/clock.ts';
+import type { Jobs } from '../../ports/jobs.ts';
 import type { ObjectMessages, ObjectResync } from './messages.ts';
 
 /** Time between two reports; short pieces of work are not reported at all. */
@@ -17,7 +18,6 @@ export type { ObjectResync };
 export interface ResyncReports {
   of(object: ObjectId): ObjectResync | null;
   start(): void;
-  stop(): void;
 }
 
 function shown(resync: ObjectResync): ObjectResync {
@@ -27,15 +27,15 @@ function shown(resync: ObjectResync): ObjectResync {
 export function createResyncReports(options: {
   readonly peer: Peer;
   readonly clock: Clock;
+  readonly jobs: Jobs;
   /** The work of this host itself. */
   readonly own: () => readonly ObjectResync[];
   /** The same for one object. Whoever lists all objects asks this for each. */
   readonly ownOf: (object: ObjectId) => ObjectResync | null;
 }): ResyncReports {
-  const { clock } = options;
+  const { clock, jobs } = options;
   const peer = typedPeer<ObjectMessages>(options.peer);
   const told = new Map<HostId, { atMs: number; readonly all: readonly ObjectResync[] }>();
-  let timer: Timer | null = null;
   let hadSome = false;
 
   peer.on('storage.resync', (from, all) => {
@@ -44,7 +44,6 @@ export function createResyncReports(options: {
   });
 
   function tell(): void {
-    timer = atTick(clock, intervalMs, tell);
     const all = options.own();
     // The end is reported once, by an empty list.
     if (all.length === 0 && !hadSome) return;
@@ -63,7 +62,6 @@ export function createResyncReports(options: {
       }
       return null;
     },
-    start: tell,
-    stop: () => timer?.cancel(),
+    start: () => void jobs.start('resync-reports', { intervalMs, atTick: true, run: tell }, 'now'),
   };
 }

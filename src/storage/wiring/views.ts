@@ -21,6 +21,7 @@ export function addViews(parts: WithDisks) {
   const resyncReports = createResyncReports({
     peer,
     clock,
+    jobs: parts.jobs,
     own: () => disks.resyncs(),
     ownOf(object) {
       const record = directory.disk(object);

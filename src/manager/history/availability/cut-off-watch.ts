@@ -2,6 +2,7 @@
 
 import type { VmId } from '../../../model/ids.ts';
 import { cutOff, networksOf, networkText } from '../../../model/network/guest-networks.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import type { HostContext } from '../../context/host.ts';
 
 const pollMs = 1000;
@@ -17,29 +18,32 @@ export function watchCutOffGuests(context: HostContext): void {
   const { clock, jobs, runner, storage, emit } = context;
   let known = new Map<VmId, { readonly sinceMs: number; isReported: boolean }>();
 
-  function poll(): void {
+  function poll(job: Job): void {
     const offer = runner.offer();
     if (known.size === 0 && !offer?.networkFaults?.length) return;
     const before = known;
     known = new Map();
-    for (const { vm, addresses = [] } of runner.running()) {
-      const view = storage.vm(vm);
-      if (view === null) continue;
-      const needed = neededVersion(addresses);
-      const lost = cutOff(offer, networksOf(view.activeSpec.nics));
-      const network = lost.find(({ part }) => part === needed);
-      const state = before.get(view.vm) ?? { sinceMs: clock.now(), isReported: false };
-      if (network === undefined) {
-        if (state.isReported)
-          emit('vm.reconnected', `VM ${view.name} has its networks again`, view);
-        continue;
-      }
-      known.set(view.vm, state);
-      const forMs = Math.round(clock.now() - state.sinceMs);
-      if (state.isReported || forMs < reportAfterMs - pollMs / 2) continue;
-      state.isReported = true;
-      emit('vm.cutOff', `VM ${view.name} is cut off from ${networkText(network)}`, view, { forMs });
-    }
+    for (const { vm, addresses = [] } of runner.running())
+      job.contain(vm, () => {
+        const view = storage.vm(vm);
+        if (view === null) return;
+        const needed = neededVersion(addresses);
+        const lost = cutOff(offer, networksOf(view.activeSpec.nics));
+        const network = lost.find(({ part }) => part === needed);
+        const state = before.get(view.vm) ?? { sinceMs: clock.now(), isReported: false };
+        if (network === undefined) {
+          if (state.isReported)
+            emit('vm.reconnected', `VM ${view.name} has its networks again`, view);
+          return;
+        }
+        known.set(view.vm, state);
+        const forMs = Math.round(clock.now() - state.sinceMs);
+        if (state.isReported || forMs < reportAfterMs - pollMs / 2) return;
+        state.isReported = true;
+        emit('vm.cutOff', `VM ${view.name} is cut off from ${networkText(network)}`, view, {
+          forMs,
+        });
+      });
   }
 
   jobs.start('cut-off-guests', { intervalMs: pollMs, atTick: true, run: poll });

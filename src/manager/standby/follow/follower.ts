@@ -136,9 +136,11 @@ export class Follower {
       this.#busy.add(key);
       void job.attempt(key, () => work(listing).finally(() => this.#busy.delete(key)));
     };
-    for (const view of standbyViews(context).filter(isResponsible)) {
-      if (view.accessible.accessible)
-        visit(view.vm, standbyOf(view.spec), (listing) => this.#follow(view, listing));
+    for (const view of standbyViews(context)) {
+      job.contain(view.vm, () => {
+        if (isResponsible(view) && view.accessible.accessible)
+          visit(view.vm, standbyOf(view.spec), (listing) => this.#follow(view, listing));
+      });
     }
     if (!isResponsible({ lock: { holder: null }, dataHosts: [] })) return;
     for (const [tag, rule] of context.settings.all('standbyTag')) {
