@@ -14,7 +14,16 @@ const quietMs = 60_000;
 /** A job that has not run again, such as that of a removed VM, leaves the status after this time. */
 const expiryMs = 10 * 60_000;
 /** A job with these errors waits for something that the status shows already, or that is no fault. */
-const waiting: readonly ErrorCode[] = ['inaccessible', 'unreachable', 'lock-held', 'stopped'];
+const waiting: readonly ErrorCode[] = [
+  'inaccessible',
+  'unreachable',
+  'lock-held',
+  'already-running',
+  'storage-unavailable',
+  'no-capacity',
+  'disk-full',
+  'stopped',
+];
 
 export interface JobFailuresOptions {
   readonly clock: Clock;

@@ -51,7 +51,7 @@ class Filling {
 }
 
 export function createVmImports(context: HostContext): VmImports {
-  const { self, storage, clock } = context;
+  const { self, storage } = context;
   const fillings = new Map<VmId, Filling>();
   let isListening = false;
 

@@ -17,7 +17,6 @@ it('shows what keeps failing, and that a daemon leaves out its optional work', a
   await cluster.run(2000);
 
   const { out } = await run('cluster status');
-  console.log(out, (await run('host why host-1')).out);
   for (const job of ['settings-listener', 'event-listener'])
     expect(out).toContain(`The background job ${job} of host-1 keeps failing: TypeError`);
   expect(out).toContain('The daemon of host-2 runs without its optional work');
