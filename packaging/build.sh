@@ -68,7 +68,9 @@ add_program() {
     sed -i '1s|^#!/usr/bin/env -S node|#!/usr/lib/holdfast/node/bin/node|' "$home/bin/holdfast"
     grep -q '^#!/usr/lib/holdfast/' "$home/bin/holdfast" || fail 'bin/holdfast has an unexpected first line'
     rm "$home"/dist/program/*.cache
-    "$home/node/bin/node" --random-seed=1 "$home"/dist/program/shell-*.js # the code cache, reproducibly
+    for code in "$home"/dist/program/code-*.js; do
+        "$home/node/bin/node" --random-seed=1 "${code%/*}/${code##*/code-}" # its code cache, reproducibly
+    done
     # koffi comes with its sources, build scripts, manual and a build for musl.
     find "$home/dist/program/node_modules" \( -name 'musl_*' -o -name doc -o -name vendor \) -prune -exec rm -r {} +
     find "$home/dist/program/node_modules" -type f -regextype egrep ! -regex '.*\.(c?js|json|node)' -delete

@@ -118,11 +118,19 @@ const { output } = await bundle.write({
 });
 writeFileSync(`${program}.new/package.json`, '{ "type": "commonjs" }\n');
 await bundle.close();
-// A checkout also caches the large chunks, which saves a third of a daemon's start. A package would double in size.
-const isCached = (/** @type {import('rolldown').OutputChunk} */ { name, code, isEntry }) =>
-  name === 'shell' || (target === undefined && !isEntry && code.length > 60_000);
-for (const chunk of output)
-  if (chunk.type === 'chunk' && isCached(chunk)) addCodeCache(chunk.fileName);
+// A checkout caches all large chunks. That would double a package's size, so it caches only those that a daemon loads
+// before it renews its leases.
+const chunks = output.filter((chunk) => chunk.type === 'chunk');
+const atStart = new Set(
+  chunks.filter(({ moduleIds }) => moduleIds.includes(join(root, modules, `daemon/main${ending}`))),
+);
+for (const { imports } of atStart)
+  for (const chunk of chunks) if (imports.includes(chunk.fileName)) atStart.add(chunk);
+for (const chunk of chunks) {
+  const isLarge = !chunk.isEntry && chunk.code.length > 60_000;
+  if (chunk.name === 'shell' || (isLarge && (target === undefined || atStart.has(chunk))))
+    addCodeCache(chunk.fileName);
+}
 // One file, because a daemon keeps it in memory (src/daemon/workers/io-threads.ts).
 const thread = await rolldown({
   ...common,

@@ -20,6 +20,7 @@ import { reopenLogOnHangup } from '../platform/hangup.ts';
 import { loadCounters } from '../platform/linux/load-counters.ts';
 import { createLog, leaveProcess, type ReopenableLog } from '../platform/log.ts';
 import { createMailSender } from '../platform/net/mail/mail-sender.ts';
+import { loadX509 } from '../platform/net/pki.ts';
 import { createStreams } from '../platform/net/streams.ts';
 import { createWebhookSender } from '../platform/net/webhook-sender.ts';
 import { createRandom } from '../platform/random.ts';
@@ -58,12 +59,12 @@ import { hostNetwork } from './network/host-network.ts';
 import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';
 import { machineTests } from './qualification/machine-tests.ts';
-import { remoteOptions } from './remote-access.ts';
 import { removeFromConfig } from './remove-device.ts';
 import { runDirInUse } from './run-dir.ts';
 import { type Served, serveUntilStopped } from './serve.ts';
 import { hostSoftware } from './software/host-software.ts';
 import { hostSystem } from './software/host-system.ts';
+import { StartOrder } from './start-order.ts';
 import { createTransports, listenOnNetworks } from './transports.ts';
 import { DaemonFaults } from './upkeep/daemon-faults.ts';
 import { keepRunDir } from './upkeep/guest-logs.ts';
@@ -131,6 +132,7 @@ async function runOnce(
   const faults = watchHostFaults(config, log);
   const record = await openRunRecord(config.runDir, clock.now(), log);
   const daemonFaults = new DaemonFaults({ ...config, clock, record });
+  const order = new StartOrder();
   const ceph = new Ceph({ log });
   try {
     await listenOnNetworks(config, members, storageNetwork, haNetwork);
@@ -152,8 +154,8 @@ async function runOnce(
       ...(await besideGuests(config, certificates.clusterId, clock, log)),
       ceph,
       ...contentPorts(config, guests.accelerator, log, () => requiresEncryption(host?.settings)),
-      history: historyFiles(paths.history),
-      load: { counters: loadCounters, files: historyFiles(paths.stats) },
+      history: order.later(historyFiles(paths.history)),
+      load: { counters: loadCounters, files: order.later(historyFiles(paths.stats)) },
       webhookSender: createWebhookSender(),
       mailSender: createMailSender(),
       floatingAddress: floatingAddress(config, log),
@@ -167,7 +169,7 @@ async function runOnce(
     };
     host = await createHost(ports, { ...hostOptions(config, files), ...memberPorts });
     files.attach(host);
-    daemonFaults.attach(host);
+    void order.follow(host, clock);
     onHost?.(host);
     const end = await serveUntilStopped({
       restart: restartWanted,
@@ -176,8 +178,16 @@ async function runOnce(
       clock: host.clock,
       log,
       socketPath: config.api.socket,
-      remote: remoteOptions(config, host, members, certificates, ports),
-      stop: async () => host?.stop(),
+      after: order.guestsServed.then(() => daemonFaults.attach(started())),
+      async remote() {
+        await loadX509(); // now, because an upgrade replaces the program's files
+        const { remoteOptions } = await import('./remote-access.ts');
+        return remoteOptions(config, started(), members, certificates, ports);
+      },
+      stop: async () => {
+        order.goOn();
+        await host?.stop();
+      },
     });
     if (end === 'stopped') await recordCleanStop();
     await record.close(end);

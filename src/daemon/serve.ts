@@ -3,7 +3,7 @@
 
 import type { RemoteOptions } from '../api/server/access/remote-access.ts';
 import type { HostCommands } from '../api/server/cluster/host-handlers.ts';
-import { type ApiServer, serveApi } from '../api/server/server.ts';
+import type { ApiServer } from '../api/server/server.ts';
 import type { Manager } from '../manager/api.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { Deferred } from '../model/primitives/deferred.ts';
@@ -18,7 +18,9 @@ export interface Served {
   readonly clock: Clock;
   readonly log: Log;
   readonly socketPath: string;
-  readonly remote?: RemoteOptions;
+  /** The API's code is loaded only when this has resolved. */
+  readonly after?: Promise<void>;
+  readonly remote?: () => Promise<RemoteOptions>;
   /** Stops the host and leaves the guests alone. */
   stop(): Promise<void>;
 }
@@ -37,7 +39,10 @@ export async function serveUntilStopped(host: Served): Promise<'stopped' | 'agai
     isSignalled = true;
   });
   let isOver = false;
-  const serving = serveWhenPossible(host, () => isOver);
+  const over = new Deferred<void>();
+  const serving = Promise.race([host.after, over.promise]).then(() =>
+    isOver ? null : serveWhenPossible(host, () => isOver),
+  );
   let end: 'stopped' | 'again';
   try {
     const ended = Promise.race([
@@ -53,6 +58,7 @@ export async function serveUntilStopped(host: Served): Promise<'stopped' | 'agai
     end = await Promise.race([ended, serving.then(() => ended)]);
   } finally {
     isOver = true;
+    over.resolve();
     const api = await serving.catch(() => null);
     await api?.close();
     await host.stop();
@@ -64,10 +70,13 @@ export async function serveUntilStopped(host: Served): Promise<'stopped' | 'agai
 /** Tries to serve the API until that succeeds: the host's votes, replicas and guests are needed even if there is no
  * space for the API's socket. Resolves with null if the daemon ends first. */
 async function serveWhenPossible(host: Served, isOver: () => boolean): Promise<ApiServer | null> {
+  const { remote: _, ...local } = host;
+  const remote = await host.remote?.();
+  const { serveApi } = await import('../api/server/server.ts');
   let lastError = '';
   while (!isOver()) {
     try {
-      const api = await serveApi(host);
+      const api = await serveApi({ ...local, ...(remote && { remote }) });
       host.log.info('ready', { socket: host.socketPath });
       return api;
     } catch (error) {

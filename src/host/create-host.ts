@@ -155,6 +155,11 @@ export class Host {
     await this.#base.networks.stop();
   }
 
+  /** Whether a guest of an earlier daemon still waits for its lease or its disks. */
+  isAdoptingGuests(): boolean {
+    return this.#modules.runner.isAdoptingGuests();
+  }
+
   levels(): Levels {
     return this.#base.upgrade.levels;
   }

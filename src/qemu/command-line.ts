@@ -97,7 +97,8 @@ export function qmpChardev(files: RunFiles): string {
 
 /** The VM whose QMP argument this is, if its files are in this run directory, else null. */
 export function vmOfQmpChardev(argument: string, runDir: string): VmId | null {
-  const [, path = ''] = /^socket,id=qmp,path=(.*),server=on,wait=off$/.exec(argument) ?? [];
+  const [, path] = /^socket,id=qmp,path=(.*),server=on,wait=off$/.exec(argument) ?? [];
+  if (path === undefined) return null;
   const vm = vmId(basename(dirname(path)));
   const { qmpSocket } = runFiles(runDir, vm);
   return path !== '' && escaped(qmpSocket) === path ? vm : null;

@@ -7,6 +7,7 @@ import { ifMissing, isShortage } from '../model/errors.ts';
 import type { VmId } from '../model/ids.ts';
 import { mapInPool } from '../model/primitives/pool.ts';
 import { flock } from '../platform/linux/flock.ts';
+import { readProcFile } from '../platform/linux/proc-file.ts';
 import { outlastingShortage } from '../platform/linux/shortage.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import { qmpChardev, vmOfQmpChardev } from './command-line.ts';
@@ -33,10 +34,10 @@ function orIfGone<T>(call: () => Promise<T>, gone: T): Promise<T> {
 }
 
 /** The text of the file, empty if it cannot be read; null if there is no answer in time. */
-function read(path: string): Promise<string | null> {
+function read(path: string, readText = readProcFile): Promise<string | null> {
   const before = asked.get(path);
   if (before !== undefined) return before;
-  const answer = orIfGone(() => readFile(path, 'utf8'), '').finally(() => asked.delete(path));
+  const answer = orIfGone(() => readText(path), '').finally(() => asked.delete(path));
   const inTime = new Promise<string | null>((resolve, reject) => {
     let timer = setTimeout(() => {
       timer = setTimeout(() => resolve(null), readMs);
@@ -48,7 +49,8 @@ function read(path: string): Promise<string | null> {
 }
 
 /** The mapped files of a process; empty if it is gone, and null if they cannot be read in time. */
-export const mapsOf = (pid: number): Promise<string | null> => read(`/proc/${pid}/maps`);
+export const mapsOf = (pid: number): Promise<string | null> =>
+  read(`/proc/${pid}/maps`, (path) => readFile(path, 'utf8'));
 
 /** The arguments of a process; empty if it is gone, only waits to be reaped, or cannot be read in time. */
 async function argumentsOf(pid: string): Promise<string[]> {
@@ -71,13 +73,16 @@ async function processes(): Promise<{ readonly pid: number; readonly argv: strin
   });
 }
 
+let ownNamespace: string | null = null;
+
 /** True if the process is of this daemon's user or is a jailed guest, and not in a container: there the same path is
  * another folder. Any user can start processes that have the arguments of a guest, and restart them whenever they are
  * killed. (The owner of `/proc/PID` does not tell: a process can make it root.) */
 async function isOurs(pid: number): Promise<boolean> {
-  const [own, theirs] = await Promise.all(['self', pid].map(pidNamespaceOf));
-  if (theirs !== null && theirs !== own) return false;
-  const status = await outlastingShortage(() => readFile(`/proc/${pid}/status`, 'utf8')).catch(
+  ownNamespace ??= await pidNamespaceOf('self');
+  const theirs = await pidNamespaceOf(pid);
+  if (theirs !== null && theirs !== ownNamespace) return false;
+  const status = await outlastingShortage(() => readProcFile(`/proc/${pid}/status`)).catch(
     () => '',
   );
   const startedBy = /^Uid:\s+(\d+)/m.exec(status)?.[1];
@@ -105,7 +110,7 @@ export async function vmsWithProcesses(runDir: string): Promise<Set<VmId>> {
   for (const { pid, argv } of await processes()) {
     for (const argument of argv) {
       const vm = vmOfQmpChardev(argument, runDir);
-      if (vm !== null && (await isOurs(pid))) found.add(vm);
+      if (vm !== null && !found.has(vm) && (await isOurs(pid))) found.add(vm);
     }
   }
   return found;

@@ -36,6 +36,7 @@ interface Parts {
 export class Adopter {
   readonly #context: RunnerContext;
   readonly #parts: Parts;
+  #waiting: LocalVm[] = [];
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
@@ -47,6 +48,12 @@ export class Adopter {
     this.#parts.vms.notify();
     for (const work of this.#parts.sweeps) startSweep(this.#context, work);
     this.#parts.liveRestores.watch();
+  }
+
+  isAdopting(): boolean {
+    const { vms } = this.#parts;
+    this.#waiting = this.#waiting.filter((entry) => entry.disks === null && !vms.isStopping(entry));
+    return this.#waiting.length > 0;
   }
 
   #adopt(guest: Guest): void {
@@ -65,6 +72,7 @@ export class Adopter {
     // The guest's `exited` event says how it exited. Recording that waits for the directory.
     if (guest.state === 'exited') return;
     this.#parts.captures.adopt(entry);
+    this.#waiting.push(entry);
     entry.onLeaseValid = () => this.#queueReopen(entry);
     if (guest.hasSentHeartbeat) entry.heartbeat.expect();
     if (guest.hasAgentStopped) entry.heartbeat.agentStopped();

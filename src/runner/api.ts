@@ -347,6 +347,8 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   readonly imageWriters: ImageWriters;
   /** Adopts the guests that an earlier daemon left. */
   adoptGuests(): Promise<void>;
+  /** Whether an adopted guest still waits for its lease or its disks. */
+  isAdoptingGuests(): boolean;
   /** Lets the guests run for `forMs` from now even if this daemon ends. */
   prepareRestart(forMs: number): Promise<RestartPreparationReply>;
   /** Powers a VM off, whether it runs here or HA is trying to start it. Its protection ends in the same change of the

@@ -238,6 +238,7 @@ export function createRunner(context: RunnerContext): Runner {
     onPoweredOff: parts.poweredOff.subscribe,
 
     adoptGuests: () => parts.adopter.adoptAll(),
+    isAdoptingGuests: () => parts.adopter.isAdopting(),
     async prepareRestart(forMs) {
       // A stream does not outlive the daemon, and a guest that arrived later would have only the usual lease.
       const why = `the daemon of ${self} is about to be restarted`;

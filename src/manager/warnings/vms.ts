@@ -13,7 +13,7 @@ import {
 import { objectDisks } from '../../model/vm/vm.ts';
 import { type Warning, type WarningCode, warning, warningCodes } from '../../model/warnings.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
-import { type ClusterReply, type WarningReply } from '../../schema/cluster/cluster.ts';
+import type { ClusterReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import type { VmInfo } from '../vm/info.ts';
 
 export const maxVmsPerCode = 5;

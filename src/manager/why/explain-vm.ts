@@ -4,7 +4,7 @@ import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type VmReason } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
-import { type Finding, type VmExplanationReply } from '../../schema/monitoring/why.ts';
+import type { Finding, VmExplanationReply } from '../../schema/monitoring/why.ts';
 import { supersededWarning } from '../records/ownership.ts';
 import { byCommand, finding, run } from './finding.ts';
 import { viewpointOf } from './survey.ts';

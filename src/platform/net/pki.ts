@@ -6,13 +6,12 @@
 // it is removed, and must not lose its peers because a certificate expired or a clock starts at 1970. Tokens are
 // backdated by a day, in case their issuer's clock is set back.
 
-import { type CertificateVersion } from '../../model/revocation.ts';
-import 'reflect-metadata';
 import { createHash, webcrypto, X509Certificate } from 'node:crypto';
-import * as x509 from '@peculiar/x509';
+import type * as X509 from '@peculiar/x509';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { hostNameRule, labelRule } from '../../model/names.ts';
+import type { CertificateVersion } from '../../model/revocation.ts';
 import {
   generationUriPrefix,
   hostRoleUri,
@@ -22,7 +21,13 @@ import {
   type TlsCredentials,
 } from './identity.ts';
 
-x509.cryptoProvider.set(webcrypto);
+/** The library that writes certificates is loaded on first use, because a daemon's start only reads them. */
+export async function loadX509(): Promise<typeof X509> {
+  await import('reflect-metadata');
+  const x509 = await import('@peculiar/x509');
+  x509.cryptoProvider.set(webcrypto);
+  return x509;
+}
 
 /** PEM texts. */
 export interface Authority {
@@ -67,6 +72,7 @@ const tokenPrefix = 'holdfast-join-v1.';
 /** `clusterId`: the authority replaces an earlier one of that cluster. */
 export async function createAuthority(cluster: string, clusterId?: string): Promise<Authority> {
   checkName(cluster, 'cluster');
+  const x509 = await loadX509();
   const keys = await makeKeys();
   const serialNumber = newSerial();
   // Clients that know the old CA would take a certificate of a new one with its name for a forgery.
@@ -103,6 +109,7 @@ export function isFirstCa(ca: string): boolean {
 /** A new key for a host, and the request to certify it. */
 export async function createHostRequest(name: string): Promise<HostRequest> {
   checkName(name, 'host');
+  const x509 = await loadX509();
   const keys = await makeKeys();
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
     name: [{ CN: [name] }],
@@ -123,7 +130,8 @@ export async function signHost(
   generation = 1,
 ): Promise<string> {
   checkName(name, 'host');
-  let csr: x509.Pkcs10CertificateRequest;
+  const x509 = await loadX509();
+  let csr: X509.Pkcs10CertificateRequest;
   try {
     csr = new x509.Pkcs10CertificateRequest(request);
     const { name: algorithm, namedCurve } = csr.publicKey.algorithm as webcrypto.EcKeyAlgorithm;
@@ -157,6 +165,7 @@ export async function createAddressCertificate(
   authority: Authority,
   ip: string,
 ): Promise<{ certificate: string; key: string }> {
+  const x509 = await loadX509();
   const keys = await makeKeys();
   const certificate = await sign(authority, await x509.PublicKey.create(keys.publicKey), {
     name: 'Holdfast cluster address',
@@ -174,6 +183,7 @@ export async function createJoinToken(
   validityMs = tokenValidityMs,
 ): Promise<string> {
   checkName(token.issuer, 'host');
+  const x509 = await loadX509();
   const keys = await makeKeys();
   const certificate = await sign(authority, await x509.PublicKey.create(keys.publicKey), {
     name: 'join',
@@ -217,7 +227,7 @@ export function readJoinToken(text: string): JoinToken {
       certificate: base64ToPem(certificate, 'CERTIFICATE'),
       key: base64ToPem(key, 'PRIVATE KEY'),
     };
-    const expiresAt = new x509.X509Certificate(credentials.certificate).notAfter;
+    const expiresAt = new Date(new X509Certificate(credentials.certificate).validTo);
     return {
       cluster,
       issuer,
@@ -238,12 +248,14 @@ export async function isIssuedFor(
   key: string,
 ): Promise<boolean> {
   try {
-    const issued = new x509.X509Certificate(certificate);
-    const ca = new x509.X509Certificate(caCertificate);
-    if (!(await issued.verify({ publicKey: ca.publicKey }))) return false;
+    const issued = new X509Certificate(certificate);
+    if (!issued.verify(new X509Certificate(caCertificate).publicKey)) return false;
     const data = webcrypto.getRandomValues(new Uint8Array(32));
     const signature = await webcrypto.subtle.sign(signingAlgorithm, await importKey(key), data);
-    const publicKey = await issued.publicKey.export();
+    const spki = issued.publicKey.export({ type: 'spki', format: 'der' });
+    const publicKey = await webcrypto.subtle.importKey('spki', spki, keyAlgorithm, false, [
+      'verify',
+    ]);
     return await webcrypto.subtle.verify(signingAlgorithm, publicKey, signature, data);
   } catch {
     return false;
@@ -263,15 +275,16 @@ export interface Validity {
 interface CertificateContent {
   readonly name: string;
   readonly validity: Validity;
-  readonly usages: x509.ExtendedKeyUsage[];
-  readonly alternatives: x509.JsonGeneralNames;
+  readonly usages: X509.ExtendedKeyUsage[];
+  readonly alternatives: X509.JsonGeneralNames;
 }
 
 async function sign(
   authority: Authority,
-  publicKey: x509.PublicKey,
+  publicKey: X509.PublicKey,
   content: CertificateContent,
 ): Promise<string> {
+  const x509 = await loadX509();
   const issuer = new x509.X509Certificate(authority.certificate);
   const certificate = await x509.X509CertificateGenerator.create({
     subject: [{ CN: [content.name] }],

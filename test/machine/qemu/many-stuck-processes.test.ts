@@ -9,11 +9,15 @@ vi.mock('node:fs/promises', async (original) => {
   const real = await original<typeof import('node:fs/promises')>();
   const pids = Array.from({ length: 160 }, (_, index) => String(firstPid + index));
   const readdir = async (path: string) => (path === '/proc' ? pids : []);
-  const readFile = async (path: string) => {
+  return { ...real, readdir };
+});
+
+vi.mock('../../../src/platform/linux/proc-file.ts', () => {
+  const readProcFile = async (path: string) => {
     if (!host.stuck.has(Number(path.split('/')[2]) - firstPid)) return 'sleep\0';
     return new Promise(() => {});
   };
-  return { ...real, readdir, readFile };
+  return { readProcFile };
 });
 
 beforeEach(() => {
