@@ -1,13 +1,27 @@
 // Crash-loop back-off. Each start of a daemon renews its lease, so a daemon that keeps crashing would keep its VMs'
 // locks although their guests have no disks most of the time. After several such starts it stays silent for two leases,
-// so that HA can restart its protected VMs elsewhere.
+// so that HA can restart its protected VMs elsewhere. It also starts without its optional work, which may be the cause.
 
 import { type Clock, pause } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { SmallFile } from '../ports/small-file.ts';
+import type { KnownCrash } from './upkeep/run-record.ts';
 
 const maxStarts = 5;
 const withinMs = 60_000;
+/** A job that crashes the daemon may run only every few minutes, which is too rare for the back-off. */
+const ownFaults = { count: 3, withinMs: 600_000 };
+
+/** Whether the daemon should start without its optional work. A kill by an unknown signal may be an operator's, so it
+ * counts only at the pace that leads to the back-off. */
+export function isCrashLoop(crashes: readonly KnownCrash[], nowMs: number): boolean {
+  const within = (ms: number) => crashes.filter(({ atMs }) => nowMs - atMs < ms);
+  const own = within(ownFaults.withinMs).filter(
+    ({ crash }) => crash.cause !== 'signal' || crash.message !== undefined,
+  );
+  // Twice the time, because a crash is dated by the next start, which the back-off has delayed.
+  return own.length >= ownFaults.count || within(2 * withinMs).length >= maxStarts;
+}
 
 /** Must be awaited before the daemon sends a heartbeat. Resolves with a function to call at a clean stop. `file` lists
  * the starts since the last clean stop. */

@@ -46,7 +46,7 @@ import {
   statePaths,
 } from './config.ts';
 import { V2vConverter } from './convert/guest-converter.ts';
-import { backOffAfterCrashLoop } from './crash-loop.ts';
+import { backOffAfterCrashLoop, isCrashLoop } from './crash-loop.ts';
 import { assertHasData, type HostFiles, openHostFiles } from './files/host-files.ts';
 import { floatingAddress } from './floating-address.ts';
 import { assertCurrentInstallation } from './installation.ts';
@@ -156,18 +156,15 @@ async function runOnce(
       ...contentPorts(config, guests.accelerator, log, () => requiresEncryption(host?.settings)),
       history: order.later(historyFiles(paths.history)),
       load: { counters: loadCounters, files: order.later(historyFiles(paths.stats)) },
-      webhookSender: createWebhookSender(),
-      mailSender: createMailSender(),
-      floatingAddress: floatingAddress(config, log),
-      software: hostSoftware(config),
-      hostNetwork: hostNetwork(),
-      system: hostSystem(config),
-      machineTests: machineTests(config),
+      ...machinePorts(config, log),
       hostFaults: () => daemonFaults.addTo(faults.current()),
       probe: probeLog(log.child('points')),
       restart,
     };
-    host = await createHost(ports, { ...hostOptions(config, files), ...memberPorts });
+    const skipsOptionalWork = isCrashLoop(record.crashes, clock.now());
+    if (skipsOptionalWork) log.warn('the daemon keeps crashing; starting without optional work');
+    const options = { ...hostOptions(config, files), ...memberPorts, skipsOptionalWork };
+    host = await createHost(ports, options);
     files.attach(host);
     void order.follow(host, clock);
     onHost?.(host);
@@ -227,6 +224,19 @@ function hostCommandsOf(tokens: JoinTokens, started: () => Host): Served['hostCo
     shareCaKey: (hosts) => started().shareCaKey(hosts),
     rotateCertificate: (name) => started().rotateCertificate(name),
     caRotation: () => started().caRotation(),
+  };
+}
+
+/** The ports that send notifications, and that inspect or change this machine. */
+function machinePorts(config: HostConfig, log: Log) {
+  return {
+    webhookSender: createWebhookSender(),
+    mailSender: createMailSender(),
+    floatingAddress: floatingAddress(config, log),
+    software: hostSoftware(config),
+    hostNetwork: hostNetwork(),
+    system: hostSystem(config),
+    machineTests: machineTests(config),
   };
 }
 

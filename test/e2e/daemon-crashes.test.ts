@@ -60,6 +60,7 @@ it('exits although a thread of its pool is blocked', async () => {
     end: 1,
     message: 'RangeError: a planted rejection',
   });
+  expect(await warned('optional-work-skipped')).toBeUndefined();
 });
 
 it('tells a full heap from another abort, and from a kill', async () => {
@@ -69,10 +70,16 @@ it('tells a full heap from another abort, and from a kill', async () => {
   expect(await warned('daemon-crashed')).toContain('has crashed 5 times');
 });
 
+it('runs without its optional work after that loop, and says so', async () => {
+  expect(await warned('optional-work-skipped')).toContain('has crashed repeatedly');
+  expect(await cluster.ask(host, 'host', 'why', host)).toContain('without its optional work');
+});
+
 it('forgets the crashes at a clean restart', async () => {
   await cluster.stopDaemon(host);
   await cluster.boot(host);
   expect(await warned('daemon-crashed')).toBeUndefined();
+  expect(await warned('optional-work-skipped')).toBeUndefined();
 });
 
 it('reports a stall', async () => {

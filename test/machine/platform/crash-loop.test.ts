@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { backOffAfterCrashLoop } from '../../../src/daemon/crash-loop.ts';
+import { backOffAfterCrashLoop, isCrashLoop } from '../../../src/daemon/crash-loop.ts';
+import type { Crash } from '../../../src/model/monitoring/crashes.ts';
 import { SilentLog } from '../../support/silent-log.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
 
@@ -36,4 +37,18 @@ it('a daemon in a crash loop waits for longer than its lease before it starts', 
     content = damaged;
     expect((await start()).delayMs).toBe(0);
   }
+});
+
+it.each<[Crash['cause'], number[], boolean]>([
+  ['error', [0, 1], false],
+  ['error', [0, 4, 9], true],
+  ['hung', [0, 4, 9], true],
+  ['error', [0, 4, 11], false],
+  ['signal', [0, 0, 1, 1], false],
+  ['signal', [0, 0, 1, 1, 1], true],
+  ['signal', [0, 2, 4, 6, 8], false],
+])('crashes by %s, %j minutes ago, are a crash loop: %s', (cause, minutes, isLoop) => {
+  const crash = { cause, pid: 7 };
+  const crashes = minutes.map((ago) => ({ crash, atMs: -ago * 60_000, isReported: true }));
+  expect(isCrashLoop(crashes, 0)).toBe(isLoop);
 });
