@@ -10,6 +10,8 @@ const maxListed = 32;
 
 export class BadBlockList {
   readonly blocks: Set<number>;
+  /** Blocks that a read has found bad, and that are not listed yet. */
+  readonly #found = new Set<number>();
   readonly #save: () => Promise<void>;
 
   constructor(header: ComponentHeader) {
@@ -23,6 +25,21 @@ export class BadBlockList {
     this.blocks.add(block);
     await this.#save();
     return true;
+  }
+
+  get hasFound(): boolean {
+    return this.#found.size > 0;
+  }
+
+  noteFound(block: number): void {
+    if (this.#found.size < maxListed) this.#found.add(block);
+  }
+
+  /** Lists the found blocks as far as they fit, except for those from `first` up to `end`, which are being written. */
+  async listFound(first: number, end: number): Promise<void> {
+    const others = [...this.#found].filter((block) => block < first || block >= end);
+    this.#found.clear();
+    await Promise.allSettled(others.map((block) => this.add(block)));
   }
 
   async remove(blocks: readonly number[]): Promise<void> {

@@ -168,8 +168,27 @@ class Component implements OpenComponent {
       const from = offset - first * blockBytes;
       const bytes = length === whole.length ? whole : whole.subarray(from, from + length);
       if (adopt === 'unchecked') return done(null, bytes);
-      done(blocks.mismatch(first, whole, adopt), bytes);
+      const mismatch = blocks.mismatch(first, whole, adopt);
+      if (mismatch?.code === 'bad-block' && first === last && token === this.token)
+        this.onBadBlock(first);
+      done(mismatch, bytes);
     });
+  }
+
+  /** After a crash, a bad block in an active region would pass for a torn write unless it is listed. An idle component
+   * lists it only with the next write, because a failing drive may still serve reads as long as nothing is synced. */
+  private onBadBlock(block: number): void {
+    const { badList, intent, logged } = this.parts;
+    if (logged === null || this.sums.knownBad(block, block).length > 0) return;
+    badList.noteFound(block);
+    if (!intent.isIdle || intent.isHolding) this.listBadBlocks(0, 0);
+  }
+
+  private listBadBlocks(writtenFrom: number, writtenTo: number): void {
+    this.inFlight.began();
+    void this.parts.badList
+      .listFound(Math.floor(writtenFrom / blockBytes), Math.ceil(writtenTo / blockBytes))
+      .then(() => this.inFlight.ended());
   }
 
   emptyBytes(
@@ -393,6 +412,7 @@ class Component implements OpenComponent {
       const { timeout } = this.parts;
       const beganMs = timeout?.clock.now() ?? 0;
       const range = { offset, length };
+      if (this.parts.badList.hasFound) this.listBadBlocks(offset, offset + length);
       this.inFlight.began();
       this.writes.began(range);
       return (error, translate = componentError) => {

@@ -37,6 +37,9 @@ const seeds: [seed: number, what: string][] = [
   [458, 'a bad block looks torn after a power cut'],
   [1018, 'the last replica has lost a page of its log'],
   [1097, 'the data file of the last replica is cut'],
+  [7043, 'rot that looks torn is copied to a new layout'],
+  [7161, 'the only voter is lost in a drain, and all hosts restart'],
+  [7307, 'a block is known to be bad before a power cut'],
 ];
 
 it.each(firstOf(4, seeds))('finds nothing in seed %i, where %s', async (seed) => {

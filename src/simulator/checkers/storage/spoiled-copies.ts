@@ -66,10 +66,12 @@ export class SpoiledCopies implements Observer {
     const served = this.#world.machines
       .flatMap(({ disks }) => disks.filter(({ isFailed }) => !isFailed))
       .flatMap(({ files }) => disk.inSync.flatMap((id) => files.get(fileOf(id))?.content ?? []));
-    return this.#spoiled.some(
-      (copy) =>
-        copy.block === block &&
-        served.some((content) => this.looksTorn(disk, block, content.page(copy.page))),
+    // A restriping may have moved the block to any page.
+    return (
+      this.#spoiled.some((copy) => copy.block === block) &&
+      served.some((content) =>
+        [...content.indices()].some((page) => this.looksTorn(disk, block, content.page(page))),
+      )
     );
   }
 

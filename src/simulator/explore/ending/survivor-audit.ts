@@ -2,7 +2,7 @@
 // by reading it, else with `disk accept`, else with `vm recover`.
 
 import type { Manager } from '../../../manager/api.ts';
-import type { DiskRecord } from '../../../model/record.ts';
+import { type DiskRecord, votersOf } from '../../../model/record.ts';
 import type { Invariants } from '../../checkers/invariants.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
 import { type BlockCopy, currentCopies } from '../../checkers/storage/current-copies.ts';
@@ -35,6 +35,7 @@ export class SurvivorAudit {
 
   *problems(): Script<string[]> {
     const { id, vm, name: disk } = this.#disk;
+    if (this.#isForgotten()) return [];
     yield* this.#ask('vm stop', (manager) => manager.stopVm(vm, { force: true }));
     yield* this.#read(vm, (block, bytes) => this.#judge(block, bytes));
     if (this.#misread.length > 0) return this.#misread;
@@ -52,6 +53,16 @@ export class SurvivorAudit {
     const places = [...new Set(missing.map(({ file, machine }) => `${file} on ${machine.name}`))];
     const text = `no command gives block ${blocks} from ${places.join(', ')}`;
     return [`${this.#name} ${disk}: ${text}`, ...this.#refusals];
+  }
+
+  /** Whether the stores of all the VM's voters are gone, and no host remembers the VM. */
+  #isForgotten(): boolean {
+    const { vm } = this.#disk;
+    const namespace = this.#ledger.namespace(vm);
+    const managers = this.#world.machines.flatMap(({ host }) => host?.manager ?? []);
+    if (!namespace || managers.some((it) => it.vms().some(({ id }) => id === vm))) return false;
+    const stores = managers.flatMap((it) => it.hosts().map(({ devices }) => devices[0]?.store));
+    return !votersOf(namespace).some(({ store }) => stores.includes(store));
   }
 
   *#recover(merge: boolean): Script<void> {

@@ -117,6 +117,22 @@ describe('a returning replica', () => {
     }
   });
 
+  it.each(['before', 'after'])(
+    'heals a block that was found bad %s a write beside it, although the power has failed since',
+    async (when) => {
+      await degraded(0);
+      flip(1, near);
+      if (when === 'after') await disk.writeAndFlush(3, 0, block);
+      expect(await read(near)).toBe('bad-block');
+      if (when === 'before') await disk.writeAndFlush(3, 0, block);
+      await disk.run(100);
+      await restart(1);
+      expect(await read(near)).toBe('bad-block');
+      await rejoin();
+      expect([await read(0), await read(near)]).toEqual([3, 1]);
+    },
+  );
+
   it('does not fill in a lost block if its files have gone back', async () => {
     await create(2);
     const older = { head: contentOf(2, 'head'), data: contentOf(2) };
