@@ -182,7 +182,9 @@ function disksApi(parts: StoreParts): StorageDisks {
       const name = `${record.name}/${disk}`;
       if (object === undefined)
         throw new HoldfastError('unknown-object', `There is no disk ${name}`);
-      await acceptBlocks(parts.records, { object, name }, host);
+      const damaged = parts.objectViews.damagedDisks().filter((one) => one.vm === vm);
+      const layer = damaged.find(({ inGuest }) => inGuest.disk === disk)?.disk;
+      await acceptBlocks(parts.records, { object, name, layer }, host);
     },
     isGathered: (object) => directory.get(object)?.record.gathered === true,
     checkDiskPolicy: (vm, disk, policy) =>

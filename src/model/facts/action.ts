@@ -23,7 +23,10 @@ const commands = {
   'POST /v1/vms/:vm/disks/:disk/policy': ['disk set-policy :vm/:disk :policy'],
   'POST /v1/vms/:vm/unpin': ['disk unpin :vm'],
   'POST /v1/vms/:vm/disks/:disk/move': ['disk move :vm/:disk --to STORAGE'],
-  'POST /v1/vms/:vm/disks/:disk/accept': ['disk accept :vm/:disk --from HOST'],
+  'POST /v1/vms/:vm/disks/:disk/accept': [
+    'disk accept :vm/:disk --from HOST',
+    'disk accept :vm/:disk --from :host',
+  ],
   'DELETE /v1/vms/:vm/disks/:disk': ['disk remove :vm/:disk'],
   'GET /v1/vms/:vm/snapshots': ['snapshot list :vm'],
   'DELETE /v1/vms/:vm/snapshots/:snapshot': ['snapshot remove :vm :snapshot'],
@@ -116,6 +119,7 @@ export interface ActionInputs {
   'POST /v1/vms/:vm/stop': { body?: { force: true } };
   'POST /v1/vms/:vm/migrate': { body?: { to: string } };
   'POST /v1/vms/:vm/disks/:disk/policy': { body: { policy: string } };
+  'POST /v1/vms/:vm/disks/:disk/accept': { body?: { host: string } };
   'GET /v1/objects': { query?: { vm?: string; problems?: true } };
   'POST /v1/images': { body?: { from: string } };
   'GET /v1/backup-schedules': { query?: { vm: string } };

@@ -33,8 +33,11 @@ export function placesText({ disk, ranges, isUnderSnapshot }: GuestPlaces, maxRa
   return `${listed.join(', ')} of ${disk}${isUnderSnapshot ? ', unless written since the snapshot' : ''}`;
 }
 
-export const unreadableFix =
-  'Restore the VM from a backup, or overwrite the blocks that its guest cannot read.';
+export const restoreOrOverwrite =
+  'restore the VM from a backup, or overwrite the blocks that its guest cannot read.';
+
+/** The advice where the disk's other replicas are not known. */
+export const unreadableFix = `Unless the cluster's status names a replica that may still have the data, ${restoreOrOverwrite}`;
 
 /** "no replica can read 8 KiB of web/disk0, 4 KiB of db/disk1" */
 export function unreadableText(disks: readonly UnreadableDisk[]): string {
@@ -45,7 +48,7 @@ export function unreadableText(disks: readonly UnreadableDisk[]): string {
 
 /** What to do with a drained device whose disks have unreadable blocks. */
 export const afterDrainFix =
-  'Restore the VMs from backups, or overwrite the blocks from their guests. Keeping the device does not bring them back.';
+  'Restore the VMs from backups, or overwrite the blocks from their guests. Until then the device keeps their old replicas.';
 
 export const acceptanceWarning =
   'The bytes may be wrong or out of date, and the guest then reads them without an error. They replace those of the other replicas. This cannot be undone.';

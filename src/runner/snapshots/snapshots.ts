@@ -2,7 +2,13 @@
 // holds the lock next carries it out. See docs/internals/protocols/snapshots.md.
 
 import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capture.ts';
-import { asHoldfastError, type ErrorCode, HoldfastError, isError } from '../../model/errors.ts';
+import {
+  asHoldfastError,
+  type ErrorCode,
+  HoldfastError,
+  isError,
+  withHint,
+} from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import {
@@ -18,6 +24,7 @@ import {
   assertNotReverting,
   chainOf,
   coveredDisks,
+  partsOf,
   readySnapshot,
   snapshotNamed,
 } from '../../model/snapshots/chain.ts';
@@ -60,6 +67,8 @@ import { type Readers, SnapshotReaders } from './readers.ts';
 import { SnapshotSteps } from './steps.ts';
 
 const followMs = 500;
+
+const afterFailedMerge = advise`${action('GET /v1/objects', { query: { problems: true } })} shows whether its layer has unreadable blocks. If so, accept them, or overwrite them in the guest and remove the newer snapshots.`;
 
 type Report = SnapshotVm['report'];
 
@@ -270,7 +279,11 @@ export class Snapshots implements Snapshotter {
     if (stopped !== undefined)
       await storage.changeSpec(vm, (it) => withRemovalStopped(it, id, null));
     await this.#followRemoval(vm, id, control).catch((error: unknown) => {
-      throw explained(error, `Snapshot ${name} of VM ${spec.name} will be removed later`);
+      // What has failed is the merge of another snapshot, after this one's.
+      if (storage.vm(vm) !== null && this.#find(vm, id) === undefined) return;
+      const failure = explained(error, `Snapshot ${name} of VM ${spec.name} will be removed later`);
+      if (failure.code !== 'disk-error' && failure.code !== 'guest-failed') throw failure;
+      throw withHint(failure, afterFailedMerge);
     });
     const why = this.#find(vm, id)?.stopped;
     if (why === undefined) return;
@@ -399,8 +412,7 @@ export class Snapshots implements Snapshotter {
       await this.#steps.abandonCreations(held);
       if (held.running === null) await this.#revertNow(held);
       else assertNotReverting(held.objects.spec);
-      // From the bottom up, so that no data is copied twice.
-      for (const one of this.#unsettled(vm, 'removing')) {
+      for (const one of this.#removals(vm)) {
         await this.#steps.completeRemoval(held, one).catch(async (error: unknown) => {
           const { code, message, details } = asHoldfastError(error);
           if (this.#find(vm, one.id)?.stopped !== undefined) return;
@@ -412,6 +424,20 @@ export class Snapshots implements Snapshotter {
         });
       }
     });
+  }
+
+  /** From the bottom up, so that no data is copied twice. Damaged layers come last and from the top down, because the
+   * merge of a newer layer may overwrite their unreadable blocks. */
+  #removals(vm: VmId): VmSnapshot[] {
+    const all = this.#unsettled(vm, 'removing');
+    const damaged = all.filter(({ id }) => this.#hasDamagedLayer(vm, id));
+    return [...all.filter((one) => !damaged.includes(one)), ...damaged.toReversed()];
+  }
+
+  #hasDamagedLayer(vm: VmId, id: number): boolean {
+    const view = this.#context.storage.vm(vm);
+    const parts = view === null ? [] : partsOf(view.spec, id).map(({ name }) => name);
+    return view?.unreadable.some(({ disk }) => parts.includes(disk)) === true;
   }
 
   /** The request that has begun the revert did not get to restart the guest. */

@@ -159,6 +159,10 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly stores: readonly StoreId[];
   /** False: its voters or its in-sync replicas are out of reach. */
   readonly canBeOpened: boolean;
+  /** The hosts of its replicas, also retired ones, that are out of reach. */
+  readonly awayHosts: readonly HostId[];
+  /** The hosts of the retired replicas that `disk accept` can read, the oldest first. */
+  readonly retiredHosts: readonly HostId[];
   readonly inGuest: GuestPlaces;
 }
 

@@ -72,7 +72,13 @@ export class ObjectViews {
       const vm = directory.namespace(record.vm);
       const disk = vm === null ? record.id : `${vm.name}/${record.name}`;
       const canBeOpened = objectAccessibility(record, isReachable).accessible;
+      const isHere = ({ host, store }: Component): boolean => isReachable(host, store);
+      const retired = record.retired ?? [];
+      const away = [...components(record.blueprint), ...retired].filter((one) => !isHere(one));
       disks.push({
+        awayHosts: away.map(({ host }) => host),
+        retiredHosts:
+          bytes < record.sizeBytes ? retired.filter(isHere).map(({ host }) => host) : [],
         vm: record.vm,
         disk,
         bytes,

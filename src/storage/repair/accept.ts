@@ -8,16 +8,27 @@ import { components } from '../../model/record.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
 
-/** `name` is that of the disk, for messages. */
+interface Accepted {
+  readonly object: ObjectId;
+  /** `VM/DISK`, for messages. */
+  readonly name: string;
+  /** The name of a damaged object of the same guest disk, such as a snapshot's layer. */
+  readonly layer: string | undefined;
+}
+
 export async function acceptBlocks(
   records: Records,
-  { object, name }: { readonly object: ObjectId; readonly name: string },
+  { object, name, layer }: Accepted,
   host: HostId,
 ): Promise<void> {
   await records.changeDisk(object, (current) => {
     assertSupported(current);
-    if (current.unreadable === undefined)
-      throw new HoldfastError('conflict', `${name} has no unreadable block`, { hint: '' });
+    if (current.unreadable === undefined) {
+      const [vm, disk] = layer === name ? [] : (layer?.split('/') ?? []);
+      const accept = action('POST /v1/vms/:vm/disks/:disk/accept', { vm, disk, body: { host } });
+      const hint = disk === undefined ? '' : advise`A layer of its snapshots has: ${accept}.`;
+      throw new HoldfastError('conflict', `${name} has no unreadable block`, { hint });
+    }
     const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
     const hosts = [...new Set(inSync.map((one) => one.host))];
     const isRetired = current.retired?.some((one) => one.host === host) === true;

@@ -177,6 +177,27 @@ describe('when the source of a rebuild dies', () => {
 });
 
 describe('a block that has rotted unnoticed', () => {
+  it('makes the status name the host with the old replica, before a restore', async () => {
+    const { cluster, one, two, manager, disk, ...web } = await setUp();
+    const todo = () =>
+      manager.status().warnings.find(({ code }) => code === 'disk-unreadable')?.fix;
+    two.crash();
+    await web.write(8, [rotten + 4096]);
+    web.rot(one);
+    await cluster.until(
+      () => disk().retired !== undefined && disk().inSync.length === 2,
+      60_000,
+      500,
+    );
+    expect(todo()).toMatch(/^Replicas that may have the blocks are out of reach on host-2/);
+    await two.boot();
+    await cluster.run(3000);
+    expect(todo()).toMatch(/^host-2 has an older .*disk accept web\/disk0 --from host-2/);
+    await cluster.wait(manager.acceptBlocks('web', 'disk0', two.name));
+    await web.released();
+    expect(await web.holds()).toBe(true);
+  });
+
   it.each([0, 2])(
     'comes from the replica that a lower policy drops, with %d workers',
     async (count) => {

@@ -56,3 +56,33 @@ it('keeps a cancelled removal stopped through a restart and other snapshots', as
   await web.remove('a');
   await web.start();
 });
+
+it('merges a newer snapshot over the unreadable blocks that hold up an older one', async () => {
+  const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }] });
+  const { cluster, other } = web;
+  await web.create('a');
+  await web.writes();
+  const layer = other().vm('web').objects.at(-1);
+  await web.create('b');
+  await cluster.run(30_000); // the guest overwrites all of its blocks
+  await web.stop();
+  await cluster.run(15_000);
+  for (const { host, component } of layer.components) {
+    const { disk } = cluster.machine(host);
+    const file = `components/${component}.data`;
+    const pages = [...disk.files.get(file).content.indices()];
+    const page = Math.max(...pages.filter((one) => one * 4096 < layer.sizeBytes));
+    disk.damage(file, page * 4096);
+  }
+  expect(await web.outcome(web.snapshots().remove('web', 'a', null))).toContain('removed later');
+  await cluster.until(() => other().vm('web').unreadable !== undefined, 5000);
+  await expect(
+    cluster.wait(other().acceptBlocks('web', 'disk0', web.owner.name)),
+  ).rejects.toMatchObject({
+    hint: expect.stringContaining(`disk accept web/${layer.name} --from host-1`),
+  });
+
+  await web.remove('b');
+  await cluster.until(() => web.listed().length === 0, 30_000);
+  await web.start();
+});
