@@ -70,6 +70,16 @@ export class InSyncSet {
     });
   }
 
+  /** Takes a damaged replica off the record's list of those that are up to date. */
+  async delist({ component }: Replica): Promise<void> {
+    await this.changes.commit((current) => {
+      assertFence(current, this.state.fence);
+      const { upToDate = [] } = current;
+      const others = upToDate.filter(({ id }) => id !== component.id);
+      return others.length === upToDate.length ? current : withUpToDate(current, others);
+    });
+  }
+
   /** The record without these replicas in its in-sync set. Without a client, one that was only out of reach misses nothing. */
   private evicted(current: DiskRecord, gone: readonly Replica[]): DiskRecord {
     const { options, fence, mirrors, isProven } = this.state;

@@ -120,6 +120,8 @@ export class Restriping {
     const { state } = this;
     const { object, probe, name, onEvent } = state.options;
     await this.whileIdle(target, async () => {
+      for (const { versions } of target.layout.mirrors)
+        for (const old of state.mirrors) versions.follow(old.versions);
       await target.flush();
       probe.reached({ at: 'next.swapping', object });
       const inSync = target.joining();

@@ -120,7 +120,7 @@ export class Resyncer {
     // False once the replica has been dropped, which makes this attempt void.
     const isCurrent = () =>
       !this.state.isClosed && !this.state.isSuspended && resyncs.get(id) === attempt;
-    replica.openAndFence((error, _mayHaveLost, { regions }) => {
+    this.open(replica, isCurrent, (error, _mayHaveLost, { regions }) => {
       if (!isCurrent()) return;
       if (error !== null) {
         const isLate = error.code === 'timeout' && options.isReachable(host);
@@ -163,6 +163,24 @@ export class Resyncer {
       const how = { isWanted: isCurrent, isRestoring, budget, onPlanned, onUnmarked, keepEveryMs };
       mirror.resync(missed, replica, how, () => this.join(mirror, replica, isCurrent));
     });
+  }
+
+  /** A mended replica looks undamaged, and may lack data until its resync ends. So the record must not call it up to date. */
+  private open(
+    replica: Replica,
+    isCurrent: () => boolean,
+    done: Parameters<Replica['openAndFence']>[0],
+  ): void {
+    const { resyncs, options } = this.state;
+    const { id } = replica.component;
+    const mayBeListed = options.isOnlyRepair === true;
+    const isDamaged = replica.isSuspect || options.failingReplicas.isDamaged(id);
+    replica.mayBeMended = !mayBeListed || isDamaged;
+    if (!mayBeListed || !isDamaged) return replica.openAndFence(done);
+    this.inSync.delist(replica).then(
+      () => isCurrent() && replica.openAndFence(done),
+      () => isCurrent() && resyncs.delete(id),
+    );
   }
 
   private spare(replica: Replica): void {

@@ -81,9 +81,11 @@ async function run(
 }
 
 /** Whether a full copy has just read every block of the stripe, and at least two replicas have the result. */
-function wasJustCopied({ options, filledAtMs }: DiskState, { replicas }: Mirror): boolean {
+function wasJustCopied(state: DiskState, { replicas }: Mirror): boolean {
+  const { options, filledAtMs, unreadable } = state;
+  if (unreadable.hasListed) return false;
   const sinceMs = options.clock.now() - options.timings.repairDelayMs / 6;
-  const inSync = replicas.filter(({ state }) => state === 'inSync');
+  const inSync = replicas.filter((one) => one.state === 'inSync');
   return inSync.length > 1 && inSync.some((one) => (filledAtMs.get(one) ?? -Infinity) >= sinceMs);
 }
 

@@ -38,6 +38,8 @@ interface State {
 export class UnreadableBlocks {
   /** The devices of all replicas that this writer has had, and those that the record names. */
   readonly stores = new Set<StoreId>();
+  /** A block has been listed since the disk was opened. A copy may have it bad, even if its source has since been healed. */
+  hasListed = false;
   readonly #state: State;
   /** By their offsets on the disk, so that they outlast a change of its layout. */
   readonly #blocks = new RangeSet(maxRanges.inMemory);
@@ -65,6 +67,7 @@ export class UnreadableBlocks {
 
   load({ unreadable }: DiskRecord): void {
     if (unreadable === undefined) return;
+    this.hasListed = true;
     for (const [offset, length] of unreadable.ranges) this.#blocks.add(offset, offset + length);
     for (const store of unreadable.stores) this.stores.add(store);
     this.#maxBytes = unreadable.bytes;
@@ -79,6 +82,7 @@ export class UnreadableBlocks {
     const nowMs = options.clock.now();
     const isNews = this.isEmpty || nowMs - this.#toldAtMs > options.timings.scrubIntervalMs;
     if (isNews) this.#toldAtMs = nowMs;
+    this.hasListed = true;
     this.#blocks.add(offset, end);
     this.#maxBytes += end - offset;
     this.#changed();

@@ -84,6 +84,8 @@ export class Replica {
   openedConfirmed = 0;
   isDamaged = false;
   wasMended = false;
+  /** Damaged files are mended when it is opened for a resync. */
+  mayBeMended = false;
   /** Its files have been damaged since it last joined, so a resync reads all of it. */
   isSuspect = false;
   /** Its files have gone back since it last joined, so it may lack writes that no mark names. */
@@ -284,7 +286,8 @@ export class Replica {
   /** What the component is to do if its files are damaged. One that is in sync beside a whole one is evicted first. */
   private remedy(): Pick<FenceComponent, 'isLast' | 'mendAs' | 'accepted'> {
     const { isLast, isThick } = this.options;
-    if (this.state === 'absent') return { mendAs: isThick === true ? 'thick' : 'thin' };
+    if (this.state === 'absent')
+      return this.mayBeMended ? { mendAs: isThick === true ? 'thick' : 'thin' } : {};
     if (!isLast(this)) return {};
     const { sizeBytes, grown } = this.component;
     return {

@@ -32,6 +32,11 @@ export class StripeVersions {
     this.highestConfirmed = Math.max(this.highestConfirmed, confirmed);
   }
 
+  /** For a new layout: counts on from a stripe of the old one, so that a recovery can tell which replica is newer. */
+  follow(old: StripeVersions): void {
+    this.#version = Math.max(this.#version, old.#version + 1);
+  }
+
   /** The versions to send to a replica. */
   issue(): Versions {
     let confirmed = this.#version;

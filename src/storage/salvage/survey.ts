@@ -71,7 +71,7 @@ async function surveyStripe(
   all: readonly Component[],
 ): Promise<Survivor[]> {
   const found = await Promise.all(all.map((one) => inspect(peer, record, one)));
-  // Each layout counts its own versions.
+  // What an old layout has confirmed says nothing about the present one.
   const inLayout = new Set(components(record.blueprint).map(({ id }) => id));
   const peers = found.filter(({ component }) => inLayout.has(component.id));
   const confirmed = Math.max(0, ...peers.map(({ facts }) => facts?.versions?.confirmed ?? 0));

@@ -96,9 +96,9 @@ export class RetiredSpace {
     const space = device.disk.space();
     const availableBytes = availableBytesOn({ ...space, fullAtPercent });
     const blocking = held.filter((one) => this.#blocksRebuild(one, availableBytes));
-    if (availableBytes >= 0 && blocking.length === 0) return;
     // Guests keep half of the space above `fullAtPercent`, and at least 1% of the device.
     const minFreeBytes = (space.totalBytes * Math.max(1, (100 - fullAtPercent) / 2)) / 100;
+    if (availableBytes >= 0 && space.freeBytes >= minFreeBytes && blocking.length === 0) return;
     let freedBytes = 0;
     for (const one of held.sort((a, b) => this.#risk(a.record) - this.#risk(b.record))) {
       const { record, replica } = one;

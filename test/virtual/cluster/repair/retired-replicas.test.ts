@@ -141,6 +141,31 @@ describe('when the source of a rebuild dies', () => {
     expect(await web.holds()).toBe(true);
   });
 
+  it.each(['before', 'after'])(
+    'a mended replica does not take its place either, if it was damaged %s its eviction',
+    async (when) => {
+      const { cluster, one, two, disk, ...web } = await setUp();
+      two.crash();
+      if (when === 'after') {
+        // The rebuild has nowhere to go.
+        takeSpace(cluster, 'host-3', { bytes: 62 * GiB });
+        await cluster.until(() => disk().inSync.length === 1, 60_000);
+      }
+      const [name] = web.files(two);
+      const cut = two.disk.files.get(name).content.copy();
+      cut.resize(6 * MiB);
+      two.disk.substitute(name, cut);
+      await two.boot();
+      await cluster.until(() => web.events('storage.resync').length > 0, 120_000, 1);
+      one.crash();
+      await cluster.run(40_000);
+      expect(web.events('storage.replicaReinstated')).toEqual([]);
+      await one.boot();
+      await cluster.until(() => disk().inSync.length === 2, 60_000);
+      expect(await web.holds()).toBe(true);
+    },
+  );
+
   it('a full device keeps the last copy', async () => {
     const { cluster, two, manager, content, ...web } = await setUp();
     const before = content.slice();
@@ -268,6 +293,72 @@ describe('a block that has rotted unnoticed', () => {
     await cluster.run(6000);
     expect([web.files(two), shown()]).toEqual([[], undefined]);
     expect(web.events('storage.retiredGivenUp')).toHaveLength(1);
+  });
+
+  it('gives the retired replica up also on a device that may be filled to 100%', async () => {
+    const { cluster, two, ...web } = await rotAfter(8, rotten);
+    two.crash();
+    two.virtual.capacityOptions = { thresholds: { nearFullAtPercent: 100, fullAtPercent: 100 } };
+    await two.boot();
+    takeSpace(cluster, 'host-2', { bytes: 63.9 * GiB });
+    await cluster.run(15_000);
+    expect(web.files(two)).toEqual([]);
+  });
+});
+
+describe('a new layout', () => {
+  it('does not replace a block that became readable after it was copied as bad', async () => {
+    const { cluster, one, two, manager, disk, ...web } = await setUp();
+    const old = cluster.machines.flatMap(web.files);
+    web.rot(one);
+    web.rot(two);
+    const served = await web.open();
+    await cluster.wait(
+      manager.setDiskPolicy('web', 'disk0', { failuresToTolerate: 1, stripes: 2 }),
+    );
+    await cluster.until(() => disk().unreadableBytes > 0, 60_000);
+    // The last of the three passes begins 10 s after the first.
+    await cluster.run(7000);
+    let isCopied = false;
+    for (const { disk: device } of cluster.machines)
+      device.latencyMs = ({ kind, file }) => {
+        const isNew = file.endsWith('.data') && !old.includes(file);
+        isCopied ||= isNew && kind === 'write';
+        return isNew ? 100 : 0.1;
+      };
+    await cluster.until(() => isCopied, 10_000, 1);
+    one.disk.damage(old[0], rotten + 5);
+    await served.read();
+    await cluster.until(() => disk().next.length === 0, 60_000);
+    await cluster.run(20_000);
+    await served.close();
+    expect(disk()).toMatchObject({ unreadableBytes: 4096, retired: [{}, {}] });
+    await cluster.wait(manager.acceptBlocks('web', 'disk0', hostId('host-1'), null));
+    await web.released();
+    expect(await web.holds()).toBe(true);
+  });
+
+  it('counts as newer than the retired one in a recovery', async () => {
+    const { cluster, one, two, manager, content, disk, ...web } = await setUp();
+    // An unreadable block keeps the old layout.
+    web.rot(one);
+    web.rot(two);
+    const served = await web.open();
+    for (let count = 0; count < 300; count += 1) await served.write(0, 8);
+    await cluster.wait(
+      manager.setDiskPolicy('web', 'disk0', { failuresToTolerate: 1, stripes: 1, thick: true }),
+    );
+    await cluster.until(() => disk().retired !== undefined, 60_000);
+    await served.write(0, 9);
+    const wanted = content.slice().fill(0, rotten, rotten + 4096);
+    two.crash();
+    await served.write(MiB, 10);
+    one.crash();
+    await two.boot();
+    await served.close();
+    await cluster.run(8000);
+    await cluster.wait(manager.recoverVm('web', consent));
+    expect(await web.holds('web2', wanted)).toBe(true);
   });
 });
 
