@@ -149,7 +149,7 @@ export const eventTypes = {
   'storage.copyAdded': 'A replica is being added to a disk.',
   'storage.copyLost': 'A replica left the in-sync set.',
   'storage.replicaReinstated':
-    'A disk without a reachable in-sync replica continues from one that has missed no write.',
+    'A disk without a usable in-sync replica continues from one that has missed no write.',
   'storage.retiredGivenUp': 'A device that ran out of space has deleted a retired replica.',
   'storage.copyRemoved': 'A replica was removed from a disk.',
   'storage.copyRestored': 'A replica is in sync again.',

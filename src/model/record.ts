@@ -221,6 +221,11 @@ export function components(blueprint: Blueprint): Component[] {
   return all;
 }
 
+/** Whether its last writer has found all in-sync replicas of a stripe damaged, and so has listed the whole disk. */
+export function isUnopenable({ unreadable, sizeBytes }: DiskRecord): boolean {
+  return (unreadable?.bytes ?? 0) >= sizeBytes;
+}
+
 export function placedComponents({ mirrors, stripeBytes }: Blueprint): PlacedComponent[] {
   return mirrors.flatMap(({ stripes }) =>
     stripes.map((one, stripe) => ({ ...one, stripe, stripes: stripes.length, stripeBytes })),

@@ -27,6 +27,7 @@ interface RemovalOptions {
   readonly devices: HostDevices;
   readonly usage: Usage;
   readonly outlooks: Pick<SpaceOutlooks, 'hasRetired'>;
+  readonly foundOn: (device: StoreId | null) => number;
   readonly caughtUp: () => Promise<void>;
   /** Sends heartbeats now. */
   readonly announce: () => void;
@@ -93,6 +94,13 @@ export class DeviceRemover implements Pick<StorageDevices, 'removeDevice'> {
         device.report().id === null ? 'Wait for their repair' : `Rebuild them with ${drain}`;
       const text = `${what} is not in use, but disks still count on ${counted(named, 'component')} there`;
       return { text, todo: `${rebuild}, or give them up with --force.` };
+    }
+    const found = this.#options.foundOn(device.id);
+    if (found > 0) {
+      return {
+        text: `${what} has ${counted(found, 'found replica')}, which may be the last copy of a disk`,
+        todo: 'See `holdfast host list-found`. --force removes the device and leaves the files on it.',
+      };
     }
     if (files === 0) return null;
     if (this.#options.outlooks.hasRetired(device.id)) {

@@ -4,7 +4,7 @@
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import type { DiskRecord } from '../../model/record.ts';
+import { type DiskRecord, isUnopenable } from '../../model/record.ts';
 import { isDamage } from '../block/messages.ts';
 import { diskOffset } from '../block/stripe-map.ts';
 import type { Mirror } from '../mirror/mirror.ts';
@@ -51,10 +51,10 @@ export class DiskAudit {
   }
 
   /** An operator may have accepted a disk that could not be opened at all. */
-  beforeOpening({ acceptFrom, unreadable, sizeBytes }: DiskRecord): void {
-    if ((unreadable?.bytes ?? 0) < sizeBytes) return;
+  beforeOpening(record: DiskRecord): void {
+    if (!isUnopenable(record)) return;
     for (const replica of this.#state.replicas)
-      replica.isAccepted = replica.component.host === acceptFrom;
+      replica.isAccepted = replica.component.host === record.acceptFrom;
   }
 
   /** All in-sync replicas of a stripe are damaged. No later request would report that, or end a decision to accept them. */

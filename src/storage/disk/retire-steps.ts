@@ -7,6 +7,7 @@ import {
   components,
   type DiskRecord,
   isSameStripe,
+  isUnopenable,
   namedComponents,
   type PlacedComponent,
   placedComponents,
@@ -69,7 +70,7 @@ export function reinstated(
   current: DiskRecord,
   chosen: readonly PlacedComponent[],
 ): DiskRecord | null {
-  const { next: _, upToDate = [], ...rest } = current;
+  const { next: _, upToDate = [], unreadable, acceptFrom: _consent, ...rest } = current;
   const inSync = chosen.map(({ id }) => id);
   const isCurrent = (id: ComponentId): boolean =>
     current.inSync.includes(id) || upToDate.some((one) => one.id === id);
@@ -77,6 +78,7 @@ export function reinstated(
   const stripes = chosen.map(asComponent);
   const changed: DiskRecord = {
     ...rest,
+    ...(unreadable && !isUnopenable(current) && { unreadable }),
     blueprint: { ...current.blueprint, mirrors: [{ stripes }] },
     inSync,
     fence: { ...current.fence, open: current.fence.open + 1 },

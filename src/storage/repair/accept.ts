@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
-import { components } from '../../model/record.ts';
+import { components, isUnopenable } from '../../model/record.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
 
@@ -32,8 +32,8 @@ export async function acceptBlocks(
     const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
     const hosts = [...new Set(inSync.map((one) => one.host))];
     const isRetired = current.retired?.some((one) => one.host === host) === true;
-    const canBeOpened = current.unreadable.bytes < current.sizeBytes;
-    if (hosts.includes(host) || (isRetired && canBeOpened)) return { ...current, acceptFrom: host };
+    if (hosts.includes(host) || (isRetired && !isUnopenable(current)))
+      return { ...current, acceptFrom: host };
     const recover = action('GET /v1/vms/:vm/survivors', { vm: current.vm });
     const orElse = isRetired ? advise` ${recover} reads the retired one on ${host}.` : '';
     throw new HoldfastError('conflict', `${name} has no in-sync replica on ${host}`, {

@@ -124,6 +124,10 @@ function wireDrains(
     }),
     deviceRemover: new DeviceRemover({
       ...parts,
+      foundOn: (id) =>
+        parts.formerStores
+          .replicas()
+          .filter(({ store }) => id !== null && store.device === parts.devices.named(id)).length,
       caughtUp: () => parts.sync.caughtUp(),
       announce: () => heartbeats.beatNow(parts.memberHosts()),
     }),

@@ -1,4 +1,4 @@
-// Brings a disk back whose in-sync replicas are out of reach, from a replica on this host that has missed no write.
+// Brings a disk back whose in-sync replicas are out of reach or cannot be opened, from a replica on this host that has missed no write.
 // docs/internals/protocols/retired-replicas.md, "Reinstating a replica".
 
 import { HoldfastError } from '../../../model/errors.ts';
@@ -8,6 +8,7 @@ import type { Timings } from '../../../model/limits.ts';
 import {
   type DiskRecord,
   isQuorum,
+  isUnopenable,
   type NamespaceRecord,
   type PlacedComponent,
   placedComponents,
@@ -76,7 +77,10 @@ export class Reinstatement {
     );
     const spares = reachable.filter(({ id }) => upToDate.some((one) => one.id === id));
     const own = spares.filter(({ id, host }) => host === peer.self && !inSync.includes(id));
-    const best = [...reachable.filter(({ id }) => inSync.includes(id)), ...own, ...spares];
+    const serving = reachable.filter(({ id }) => inSync.includes(id));
+    const best = isUnopenable(record)
+      ? [...own, ...spares, ...serving]
+      : [...serving, ...own, ...spares];
     const stripes = blueprint.mirrors[0]?.stripes ?? [];
     const chosen = stripes.flatMap((_, stripe) => best.find((one) => one.stripe === stripe) ?? []);
     const isNeeded = chosen.some((one) => own.includes(one));
@@ -102,7 +106,7 @@ export class Reinstatement {
     });
     // Two hosts that reach the voters but not each other would otherwise take the disk from each other in turn.
     this.#notBeforeMs.set(record.id, clock.now() + timings.repairDelayMs);
-    const text = `${name} continues from its replica on ${peer.self}, which has missed no write. No in-sync replica was reachable`;
+    const text = `${name} continues from its replica on ${peer.self}, which has missed no write. No in-sync replica could be used`;
     emit('storage.replicaReinstated', text, vm);
   }
 }

@@ -124,6 +124,8 @@ it('keeps a second replica on one host in reserve', async () => {
   expect(await found()).toMatchObject([
     { state: 'kept', obstacle: 'host-1 has another replica of its disk' },
   ]);
+  const removal = one.manager.deviceDrains.remove('host-1', 'bay', { force: false });
+  await expect(cluster.wait(removal)).rejects.toThrow('has 1 found replica');
 });
 
 it.each([1, 0])(

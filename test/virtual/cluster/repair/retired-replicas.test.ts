@@ -115,6 +115,20 @@ describe('when the source of a rebuild dies', () => {
     },
   );
 
+  it('a replica that has missed no write also returns if the source has lost its files', async () => {
+    const { cluster, one, two, disk, ...web } = await setUp();
+    two.crash();
+    await cluster.until(() => disk().retired !== undefined, 60_000, 10);
+    one.crash();
+    one.disk.substitute(web.files(one)[0], null);
+    await one.boot();
+    await two.boot();
+    await cluster.until(() => web.events('storage.replicaReinstated').length > 0, 90_000);
+    expect(await web.holds()).toBe(true);
+    await web.released();
+    expect(web.events('storage.replicaReinstated')).toHaveLength(1);
+  });
+
   it('a replica that has missed a later write is only used by a recovery', async () => {
     const { cluster, one, two, manager, content, disk, ...web } = await setUp();
     const before = content.slice();
