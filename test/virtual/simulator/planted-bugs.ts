@@ -261,7 +261,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'a read does not verify its checksum',
     why: 'what a device makes of the data is passed on as what was written',
     file: 'storage/component/component.ts',
-    find: 'done(blocks.mismatch(first, whole, adopt), bytes);',
+    find: 'done(mismatch, bytes);',
     replace: 'done(null, bytes);',
     foundBy: durability,
     failingTest: {
