@@ -340,7 +340,13 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   readonly snapshots: Snapshotter;
   readonly liveRestores: LiveRestorer;
   /** Writes the content of a chain to an empty disk of the VM. Rejects when `until` settles. */
-  flatten(chain: ReadChain, vm: VmId, to: ServedDisk, until: Promise<unknown>): Promise<void>;
+  flatten(
+    chain: ReadChain,
+    vm: VmId,
+    to: ServedDisk,
+    until: Promise<unknown>,
+    onProgress: (doneBytes: number) => void,
+  ): Promise<void>;
   /** Of the present state of a VM that runs on this host, or is off. */
   readonly captures: { readonly open: CaptureSource };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */

@@ -88,17 +88,14 @@ export function createVmRecoverer(context: ManagerContext) {
     let isOver = false;
     let disks: readonly SalvagedDisk[] = [];
     const salvage: Fill = async (work) => {
-      const flatten = async (chain: ReadChain, target: string): Promise<void> => {
-        notes.push(...(await copyChain(context, survey, chain, work, target)));
-      };
-      disks = await storage.salvageDisks(
-        vm,
-        work.vm,
-        survey.disks,
-        () => isOver,
-        flatten,
-        wanted.merge,
-      );
+      disks = await storage.salvageDisks(vm, work.vm, survey.disks, {
+        isCancelled: () => isOver,
+        async flatten(chain, name, onProgress) {
+          notes.push(...(await copyChain(context, survey, chain, work, { name, onProgress })));
+        },
+        onProgress: control.reportBytes,
+        merges: wanted.merge === true,
+      });
     };
     const made = await createCopy(context, { ...copy, request }, control, salvage).finally(() => {
       isOver = true;
@@ -126,13 +123,13 @@ async function copyChain(
   { namespace, disks }: VmSurvey,
   chain: ReadChain,
   work: Parameters<Fill>[0],
-  name: string,
+  { name, onProgress }: { readonly name: string; readonly onProgress: (doneBytes: number) => void },
 ): Promise<string[]> {
   const to = work.disks.find((one) => one.name === name) as ServedDisk;
   const source = liveRestoreOf(specOf(namespace));
   const [lowest, ...layers] = chain;
   if (source?.disks[name] === undefined || lowest === undefined) {
-    await runner.flatten(chain, work.vm, to, work.done);
+    await runner.flatten(chain, work.vm, to, work.done, onProgress);
     return [];
   }
   const isCurrent = disks.find((one) => one.name === name)?.state === 'current';
@@ -141,7 +138,13 @@ async function copyChain(
     : [[0, lowest.reader.sizeBytes]];
   const base = await runner.liveRestores.openBase(work.vm, source, { ...lowest, gaps });
   try {
-    await runner.flatten([{ name, reader: base.reader }, ...layers], work.vm, to, work.done);
+    await runner.flatten(
+      [{ name, reader: base.reader }, ...layers],
+      work.vm,
+      to,
+      work.done,
+      onProgress,
+    );
     const { bytes, cause } = base.loss();
     return [
       bytes === 0

@@ -14,6 +14,7 @@ export async function flatten(
   vm: VmId,
   { name, socket }: ServedDisk,
   until: Promise<unknown>,
+  onProgress: (doneBytes: number) => void,
 ): Promise<void> {
   const { nbd, socketPath } = context;
   const servers: { close(): Promise<void> }[] = [];
@@ -28,7 +29,7 @@ export async function flatten(
     const only = chain.length === 1 ? chain[0] : undefined;
     const from = { socket: only?.socket ?? newSocket(), exportName: name };
     if (!only) servers.push(await serveLayers(context, { ...from, chain, readOnly: true }));
-    await nbd.copy({ from, to: { socket, exportName: name }, onProgress() {}, until });
+    await nbd.copy({ from, to: { socket, exportName: name }, onProgress, until });
   } finally {
     for (const server of servers.reverse()) await server.close();
   }

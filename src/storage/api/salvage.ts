@@ -67,8 +67,16 @@ export interface StorageSalvage {
     from: VmId,
     to: VmId,
     accepted: readonly SurvivingDisk[],
-    isCancelled: () => boolean,
-    flatten: (chain: ReadChain, target: string) => Promise<void>,
-    merges?: boolean,
+    how: {
+      readonly isCancelled: () => boolean;
+      readonly flatten: (
+        chain: ReadChain,
+        target: string,
+        onProgress: (doneBytes: number) => void,
+      ) => Promise<void>;
+      /** Counts what was skipped too. */
+      readonly onProgress: (doneBytes: number, totalBytes: number) => void;
+      readonly merges: boolean;
+    },
   ): Promise<SalvagedDisk[]>;
 }

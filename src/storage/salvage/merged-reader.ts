@@ -10,6 +10,7 @@ import type { SalvagedDisk, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
 import { diskOffset, type Segment, segments, stripeRanges } from '../block/stripe-map.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
+import { KnownHoles } from './known-holes.ts';
 import type { ComponentFacts } from './messages.ts';
 import type { Survey, Survivor } from './survey.ts';
 import type { Piece, ReadPiece } from './survivor-reader.ts';
@@ -26,6 +27,7 @@ interface Part {
   readonly facts: ComponentFacts | null;
   readonly stripe: number;
   readonly stripes: number;
+  readonly holes: KnownHoles;
   /** The last answer, which covers the component from `from` to the end of its data. */
   last: { readonly from: number; readonly piece: Piece } | null;
 }
@@ -51,7 +53,14 @@ export class MergedReader implements DiskReader {
         for (const survivor of survivors) {
           const { facts } = survivor;
           if (facts !== null || survivor.isBare)
-            parts.push({ survivor, facts, stripe, stripes: layout.length, last: null });
+            parts.push({
+              survivor,
+              facts,
+              stripe,
+              stripes: layout.length,
+              holes: new KnownHoles(),
+              last: null,
+            });
         }
     this.#parts = parts.sort(newestFirst);
   }
@@ -65,7 +74,7 @@ export class MergedReader implements DiskReader {
     };
   }
 
-  async copyTo(target: BlockDevice): Promise<void> {
+  async copyTo(target: BlockDevice, onProgress: (doneBytes: number) => void): Promise<void> {
     const end = Math.min(this.sizeBytes, target.sizeBytes);
     for (let offset = await this.zeroBytes(0, end); offset < end; ) {
       const from = offset;
@@ -77,6 +86,7 @@ export class MergedReader implements DiskReader {
         );
       await Promise.all(writes);
       offset += bytes.length;
+      onProgress(offset);
       offset += await this.zeroBytes(offset, end - offset);
     }
   }
@@ -106,8 +116,9 @@ export class MergedReader implements DiskReader {
         (one) => one.stripe === stripe,
       );
       if (range === undefined || range.offset >= sizeBytes) continue;
-      const piece = await this.#pieceAt(part, range.offset - (range.offset % blockBytes));
-      const next = Math.max(range.offset, piece.offset);
+      const block = range.offset - (range.offset % blockBytes);
+      const dataFrom = await part.holes.nextData(block, (at) => this.#pieceAt(part, at));
+      const next = Math.max(range.offset, dataFrom);
       if (next < sizeBytes) end = Math.min(end, diskOffset(stripes, stripeBytes, stripe, next));
     }
     return end - from;

@@ -78,7 +78,7 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
         outdatedHosts: [...new Set(sources.flatMap(({ stripes }) => outdatedHosts(stripes)))],
       };
     },
-    async salvageDisks(from, to, accepted, isCancelled, flatten, merges = false) {
+    async salvageDisks(from, to, accepted, { isCancelled, flatten, onProgress, merges }) {
       const { namespace, sources, peer } = await sourcesOf(from);
       assertNoWorse(accepted, sources);
       const targets = disksOf(requireVm(directory, to, self)).map(({ name }) => name);
@@ -89,9 +89,17 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
         return new MergedReader(source.view, all, pieceReader(peer, isCancelled));
       };
       const salvaged: SalvagedDisk[] = [];
-      for (const source of sources) {
+      const copied = sources.filter(({ view }) => targets.includes(view.name));
+      const bytesOf = (some: readonly Source[]): number =>
+        some.reduce((sum, { view }) => sum + view.sizeBytes, 0);
+      for (const [index, source] of copied.entries()) {
         const place = targets.indexOf(source.view.name);
-        if (place < 0) continue;
+        const report = (doneBytes: number): void =>
+          onProgress(
+            bytesOf(copied.slice(0, index)) +
+              Math.min(Math.round(doneBytes), source.view.sizeBytes),
+            bytesOf(copied),
+          );
         const names = layersIn(namespace, source.view.name).map(({ name }) => name);
         const layers = sources.filter(({ view }) => names.includes(view.name));
         const base = await readerOf(source);
@@ -100,8 +108,8 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
           .slice(0, 1 + usableCount(layers))
           .map((reader) => ({ name: reader.name, reader }));
         const hasBackup = liveRestoreOf(specOf(namespace))?.disks[base.name] !== undefined;
-        if (chain.length === 1 && !hasBackup) await base.copyTo(targetOf(to, place));
-        else await flatten(chain, source.view.name);
+        if (chain.length === 1 && !hasBackup) await base.copyTo(targetOf(to, place), report);
+        else await flatten(chain, source.view.name, report);
         salvaged.push(...readers.map((reader) => reader.outcome()));
       }
       await Promise.all(sources.map((source) => assertUnchanged(peer, source)));

@@ -9,6 +9,7 @@ import type { DiskReader } from '../api/export-copy.ts';
 import type { SalvagedDisk, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
 import { readBare } from './bare-files.ts';
+import { KnownHoles } from './known-holes.ts';
 import type { SalvagedPiece, SalvageMessages } from './messages.ts';
 import type { Survey, Survivor } from './survey.ts';
 
@@ -43,8 +44,8 @@ export class SurvivorReader implements DiskReader {
   readonly sizeBytes: number;
   readonly #request: ReadPiece;
   readonly #source: Source;
-  /** For each stripe, the last hole that was found, and the data behind it. */
-  readonly #holes = new Map<number, { from: number; dataFrom: number; dataEnd: number }>();
+  /** One for each stripe. */
+  readonly #holes: readonly KnownHoles[];
   #unreadableBytes = 0;
   #unverifiedBytes = 0;
 
@@ -58,6 +59,7 @@ export class SurvivorReader implements DiskReader {
     this.sizeBytes = source.view.sizeBytes;
     this.#request = pieceReader(peer, isCancelled, isImage);
     this.#source = source;
+    this.#holes = source.stripes.map(() => new KnownHoles());
   }
 
   /** Counts what has been read so far. */
@@ -69,10 +71,12 @@ export class SurvivorReader implements DiskReader {
     };
   }
 
-  async copyTo(target: BlockDevice): Promise<void> {
-    for (const [stripe, [best]] of this.#source.stripes.entries()) {
+  async copyTo(target: BlockDevice, onProgress: (doneBytes: number) => void): Promise<void> {
+    const { stripes } = this.#source;
+    for (const [stripe, [best]] of stripes.entries()) {
       for await (const piece of this.#pieces(stripe, 0, best?.component.sizeBytes ?? 0)) {
         await this.#write(target, stripe, piece);
+        onProgress((stripe * this.sizeBytes) / stripes.length + piece.offset);
       }
     }
   }
@@ -120,12 +124,9 @@ export class SurvivorReader implements DiskReader {
   async #nextData({ stripe, offset }: Extent): Promise<number> {
     const [best] = this.#source.stripes[stripe] ?? [];
     if (best?.facts == null || offset >= best.component.sizeBytes) return Infinity;
-    const known = this.#holes.get(stripe);
-    if (known && offset >= known.from && offset < known.dataEnd) return known.dataFrom;
-    const from = offset - (offset % blockBytes);
-    const { offset: dataFrom, bytes } = await this.#request(best, from, best.component.sizeBytes);
-    this.#holes.set(stripe, { from, dataFrom, dataEnd: dataFrom + bytes.length });
-    return dataFrom;
+    return (this.#holes[stripe] as KnownHoles).nextData(offset - (offset % blockBytes), (from) =>
+      this.#request(best, from, best.component.sizeBytes),
+    );
   }
 
   /** The data in a range of a stripe. A bad block is zeros, and follows once more if another replica has it. */

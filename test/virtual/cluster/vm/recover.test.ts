@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { recoverVmTask } from '../../../../src/manager/request-tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
+import { Control } from '../../../../src/model/operations/control.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
 import { Cluster, type Machine } from '../../../support/cluster.ts';
@@ -102,7 +103,11 @@ it.each(firstOf(1, [3, 1]))(
     ]);
     const unasked = manager.recoverVm('web', { ...consent, acceptDataLoss: false });
     await expect(cluster.wait(unasked)).rejects.toMatchObject({ code: 'bad-request' });
-    const recovered = await cluster.wait(manager.recoverVm('web', consent));
+    const progress = [];
+    const control = new Control({ onBytes: (done, total) => progress.push(done / total) });
+    const recovered = await cluster.wait(manager.recoverVm('web', consent, control));
+    expect(progress).toEqual(progress.toSorted((a, b) => a - b));
+    expect(progress.at(-1)).toBeGreaterThan(0.5);
     expect(recovered).toMatchObject({
       vm: { power: 'off', spec: { cpus: 2 } },
       disks: [{ unreadableBytes: 0 }],
