@@ -59,6 +59,9 @@ function withoutMajority(now: ClusterFacts, silent: readonly HostReply[]): Cause
     const paused = [...beyond].filter(({ power }) => power === 'paused').length;
     const rest = warnings.filter((one) => vmOf(now, one)?.accessible !== false);
     const isApart = haveOtherCa(now, there);
+    const ifLost = warnings.some((one) => hasCode(one, 'vm-inaccessible'))
+      ? ' If they are lost for good, `holdfast vm recover VM` shows what is left of a VM.'
+      : '';
     const check = isAlone
       ? `If they are up, check the cables and switch ports of ${answeredBy}.`
       : 'If they are up, repair the switches or links between the two groups.';
@@ -88,7 +91,7 @@ function withoutMajority(now: ClusterFacts, silent: readonly HostReply[]): Cause
       risk: exposure(now, warnings),
       fix: isApart
         ? enrolment(now, there)
-        : advise`Try the web UI of ${there[0] ?? ''}, or run \`holdfast cluster status\` there. ${check} If they are off, start them.`,
+        : advise`Try the web UI of ${there[0] ?? ''}, or run \`holdfast cluster status\` there. ${check} If they are off, start them.${ifLost}`,
       subjects: there.map(hostSubject),
     };
   }

@@ -40,6 +40,7 @@ const seeds: [seed: number, what: string][] = [
   [7043, 'rot that looks torn is copied to a new layout'],
   [7161, 'the only voter is lost in a drain, and all hosts restart'],
   [7307, 'a block is known to be bad before a power cut'],
+  [7626, 'the right bytes of blocks without checksums are on two hosts'],
 ];
 
 it.each(firstOf(4, seeds))('finds nothing in seed %i, where %s', async (seed) => {

@@ -11,7 +11,7 @@ import type { Ledger } from '../ledger.ts';
 import type { Report } from '../violation.ts';
 import { currentCopies } from './current-copies.ts';
 import { Replicas } from './replicas.ts';
-import type { SpoiledCopies } from './spoiled-copies.ts';
+import { isUnreadable, type SpoiledCopies } from './spoiled-copies.ts';
 
 export class LastCopies implements Observer {
   readonly #world: World;
@@ -30,6 +30,9 @@ export class LastCopies implements Observer {
     const { file, how } = erasure;
     const record = this.#wantedDiskOf(file);
     if (record === null) return;
+    // A user has chosen another host's bytes for the unreadable blocks.
+    const isOverruled = (block: number): boolean =>
+      (record.acceptFrom ?? machine.name) !== machine.name && isUnreadable(record, block);
     const erased = erasedBlocks(this.#world.truthOf(record.vm), erasure);
     if (erased.length === 0) return;
     const all = currentCopies(this.#world, record);
@@ -39,7 +42,7 @@ export class LastCopies implements Observer {
       // A copy in a page cache does not replace a durable one.
       const isLast =
         own && !copies.some((copy) => copy !== own && (copy.isDurable || !own.isDurable));
-      return isLast && !this.#spoiled.isTakenForTorn(record, block);
+      return isLast && !isOverruled(block) && !this.#spoiled.isTakenForTorn(record, block);
     });
     if (lost.length === 0) return;
     const disk = `${this.#ledger.namespace(record.vm)?.name} ${record.name}`;

@@ -60,9 +60,7 @@ export class SpoiledCopies implements Observer {
   /** Whether an in-sync replica holds bytes of the block that `looksTorn`, and does not list them as unreadable. A copy
    * of the true block then looks stale. */
   isTakenForTorn(disk: DiskRecord, block: number): boolean {
-    const offset = block * blockBytes;
-    if (disk.unreadable?.ranges.some(([from, bytes]) => offset >= from && offset < from + bytes))
-      return false;
+    if (isUnreadable(disk, block)) return false;
     const served = this.#world.machines
       .flatMap(({ disks }) => disks.filter(({ isFailed }) => !isFailed))
       .flatMap(({ files }) => disk.inSync.flatMap((id) => files.get(fileOf(id))?.content ?? []));
@@ -106,6 +104,13 @@ export class SpoiledCopies implements Observer {
         object === disk && this.#activeAtCrash.has(regionOf(file, page * blockBytes)),
     );
   }
+}
+
+export function isUnreadable({ unreadable }: DiskRecord, block: number): boolean {
+  const offset = block * blockBytes;
+  return (
+    unreadable?.ranges.some(([from, bytes]) => offset >= from && offset < from + bytes) === true
+  );
 }
 
 function bytesOf({ machine, file, page }: BlockCopy): Uint8Array | undefined {
