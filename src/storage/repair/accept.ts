@@ -4,25 +4,36 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
-import { components } from '../../model/record.ts';
+import { components, isUnopenable } from '../../model/record.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
 
-/** `name` is that of the disk, for messages. */
+interface Accepted {
+  readonly object: ObjectId;
+  /** `VM/DISK`, for messages. */
+  readonly name: string;
+  /** The name of a damaged object of the same guest disk, such as a snapshot's layer. */
+  readonly layer: string | undefined;
+}
+
 export async function acceptBlocks(
   records: Records,
-  { object, name }: { readonly object: ObjectId; readonly name: string },
+  { object, name, layer }: Accepted,
   host: HostId,
 ): Promise<void> {
   await records.changeDisk(object, (current) => {
     assertSupported(current);
-    if (current.unreadable === undefined)
-      throw new HoldfastError('conflict', `${name} has no unreadable block`, { hint: '' });
+    if (current.unreadable === undefined) {
+      const [vm, disk] = layer === name ? [] : (layer?.split('/') ?? []);
+      const accept = action('POST /v1/vms/:vm/disks/:disk/accept', { vm, disk, body: { host } });
+      const hint = disk === undefined ? '' : advise`A layer of its snapshots has: ${accept}.`;
+      throw new HoldfastError('conflict', `${name} has no unreadable block`, { hint });
+    }
     const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
     const hosts = [...new Set(inSync.map((one) => one.host))];
     const isRetired = current.retired?.some((one) => one.host === host) === true;
-    const canBeOpened = current.unreadable.bytes < current.sizeBytes;
-    if (hosts.includes(host) || (isRetired && canBeOpened)) return { ...current, acceptFrom: host };
+    if (hosts.includes(host) || (isRetired && !isUnopenable(current)))
+      return { ...current, acceptFrom: host };
     const recover = action('GET /v1/vms/:vm/survivors', { vm: current.vm });
     const orElse = isRetired ? advise` ${recover} reads the retired one on ${host}.` : '';
     throw new HoldfastError('conflict', `${name} has no in-sync replica on ${host}`, {
