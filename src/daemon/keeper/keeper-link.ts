@@ -81,7 +81,9 @@ export class KeeperLink implements Keepers {
   close(): void {
     this.#isClosed = true;
     this.#retry?.cancel();
-    this.#socket?.destroy();
+    // A keeper that has had no pulse yet would wait for one.
+    if (this.#socket === null) this.#child?.kill();
+    else this.#socket.destroy();
   }
 
   #connect(): void {

@@ -17,6 +17,7 @@ export const keeperBugs: readonly PlantedBug[] = [
     find: 'clock.after(pulse.silentAfterMs, () => this.#fellSilent())',
     replace: 'null',
     ...spares,
+    seed: 5,
   },
   {
     name: 'keeper: a hold outlasts a lease',
@@ -25,6 +26,7 @@ export const keeperBugs: readonly PlantedBug[] = [
     find: 'account.allow(nowMs, forMs,',
     replace: 'account.allow(nowMs, 5 * forMs,',
     ...bounded,
+    seed: 38,
   },
   {
     name: 'keeper: the grace never ends',
@@ -33,6 +35,7 @@ export const keeperBugs: readonly PlantedBug[] = [
     find: 'if (atMs > this.#unneededAtMs) ofGraceMs -= ms;',
     replace: '',
     ...bounded,
+    seed: 7,
   },
   {
     name: 'keeper: it holds a guest that has exited',
@@ -41,6 +44,7 @@ export const keeperBugs: readonly PlantedBug[] = [
     find: 'if (ports.hasExited(vm)) this.#locks.delete(vm);',
     replace: 'void vm;',
     ...bounded,
+    seed: 40,
   },
   {
     name: 'keeper: it stops asking at the first pulse',

@@ -76,7 +76,7 @@ it('gives up a lease that the next daemon cannot regain', async () => {
   await home.boot();
   await cluster.run(11_000);
   expect(cluster.boots('web')).toBe(1);
-  await restartsWithin(4000);
+  await expect(restartsWithin(4000)).resolves.toBeUndefined();
 });
 
 it('stops holding a guest that exits, and then exits itself', async () => {
@@ -121,7 +121,7 @@ it('ends the grace of a daemon that fails again and again', async () => {
     await goesOn();
   }
   home.virtual.stickThread('control', 9000);
-  await restartsWithin(8000);
+  await expect(restartsWithin(8000)).resolves.toBeUndefined();
 });
 
 it('spends nothing on stalls that the lease covers', async () => {
