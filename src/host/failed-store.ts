@@ -37,7 +37,8 @@ export function watchFailedStore(options: {
     try {
       await assertUsable(failure);
     } catch (error) {
-      return void log.debug(`the device of the store does not work yet: ${String(error)}`);
+      log.debug(`the device of the store does not work yet: ${String(error)}`);
+      return undefined;
     }
     if (!jobs.isStopped)
       options.restart(`its store had failed (${failure.message}) and works again`);

@@ -236,8 +236,14 @@ tests:
   - name: a failing background job, and a daemon without its optional work
     interval: 1m
     input_series:
-      - { series: 'holdfast_host_job_failing{job="holdfast",instance="h1",host="h2"}', values: "1x20" }
-      - { series: 'holdfast_host_job_failing{job="holdfast",instance="h1",host="h3"}', values: "1x2 0x18" }
+      - {
+          series: 'holdfast_host_job_failing{job="holdfast",instance="h1",host="h2"}',
+          values: "1x20",
+        }
+      - {
+          series: 'holdfast_host_job_failing{job="holdfast",instance="h1",host="h3"}',
+          values: "1x2 0x18",
+        }
       - {
           series: 'holdfast_warning_active{job="holdfast",instance="h1",code="optional-work-skipped"}',
           values: "1x20",
@@ -247,7 +253,10 @@ tests:
         eval_time: 11m
         exp_samples:
           - { labels: '{alertname="HoldfastBackgroundJobFailing",host="h2"}', value: 1 }
-          - { labels: '{alertname="HoldfastClusterWarning",code="optional-work-skipped"}', value: 1 }
+          - {
+              labels: '{alertname="HoldfastClusterWarning",code="optional-work-skipped"}',
+              value: 1,
+            }
 
   - name: no master
     interval: 1m

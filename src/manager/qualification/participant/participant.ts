@@ -39,7 +39,7 @@ export class Participant {
       isWanted: () => this.#runs.size > 0,
       run: (job) =>
         Promise.all(
-          [...this.#runs].map((run) => job.attempt('', () => this.#removeIfOver(...run))),
+          [...this.#runs].map(async (run) => job.attempt('', () => this.#removeIfOver(...run))),
         ),
     });
     this.#tests = tests;

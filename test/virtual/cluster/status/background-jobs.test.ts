@@ -156,9 +156,9 @@ it('goes on with the other listeners when one throws', async () => {
   await cluster.runWeb({ disks });
   const daemons = cluster.machines.map(({ host }) => host);
   const { manager, host } = cluster.machine('host-1');
-  const [ofSettings, ofEvents] = [vi.fn(), vi.fn()];
+  const [ofSettings, ofEvents] = [vi.fn<() => void>(), vi.fn<() => void>()];
   for (const listener of [bug, ofSettings]) host!.settings.onChange(listener);
-  for (const listener of [async () => bug(), ofEvents]) manager.onEvent(listener);
+  for (const listener of [bug, ofEvents]) manager.onEvent(listener);
   for (const name of ['a', 'b', 'c'])
     await cluster.wait(manager.firewall.create({ name, rules: [] }));
   await cluster.run(2000);
