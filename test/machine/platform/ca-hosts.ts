@@ -9,6 +9,7 @@ import { type HostId, hostId } from '../../../src/model/ids.ts';
 import { createPeer } from '../../../src/peer/peer.ts';
 import { createTlsTransport } from '../../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../../src/platform/random.ts';
+import { Jobs } from '../../../src/ports/jobs.ts';
 import {
   authority,
   cleanUp,
@@ -79,7 +80,15 @@ export async function caHosts() {
     const address = (await transport.listen()) as string;
     const peer = createPeer({ ...ports, transport, isHeard: () => true });
     const store = new RotationStore(config, members, credentials);
-    const base = { ports, clock: hurried, log: ports.log, emit() {}, upgrade: { require() {} } };
+    const jobs = new Jobs({ clock: hurried, log: ports.log });
+    const base = {
+      ports,
+      clock: hurried,
+      jobs,
+      log: ports.log,
+      emit() {},
+      upgrade: { require() {} },
+    };
     const rotation = new CaRotation(
       { ...base, networks: { peers: [peer] }, options: { name, members } },
       store,
@@ -100,7 +109,7 @@ export async function caHosts() {
     async function stop() {
       if (running.get(name)?.peer !== peer) return;
       running.delete(name);
-      rotation.stop();
+      jobs.stop();
       await peer.stop();
       await until(() => [...running.values()].every((other) => !other.peer.isConnected(name)));
     }
