@@ -39,6 +39,7 @@ import { serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
 import { createStore, type Store } from '../storage/store.ts';
 import { containedRunner, containedStorage } from './contained-listeners.ts';
+import { hasGrace } from './keeper/pulse.ts';
 import { memberAt } from './members.ts';
 import { Networks } from './networks.ts';
 import type { HostOptions, HostParts } from './options.ts';
@@ -122,6 +123,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     images: createVmImages(cephPools, options.cluster, jobs, log.child('ceph')),
     floor: loaded.floor,
     level: (): number => upgrade.level,
+    hasGrace: (): boolean => hasGrace(ports, { jobs, settings, upgrade }),
     build,
     restart: (reason) => ports.restart(reason),
     onRollback(error, note) {

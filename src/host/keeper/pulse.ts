@@ -6,6 +6,7 @@ import type { Timings } from '../../model/limits.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { timingsInForce } from '../../model/settings/timing-profile.ts';
 import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import type { Jobs } from '../../ports/jobs.ts';
 import type { Keepers } from '../../ports/keepers.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { Store } from '../../storage/store.ts';
@@ -21,6 +22,7 @@ interface PulseParts {
   readonly storage: Pick<Store, 'leaseStanding' | 'isLeaseVoter'>;
 }
 
+type GraceParts = Pick<PulseParts, 'settings' | 'upgrade'>;
 type Guests = Pick<Runner, 'running' | 'guest' | 'onChange'>;
 
 /** Call it once the guests of an earlier daemon are adopted: the keeper drops the locks that a pulse does not list. */
@@ -49,11 +51,23 @@ export function startPulse(keepers: Keepers, parts: PulseParts, guests: Guests):
   };
 }
 
+/** Whether ending the daemon is a cure that costs no guest. After a crash loop it has proved not to be one. */
+export function hasGrace(
+  { keepers }: { readonly keepers?: Keepers | undefined },
+  parts: GraceParts & { readonly jobs: Pick<Jobs, 'skipsOptionalWork'> },
+): boolean {
+  return keepers !== undefined && !parts.jobs.skipsOptionalWork && graceOf(parts) > 0;
+}
+
+/** Older releases refuse a keeper's connections. */
+function graceOf({ upgrade, settings }: GraceParts): number {
+  return upgrade.has('keeper') ? daemonGraceMs(settings) : 0;
+}
+
 function pulseOf(parts: PulseParts, guests: Guests): Pulse {
-  const { timings, settings, upgrade, members, storage } = parts;
+  const { timings, settings, members, storage } = parts;
   const { heartbeatIntervalMs, leaseDurationMs } = timingsInForce(timings, settings);
-  // Older releases refuse a keeper's connections.
-  const graceMs = upgrade.has('keeper') ? daemonGraceMs(settings) : 0;
+  const graceMs = graceOf(parts);
   const locks = graceMs === 0 ? [] : intactLocks(parts, guests);
   return {
     locks,

@@ -32,6 +32,7 @@ export function addDisks(parts: WithConsensus) {
     createWorkers({
       ...parts,
       threads,
+      hasGrace: options.hasGrace,
       failingReplicas,
       presence,
       members,

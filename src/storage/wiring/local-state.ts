@@ -41,6 +41,8 @@ export interface StoreOptions extends DeviceOptions {
   readonly streams: Streams;
   /** Absent: disk I/O runs on this thread. */
   readonly workers?: WorkerThreads | undefined;
+  /** See `WorkerPoolOptions.hasGrace`. */
+  readonly hasGrace?: () => boolean;
   readonly timings: Timings;
   /** Hosts of the cluster, this one included, and whether they hold data. */
   readonly members: () => readonly StoreMember[];

@@ -21,6 +21,8 @@ const minStuckMs = 4000;
 const maxStartMs = 15_000;
 /** A worker that stays stuck keeps its share of all disks from this host, so the daemon makes way for a new one. */
 const abortAfterMs = 60_000;
+/** The same while its guests wait for it. */
+const abortInGraceAfterMs = 20_000;
 
 export interface Worker {
   readonly index: number;
@@ -38,7 +40,7 @@ export interface WorkerHooks {
   started(worker: Worker): void;
   pollArguments(worker: Worker): Parameters<WorkerProcedures['poll']>;
   reported(worker: Worker, report: WorkerReport): void;
-  /** Called once per poll interval for as long as the worker is stuck. */
+  /** Called once per poll interval for as long as the worker is stuck, unless its guests are to wait. */
   stuck(worker: Worker): void;
 }
 
@@ -46,6 +48,8 @@ export interface WorkerPoolOptions extends Omit<WorkerSetup, 'count'> {
   readonly threads: WorkerThreads;
   readonly clock: Clock;
   readonly log: Log;
+  /** Whether the guests of a stuck worker wait for the next daemon, instead of losing their leases. */
+  readonly hasGrace?: (() => boolean) | undefined;
 }
 
 export class WorkerPool {
@@ -150,8 +154,11 @@ export class WorkerPool {
     worker.silentMs = silentMs;
     if (silentMs < this.#stuckMs) return;
     const what = `I/O worker ${worker.index} has not responded for ${Math.round(silentMs / 1000)} s`;
-    if (beforeMs < this.#stuckMs) log.error(`${what}; the VMs of its disks lose their leases`);
-    this.#hooks.stuck(worker);
-    if (silentMs >= Math.max(abortAfterMs, 2 * this.#stuckMs)) threads.abort(what);
+    const hasGrace = this.#options.hasGrace?.() === true;
+    if (beforeMs < this.#stuckMs)
+      log.error(`${what}; the VMs of its disks ${hasGrace ? 'wait' : 'lose their leases'}`);
+    if (!hasGrace) this.#hooks.stuck(worker);
+    const limitMs = hasGrace ? abortInGraceAfterMs : abortAfterMs;
+    if (silentMs >= Math.max(limitMs, 2 * this.#stuckMs)) threads.abort(what);
   }
 }

@@ -137,6 +137,28 @@ it('spends nothing on stalls that the lease covers', async () => {
   expect(cluster.boots('web')).toBe(1);
 });
 
+it('keeps the guest of an I/O worker that stalls, and of one that never returns', async () => {
+  const { cluster, home, goesOn } = await withWeb({ workers: [1, 1, 1] });
+  home.virtual.stickThread(0, 15_000);
+  await cluster.run(15_000);
+  await goesOn();
+  home.virtual.stickThread(0, 100_000);
+  await cluster.until(() => !home.virtual.hasDaemon, 22_000, 500);
+  await cluster.run(6000);
+  await home.boot();
+  await goesOn();
+});
+
+it('gives up the guest of a stuck I/O worker after a crash loop', async () => {
+  const { home, goesOn, restartsWithin } = await withWeb({ workers: [1, 1, 1] });
+  home.killDaemon();
+  home.virtual.hostOptions = { skipsOptionalWork: true };
+  await home.boot();
+  await goesOn();
+  home.virtual.stickThread(0, 100_000);
+  await expect(restartsWithin(15_000)).resolves.toBeUndefined();
+});
+
 it('follows the fast profile', async () => {
   const { cluster, home, other, goesOn, restartsWithin } = await withWeb();
   await cluster.wait(other.manager.ha.setTimingProfile('fast'));
