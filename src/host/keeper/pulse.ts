@@ -1,9 +1,9 @@
 // The daemon's pulse: tells the host's keeper that the control thread runs, and which locks are worth waiting for if it stops.
 
-import { daemonGraceMs, type Pulse } from '../../model/ha/keeper.ts';
+import type { Pulse } from '../../model/ha/keeper.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { ClusterSettings } from '../../model/settings/settings.ts';
+import { type ClusterSettings, daemonGraceMs } from '../../model/settings/settings.ts';
 import { timingsInForce } from '../../model/settings/timing-profile.ts';
 import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import type { Jobs } from '../../ports/jobs.ts';

@@ -1,8 +1,12 @@
 // `holdfast ha status|disarm|arm|timing|grace|second-path`: reads and writes the settings `disarmed`, `timingProfile`,
 // `daemonGrace` and `secondPath`. Each host acts on them by itself.
 
-import { daemonGraceMs } from '../../model/ha/keeper.ts';
-import { hasSecondPath, isDisarmed, type SettingWrite } from '../../model/settings/settings.ts';
+import {
+  daemonGraceMs,
+  hasSecondPath,
+  isDisarmed,
+  type SettingWrite,
+} from '../../model/settings/settings.ts';
 import { type TimingProfile, timingProfileOf } from '../../model/settings/timing-profile.ts';
 import type { HaStatusReply } from '../../schema/cluster/ha.ts';
 import type { HostContext } from '../context/host.ts';

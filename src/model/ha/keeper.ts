@@ -2,18 +2,12 @@
 // grace. See docs/internals/protocols/keeper.md.
 
 import type { Epoch, HostId, VmId } from '../ids.ts';
-import type { ClusterSettings } from '../settings/settings.ts';
 
 export const defaultGraceMs = 45_000;
 export const maxGraceMs = 120_000;
 /** The budget allows this many graces within `budgetWindowMs`. */
 export const gracesInBudget = 3;
-export const budgetWindowMs = 600_000;
-
-/** How long a keeper's holds may outlast a lease; 0: keepers ask for none. */
-export function daemonGraceMs(settings: Pick<ClusterSettings, 'get'> | undefined): number {
-  return settings?.get('daemonGrace')?.ms ?? defaultGraceMs;
-}
+const budgetWindowMs = 600_000;
 
 /** `renewed`: the voters have acknowledged a recent heartbeat. `valid`: they have not, but the deadline is still ahead. */
 export type LeaseStanding = 'renewed' | 'valid' | 'lapsed';

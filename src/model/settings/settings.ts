@@ -4,6 +4,7 @@
 import type { JobRuns, StoredJob } from '../backup/job.ts';
 import type { NamedRepository } from '../backup/named-repository.ts';
 import { maxDisarmMs } from '../ha/disarm.ts';
+import { defaultGraceMs } from '../ha/keeper.ts';
 import type { UpdateOrder, UpdateProgress } from '../ha/update.ts';
 import type { HostId } from '../ids.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
@@ -274,6 +275,11 @@ export function isDisarmed(settings: Pick<ClusterSettings, 'get'>, wallTimeMs: n
 
 export function hasSecondPath(settings: Pick<ClusterSettings, 'get'>): boolean {
   return settings.get('secondPath')?.isOn === true;
+}
+
+/** How long a keeper's holds may outlast a lease; 0: keepers ask for none. */
+export function daemonGraceMs(settings: Pick<ClusterSettings, 'get'> | undefined): number {
+  return settings?.get('daemonGrace')?.ms ?? defaultGraceMs;
 }
 
 export function requiresEncryption(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {

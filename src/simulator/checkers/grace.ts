@@ -1,9 +1,9 @@
 // Checks both promises of keepers, by sampling the world: a fault of a daemon alone costs no guest its memory, and no other fault
 // makes HA wait longer for a lock.
 
-import { daemonGraceMs, gracesInBudget } from '../../model/ha/keeper.ts';
+import { gracesInBudget } from '../../model/ha/keeper.ts';
 import type { VmId } from '../../model/ids.ts';
-import { hasSecondPath } from '../../model/settings/settings.ts';
+import { daemonGraceMs, hasSecondPath } from '../../model/settings/settings.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine, Observer } from '../world/machine.ts';

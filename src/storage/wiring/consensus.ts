@@ -1,7 +1,7 @@
 // Wires heartbeats, leases, registers and locks. They refer to each other, so the earlier ones get callbacks.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { daemonGraceMs } from '../../model/ha/keeper.ts';
+import { daemonGraceMs } from '../../model/settings/settings.ts';
 import { followTimingProfile } from '../../model/settings/timing-profile.ts';
 import { OperationSpace } from '../devices/operation-space.ts';
 import { SlowDevices } from '../devices/slow-devices.ts';
@@ -29,15 +29,7 @@ export function addConsensus(parts: Local) {
     options.settings === undefined
       ? () => timings
       : followTimingProfile(timings, options.settings, () => heartbeats.retime());
-  const voter = new LeaseVoter({
-    clock,
-    probe,
-    incarnation,
-    longestLeaseMs: () => longestLease?.ms ?? timings.leaseDurationMs,
-    reachableSince: (host) => heartbeats.reachableSince(host),
-    regainMs: 4 * timings.heartbeatIntervalMs,
-    graceMs: () => daemonGraceMs(options.settings),
-  });
+  const voter = wireVoter(parts, () => heartbeats);
   const holder: LeaseHolder = new LeaseHolder({
     clock,
     log,
@@ -49,14 +41,7 @@ export function addConsensus(parts: Local) {
     beatNow: (hosts) => heartbeats.beatNow(hosts),
   });
   const slowDevices = wireSlowDevices(parts, () => heartbeats);
-  const space: OperationSpace = new OperationSpace({
-    self: parts.self,
-    clock,
-    members: parts.memberHosts,
-    reportOf: (host) => (heartbeats.isReachable(host) && heartbeats.lastFrom(host)?.store) || null,
-    diskOf: (object) => directory.disk(object),
-    announce: () => heartbeats.beatNow(parts.memberHosts()),
-  });
+  const space = wireSpace(parts, () => heartbeats);
   const heartbeats: Heartbeats = new Heartbeats({
     peer,
     clock,
@@ -133,6 +118,32 @@ export function addConsensus(parts: Local) {
     inForce,
     space,
   };
+}
+
+function wireVoter(parts: Local, heartbeats: () => Heartbeats): LeaseVoter {
+  const { options, clock, probe, timings, incarnation, longestLease } = parts;
+  return new LeaseVoter({
+    clock,
+    probe,
+    incarnation,
+    longestLeaseMs: () => longestLease?.ms ?? timings.leaseDurationMs,
+    reachableSince: (host) => heartbeats().reachableSince(host),
+    regainMs: 4 * timings.heartbeatIntervalMs,
+    graceMs: () => daemonGraceMs(options.settings),
+  });
+}
+
+function wireSpace(parts: Local, heartbeats: () => Heartbeats): OperationSpace {
+  const { clock, directory } = parts;
+  return new OperationSpace({
+    self: parts.self,
+    clock,
+    members: parts.memberHosts,
+    reportOf: (host) =>
+      (heartbeats().isReachable(host) && heartbeats().lastFrom(host)?.store) || null,
+    diskOf: (object) => directory.disk(object),
+    announce: () => heartbeats().beatNow(parts.memberHosts()),
+  });
 }
 
 function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {

@@ -14,12 +14,17 @@ async function connected(member: { generation: number; removed?: true } = { gene
   const keeper = new KeeperConnections(await credentialsOf('h1'));
   keeper.setRoutes([[voter.name, voter.address]]);
   cleanUp(() => keeper.setRoutes([]));
+  const sendUntil = (isDone: () => boolean) =>
+    vi.waitUntil(() => {
+      keeper.send(request);
+      return isDone();
+    }, patiently);
   const untilHeard = async (): Promise<void> => {
     heard.length = 0;
-    await vi.waitUntil(() => void keeper.send(request) || heard.length > 0, patiently);
+    await sendUntil(() => heard.length > 0);
   };
   await untilHeard();
-  return { voter, keeper, heard, options, untilHeard };
+  return { voter, keeper, heard, options, sendUntil, untilHeard };
 }
 
 it("passes a keeper's requests on under its host's name, and opens no session", async () => {
@@ -44,10 +49,9 @@ it('drops what is no request, and takes the next', async () => {
 
 it('stops listening to a keeper whose certificate is rotated out', async () => {
   const member = { generation: 1 };
-  const { voter, keeper, heard } = await connected(member);
+  const { voter, heard, sendUntil } = await connected(member);
   member.generation = 2;
   heard.length = 0;
-  const isRefused = () => voter.logged.some((line) => line.includes('rotated out'));
-  await vi.waitUntil(() => void keeper.send(request) || isRefused(), patiently);
+  await sendUntil(() => voter.logged.some((line) => line.includes('rotated out')));
   expect(heard).toEqual([]);
 });

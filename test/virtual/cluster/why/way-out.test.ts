@@ -151,7 +151,8 @@ it.each(isLongRun ? states : sample)('when $name', async (state) => {
 it('covers every reason for which a VM stays down', () => {
   const notDown = `running migrating hung other-partition unprotected protection-pending degraded not-redundant no-failover
     unreadable backup-failing live-restore disk-detached nic-detached panicked frozen out-of-space path-lost watchdog-off device-absent basic-cpu unencrypted network-faulty storage-link-lost service-starting service-failing service-unknown`;
-  const passing = 'starting stopping restarting creating removing host-silent lock no-master';
+  const passing =
+    'starting stopping restarting creating removing host-silent daemon-silent lock no-master';
   const withoutCommand = 'disk-served requirement';
   const followedInVmTest = 'paused reserve';
   const followedInSwitchoverTest = 'superseded';
