@@ -143,7 +143,8 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     log: log.child('upgrade'),
     onChange: onLevelChange,
   });
-  return { ...common, run, ports, options, networks, cephPools, storage, upgrade };
+  const lastStall = { regainByMs: Number.NEGATIVE_INFINITY };
+  return { ...common, run, ports, options, networks, cephPools, storage, upgrade, lastStall };
 }
 
 function timeAndEvents(ports: HostPorts, options: HostOptions, store: () => Store | null) {

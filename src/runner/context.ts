@@ -66,6 +66,8 @@ export interface RunnerContext {
   readonly hasLevel: (feature: Feature) => boolean;
   readonly clock: Clock;
   readonly jobs: Jobs;
+  /** Until then a lapsed lease may be due to a stall of this daemon, and its keeper holds the lock. */
+  readonly lastStall?: { readonly regainByMs: number };
   readonly log: Log;
   readonly probe: Probe;
   readonly timings: Timings;

@@ -172,6 +172,10 @@ export class Fencing implements LeaseEvents {
   /** Kills a paused guest whose isolation response is `kill`. */
   #killIsolated(entry: LocalVm): void {
     if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || !entry.life.is('paused')) return;
+    // A daemon that has stalled is not isolated.
+    const { clock, lastStall } = this.#context;
+    if (lastStall !== undefined && clock.now() < lastStall.regainByMs)
+      return void clock.after(pausedBeforeKillMs, () => this.#killIsolated(entry));
     this.#teardown.kill(entry, {
       cause: 'fencing',
       evidence: 'its lease lapsed, and its isolation response is kill',

@@ -20,6 +20,8 @@ interface PulseParts {
   readonly upgrade: { has(feature: 'keeper'): boolean };
   readonly members: () => readonly HostId[];
   readonly storage: Pick<Store, 'leaseStanding' | 'isLeaseVoter'>;
+  /** The pulse writes it; see `RunnerContext.lastStall`. */
+  readonly lastStall: { regainByMs: number };
 }
 
 type GraceParts = Pick<PulseParts, 'settings' | 'upgrade'>;
@@ -30,9 +32,14 @@ export function startPulse(keepers: Keepers, parts: PulseParts, guests: Guests):
   const { clock, timings, settings } = parts;
   let timer: Timer | null = null;
   let isDue = false;
+  let beatAtMs = clock.now();
   const beat = (): void => {
     timer = atTick(clock, timingsInForce(timings, settings).heartbeatIntervalMs, beat);
-    keepers.pulse(pulseOf(parts, guests));
+    const pulse = pulseOf(parts, guests);
+    if (pulse.graceMs > 0 && clock.now() - beatAtMs > pulse.silentAfterMs)
+      parts.lastStall.regainByMs = clock.now() + pulse.regainMs;
+    beatAtMs = clock.now();
+    keepers.pulse(pulse);
   };
   guests.onChange(() => {
     if (isDue) return;

@@ -7,7 +7,10 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
 import { install } from '../../../support/upgrades.ts';
 
-async function withWeb(options: Partial<ClusterOptions> = {}) {
+async function withWeb(
+  options: Partial<ClusterOptions> = {},
+  rules: { readonly isolationResponse?: 'kill' } = {},
+) {
   const cluster = await Cluster.started({
     hosts: 3,
     keepers: true,
@@ -16,7 +19,7 @@ async function withWeb(options: Partial<ClusterOptions> = {}) {
   });
   if (options.isFirstRelease)
     for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
-  await cluster.runWeb({ disks: [{ sizeBytes: MiB }] });
+  await cluster.runWeb({ disks: [{ sizeBytes: MiB }], ...rules });
   const [home, other] = [cluster.machine('host-1'), cluster.machine('host-2')];
   const restartsWithin = (ms: number) => cluster.until(() => cluster.boots('web') === 2, ms);
   const goesOn = async () => {
@@ -157,6 +160,23 @@ it('gives up the guest of a stuck I/O worker after a crash loop', async () => {
   await goesOn();
   home.virtual.stickThread(0, 100_000);
   await expect(restartsWithin(15_000)).resolves.toBeUndefined();
+});
+
+it('does not take a stall for isolation, but still kills a guest that is isolated after one', async () => {
+  const { cluster, home, goesOn } = await withWeb({}, { isolationResponse: 'kill' });
+  home.virtual.stickThread('control', 8000);
+  await cluster.run(7900);
+  const { manners } = cluster.world.storageNetwork;
+  const usual = { ...manners };
+  Object.assign(manners, { minDelayMs: 200, maxDelayMs: 200 });
+  await cluster.run(3000);
+  Object.assign(manners, usual);
+  await goesOn();
+  const guest = home.guest('web');
+  home.virtual.stickThread('control', 5000);
+  await cluster.run(4500);
+  for (const network of ['storage', 'ha'] as const) cluster.world.isolate(network, 'host-1');
+  await cluster.until(() => guest.state === 'exited', 14_000);
 });
 
 it('follows the fast profile', async () => {
