@@ -37,6 +37,7 @@ const mayImport = {
     'platform/linux/flock.ts',
     'platform/linux/boot-id.ts',
     'platform/linux/link-socket.ts',
+    'platform/linux/proc-file.ts',
     'platform/linux/socket-probe.ts',
     'platform/linux/shortage.ts',
     'platform/linux/spawn.ts',

@@ -28,6 +28,7 @@ import type { Clock } from '../ports/clock.ts';
 import type { DevicePort } from '../ports/device.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
+import type { Random } from '../ports/random.ts';
 import { createProcessDriver } from '../process-guest/driver.ts';
 import { createGuestConsoles } from '../qemu/console/consoles.ts';
 import { createQemuDriver } from '../qemu/driver.ts';
@@ -96,16 +97,9 @@ async function runOnce(
   const configured = await readConfig(configFile);
   const log = createLog({ host: configured.name, ...configured.log });
   onLog(log);
-  const paths = statePaths(configured.dataDir);
   const disk = await lockStore(configured, log);
   const clock = createClock();
-  const recordCleanStop = await backOffAfterCrashLoop({
-    file: smallFile(paths.starts),
-    clock,
-    log,
-    leaseDurationMs: configured.timings.leaseDurationMs,
-    onBackOff: () => dismissKeeper(configured.runDir),
-  });
+  const recordCleanStop = await backOff(configured, clock, log);
   const random = createRandom();
   const config = await withRunDirInUse(configured, log);
   const files = await openHostFiles(config, log);
@@ -116,11 +110,7 @@ async function runOnce(
     if (host === null) throw new HoldfastError('unreachable', `${config.name} is still starting`);
     return host;
   };
-  const reached = () => {
-    const known = host?.manager.hosts() ?? [];
-    return known.filter(({ storage }) => storage !== 'unreachable').map(({ name }) => name);
-  };
-  const tokens = joinTokensOf(config, files, reached, started);
+  const tokens = joinTokensOf(config, files, () => reachedBy(host), started);
   const { promise: restartWanted, resolve: restart } = new Deferred<string>();
   const membersChanged = () => host?.membersChanged();
   const daemon = { config, members, certificates, clock, random, log, tokens, membersChanged };
@@ -154,17 +144,17 @@ async function runOnce(
       ...(await besideGuests(config, certificates.clusterId, clock, log)),
       ceph,
       ...contentPorts(config, guests.accelerator, log, () => requiresEncryption(host?.settings)),
-      history: order.later(historyFiles(paths.history)),
-      load: { counters: loadCounters, files: order.later(historyFiles(paths.stats)) },
-      ...machinePorts(config, log),
+      ...machinePorts(config, order, log),
       hostFaults: () => daemonFaults.addTo(faults.current()),
       probe: probeLog(log.child('points')),
       restart,
     };
-    const skipsOptionalWork = isCrashLoop(record.crashes, clock.now());
-    if (skipsOptionalWork) log.warn('the daemon keeps crashing; starting without optional work');
-    const options = { ...hostOptions(config, files), ...memberPorts, skipsOptionalWork };
-    host = await createHost(ports, options);
+    host = await createHost(ports, {
+      ...hostOptions(config, files),
+      ...memberPorts,
+      skipsOptionalWork: isCrashLoop(record.crashes, clock.now()),
+      repairAfter: order.guestsServed,
+    });
     files.attach(host);
     void order.follow(host, clock);
     onHost?.(host);
@@ -176,11 +166,7 @@ async function runOnce(
       log,
       socketPath: config.api.socket,
       after: order.guestsServed.then(() => daemonFaults.attach(started())),
-      async remote() {
-        await loadX509(); // now, because an upgrade replaces the program's files
-        const { remoteOptions } = await import('./remote-access.ts');
-        return remoteOptions(config, started(), members, certificates, ports);
-      },
+      remote: () => loadRemoteOptions(config, started(), files, random),
       stop: async () => {
         order.goOn();
         await host?.stop();
@@ -202,6 +188,27 @@ async function runOnce(
     disk.close();
     clock.stop();
   }
+}
+
+function backOff(config: HostConfig, clock: Clock, log: Log): Promise<() => Promise<void>> {
+  return backOffAfterCrashLoop({
+    file: smallFile(statePaths(config.dataDir).starts),
+    clock,
+    log,
+    leaseDurationMs: config.timings.leaseDurationMs,
+    onBackOff: () => dismissKeeper(config.runDir),
+  });
+}
+
+async function loadRemoteOptions(config: HostConfig, host: Host, files: HostFiles, random: Random) {
+  await loadX509(); // now, because an upgrade replaces the program's files
+  const { remoteOptions } = await import('./remote-access.ts');
+  return remoteOptions(config, host, files.members, files.certificates, { random });
+}
+
+function reachedBy(host: Host | null): HostId[] {
+  const known = host?.manager.hosts() ?? [];
+  return known.filter(({ storage }) => storage !== 'unreachable').map(({ name }) => name);
 }
 
 function joinTokensOf(
@@ -227,9 +234,12 @@ function hostCommandsOf(tokens: JoinTokens, started: () => Host): Served['hostCo
   };
 }
 
-/** The ports that send notifications, and that inspect or change this machine. */
-function machinePorts(config: HostConfig, log: Log) {
+/** The ports that keep the history, send notifications, and inspect or change this machine. */
+function machinePorts(config: HostConfig, order: StartOrder, log: Log) {
+  const paths = statePaths(config.dataDir);
   return {
+    history: order.later(historyFiles(paths.history)),
+    load: { counters: loadCounters, files: order.later(historyFiles(paths.stats)) },
     webhookSender: createWebhookSender(),
     mailSender: createMailSender(),
     floatingAddress: floatingAddress(config, log),

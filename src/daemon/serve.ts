@@ -1,6 +1,7 @@
 // Serves the API until a signal arrives or the host asks for a restart. The API is closed first, so that no client gets
 // half a reply, and then the host. The guests keep running under their guards, which is how the daemon is upgraded.
 
+import { setTimeout as pause } from 'node:timers/promises';
 import type { RemoteOptions } from '../api/server/access/remote-access.ts';
 import type { HostCommands } from '../api/server/cluster/host-handlers.ts';
 import type { ApiServer } from '../api/server/server.ts';
@@ -26,6 +27,8 @@ export interface Served {
 }
 
 const retryMs = 1000;
+/** Loading and building the API occupy the control thread. Leases are renewed between these steps. */
+const betweenStepsMs = 10;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
 /** Resolves when the daemon has stopped, on a signal (`stopped`) or for a restart (`again`). */
@@ -72,7 +75,9 @@ export async function serveUntilStopped(host: Served): Promise<'stopped' | 'agai
 async function serveWhenPossible(host: Served, isOver: () => boolean): Promise<ApiServer | null> {
   const { remote: _, ...local } = host;
   const remote = await host.remote?.();
+  await pause(betweenStepsMs);
   const { serveApi } = await import('../api/server/server.ts');
+  await pause(betweenStepsMs);
   let lastError = '';
   while (!isOver()) {
     try {
@@ -83,7 +88,7 @@ async function serveWhenPossible(host: Served, isOver: () => boolean): Promise<A
       if (error instanceof HoldfastError) throw error;
       if (lastError !== String(error)) host.log.error(`cannot serve the API yet: ${String(error)}`);
       lastError = String(error);
-      await new Promise((resolve) => setTimeout(resolve, retryMs));
+      await pause(retryMs);
     }
   }
   return null;

@@ -1,5 +1,5 @@
-// The order of a start. Guests of the previous daemon wait for their leases and disks, so the history and the API, which
-// take a third of a start's CPU time, wait for those.
+// The order of a start. Guests of the previous daemon wait for their leases and disks, so repair, the history and the API,
+// which take much of a start's CPU time, wait for those.
 
 import type { Host } from '../host/create-host.ts';
 import { Deferred } from '../model/primitives/deferred.ts';

@@ -130,7 +130,7 @@ export class Host {
     this.#modules.downtime.start();
     this.#base.storage.start();
     if (ports.keepers) this.#pulse = startPulse(ports.keepers, this.#base, this.#modules.runner);
-    this.#base.storage.startBackgroundWork();
+    this.#base.storage.startBackgroundWork(this.#base.options.repairAfter);
     networks.ha.start();
     this.#applyMembers();
     this.#modules.ha.start();

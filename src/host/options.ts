@@ -45,6 +45,8 @@ export interface HostOptions {
   readonly thresholds?: FullnessThresholds;
   /** When the journal reserves its space on the main device. Absent: late, which spares short-lived hosts the writes. */
   readonly spareAfterMs?: number;
+  /** Repair starts when this resolves; absent: with the host. */
+  readonly repairAfter?: Promise<void>;
   /** After a crash loop: the background jobs that the VMs can do without do not run. */
   readonly skipsOptionalWork?: boolean;
 }

@@ -46,8 +46,8 @@ interface Lifecycle {
   /** Starts to send heartbeats, to answer requests and to bring the directory up to date. */
   start(): void;
   /** Starts the work that has to wait until this host's guests were adopted: releasing stale locks, garbage collection
-   * and repair. */
-  startBackgroundWork(): void;
+   * and repair. Repair begins with a look at every record, which waits for `repairAfter`. */
+  startBackgroundWork(repairAfter?: Promise<void>): void;
   /** The link is down on purpose, which does not count towards a quarantine. */
   excuseOutage(): void;
   stop(): Promise<void>;
@@ -247,6 +247,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
 
 function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
   const relearning = wireRelearning(parts);
+  let isStopped = false;
   return {
     start() {
       parts.mainDevice.start();
@@ -257,11 +258,12 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       parts.tombstones.start();
     },
     excuseOutage: () => parts.link.excuseOutage(),
-    startBackgroundWork() {
+    startBackgroundWork(repairAfter) {
       parts.locks.start();
       parts.janitor.start();
       claims.start();
-      parts.repair.start();
+      if (repairAfter === undefined) parts.repair.start();
+      else void repairAfter.then(() => isStopped || parts.repair.start());
       parts.offlineRepair.start();
       parts.dormantMoves.job.start();
       parts.audits.start();
@@ -270,6 +272,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       parts.resyncReports.start();
     },
     async stop() {
+      isStopped = true;
       relearning?.stop();
       claims.stop();
       await parts.disks.stop();

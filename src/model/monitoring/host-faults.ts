@@ -112,7 +112,7 @@ function daemonTexts(host: string, faults: HostFaults): FaultText[] {
     texts.push({
       code: 'daemon-crashed',
       text: `The daemon of ${host} has crashed${often(count)}: ${count === 1 ? 'it' : 'the last time it'} ${crashText(last)}`,
-      effect: 'The daemon runs again. This problem ends an hour after the last crash.',
+      effect: 'This problem ends an hour after the last crash.',
       fix: crashFix(host, last),
     });
   }

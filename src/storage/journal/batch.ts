@@ -75,7 +75,7 @@ export function decodeHeader(bytes: Uint8Array): BatchHeader | null {
   };
 }
 
-/** Returns copies of the entries of a batch, or null if the payload does not match the header. */
+/** Returns the entries of a batch as views of the payload, or null if the payload does not match the header. */
 export function decodeEntries(header: BatchHeader, payload: Uint8Array): Uint8Array[] | null {
   if (payload.length !== header.payloadBytes || crc32(payload) !== header.payloadCrc) return null;
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
@@ -85,7 +85,7 @@ export function decodeEntries(header: BatchHeader, payload: Uint8Array): Uint8Ar
     if (offset + 4 > payload.length) return null;
     const end = offset + 4 + view.getUint32(offset);
     if (end > payload.length) return null;
-    entries.push(payload.slice(offset + 4, end));
+    entries.push(payload.subarray(offset + 4, end));
     offset = end;
   }
   return offset === payload.length ? entries : null;

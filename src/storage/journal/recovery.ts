@@ -62,7 +62,7 @@ export async function recover(
       const decoded = decodeEntries(header, payload);
       if (decoded === null) break;
       for (const entry of decoded) entries.push(entry);
-      last = whole.slice();
+      last = whole;
       sequence = header.sequence;
       offset += whole.length;
       digest = chained(digest, whole);
@@ -144,7 +144,7 @@ class WindowReader {
     this.#file = file;
   }
 
-  /** Returned bytes are valid until the next call. Beyond the end of the file they are zeros. */
+  /** Returned bytes stay valid, because no window is used twice. Beyond the end of the file they are zeros. */
   async bytes(offset: number, length: number): Promise<Uint8Array> {
     const end = this.#start + this.#window.length;
     if (offset < this.#start || offset + length > end) {

@@ -70,7 +70,6 @@ interface Backoff {
 
 export function createRepair(options: RepairOptions): Repair {
   const scheduler = new RepairScheduler(options);
-  for (const { record } of options.directory.entries()) scheduler.onRecord(record, null);
   options.directory.onChange((record, previous) => scheduler.onRecord(record, previous));
   options.relocations.onWanted((record) => scheduler.onRecord(record, record));
   return {
@@ -87,6 +86,8 @@ class RepairScheduler implements RepairStatus {
   private readonly pending = new Set<ObjectId>();
   /** In the order of the last attempts. */
   private readonly backoffs = new Map<ObjectId, Backoff>();
+  /** Whether the records from before the start have been checked. The first round does that, in slices. */
+  private isScanned = false;
   /** At the last poll. */
   private stayingHosts: number;
 
@@ -138,6 +139,12 @@ class RepairScheduler implements RepairStatus {
       isRepairable(record) && job.contain(record.vm, () => this.consider(record, job));
     const { backoffs, pending } = this;
     const { directory, absence } = this.options;
+    if (!this.isScanned) {
+      yield* forEachOf(directory.entries(), ({ record }) => {
+        if (isRepairable(record)) job.contain(record.vm, () => this.onRecord(record, null));
+      });
+      this.isScanned = true;
+    }
     // While nothing is gone, only pending objects can need a step, so the directory is not scanned.
     const isAnythingGone = absence.isAnythingGone();
     if (isAnythingGone) {

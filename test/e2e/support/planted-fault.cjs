@@ -16,7 +16,8 @@ const faults = {
     void Promise.reject(new RangeError('a planted rejection'));
   },
   heap() {
-    for (const kept = []; ; ) kept.push(new Array(100_000).fill(0.5));
+    const block = Array.from({ length: 10_000 }, () => 0.5);
+    for (const kept = []; ; ) kept.push(block.slice());
   },
   abort: () => process.abort(),
   loop: () => stall(Number.POSITIVE_INFINITY),
