@@ -25,10 +25,10 @@ export async function startDaemons(
   const client = clientOf('h1');
   const processes: Child[] = [];
   /** Starts a host's daemon, which takes the place of its last one in `processes`. */
-  const startHost = (name: string): Child => {
+  const startHost = (name: string, build = program, variables = env): Child => {
     const cwd = join(folder, name);
     const args = ['host', 'run', '--config', join(cwd, 'config.yaml')];
-    const daemon = start([program, ...args], `${cwd}.log`, { env, cwd });
+    const daemon = start([build, ...args], `${cwd}.log`, { env: variables, cwd });
     processes[hostNames.indexOf(name)] = daemon;
     return daemon;
   };

@@ -95,6 +95,18 @@ export function waitFor(
   return waitUntil('waiting', missing, { timeoutMs: 120_000, signal, everyMs });
 }
 
+export async function inParallel<Item>(
+  items: readonly Item[],
+  atOnce: number,
+  act: (item: Item) => Promise<void>,
+): Promise<void> {
+  const queue = items.values();
+  const work = async () => {
+    for (const item of queue) await act(item);
+  };
+  await Promise.all(Array.from({ length: atOnce }, work));
+}
+
 /** Processor time of a process since its start, threads included. */
 export const cpuUs = ({ pid }: Process) => timeIn(`/proc/${pid}/stat`);
 

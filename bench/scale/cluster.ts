@@ -18,7 +18,7 @@ import {
   createHostRequest,
   signHost,
 } from '../../src/platform/net/pki.ts';
-import { type Child, program, start, waitFor } from '../harness/processes.ts';
+import { type Child, inParallel, program, start, waitFor } from '../harness/processes.ts';
 
 const mebibyte = 2 ** 20;
 const hostsPerSite = 8;
@@ -261,16 +261,4 @@ async function untilSpareCpu(): Promise<number> {
     percent = Math.round((100 * (idleMs() - beforeMs)) / pollMs);
   }
   return percent;
-}
-
-async function inParallel<Item>(
-  items: readonly Item[],
-  atOnce: number,
-  act: (item: Item) => Promise<void>,
-): Promise<void> {
-  const queue = items.values();
-  const work = async () => {
-    for (const item of queue) await act(item);
-  };
-  await Promise.all(Array.from({ length: atOnce }, work));
 }
