@@ -6,6 +6,7 @@ import { isDown } from '../../model/monitoring/split.ts';
 import { counted } from '../../model/text/counted.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { silentDaemonText } from '../../model/text/silent-daemon-text.ts';
 import type { HostReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import type { VmFate } from '../../schema/cluster/outage.ts';
 import {
@@ -27,6 +28,7 @@ const togetherMs = 10_000;
 const hostsForRepair = 3;
 
 const sinceOf = ({ outage }: HostReply): number | null => outage?.since ?? null;
+const isAwaited = ({ outage }: HostReply): boolean => outage?.awaitsDaemon === true;
 
 /** The latest first, so that a VM which survived an earlier failure counts for the one that stopped it. */
 export function deadHostCauses(now: ClusterFacts): Cause[] {
@@ -35,7 +37,10 @@ export function deadHostCauses(now: ClusterFacts): Cause[] {
   for (const host of now.hosts.filter(isDown).sort((a, b) => at(b) - at(a))) {
     const last = groups.at(-1)?.at(-1);
     const isWith =
-      last && last.maintenance === host.maintenance && at(last) - at(host) < togetherMs;
+      last &&
+      last.maintenance === host.maintenance &&
+      isAwaited(last) === isAwaited(host) &&
+      at(last) - at(host) < togetherMs;
     if (isWith) groups.at(-1)?.push(host);
     else groups.push([host]);
   }
@@ -43,7 +48,10 @@ export function deadHostCauses(now: ClusterFacts): Cause[] {
     const hosts = now.hosts.filter((it) => group.includes(it));
     return {
       explains: explainedByAbsence(now, hosts),
-      account: (warnings) => accountOf(now, hosts, warnings),
+      account: (warnings) =>
+        hosts.every(isAwaited)
+          ? silentDaemons(now, hosts, warnings)
+          : accountOf(now, hosts, warnings),
     };
   });
 }
@@ -71,6 +79,25 @@ export function vmsOf(hosts: readonly HostReply[], fate: VmFate) {
 export function silentSince(hosts: readonly HostReply[]): number | null {
   const times = hosts.flatMap((host) => sinceOf(host) ?? []);
   return times.length === 0 ? null : Math.min(...times);
+}
+
+function silentDaemons(
+  now: ClusterFacts,
+  hosts: readonly HostReply[],
+  warnings: readonly WarningReply[],
+): ProblemText {
+  const names = hosts.map(({ name }) => name);
+  return {
+    code: 'host-down',
+    of: names,
+    title: silentDaemonText.title(names),
+    since: silentSince(hosts),
+    effects: [silentDaemonText.effect],
+    risk: exposure(now, warnings),
+    fix: advise`${silentDaemonText.fix(names)}. ${silentDaemonText.noWait}`,
+    subjects: names.map(hostSubject),
+    isCritical: true,
+  };
 }
 
 function accountOf(

@@ -73,13 +73,15 @@ export class Outages {
   ): Map<HostId, HostOutage> {
     const { ha, clock, storage } = this.#context;
     const views = ha.hosts().filter(({ host }) => down.includes(host));
+    const awaited = storage.hosts().filter(({ isDaemonAwaited }) => isDaemonAwaited);
     const outages = new Map(
       views.map(({ host, silentForMs }) => {
         const since =
           silentForMs === null
             ? (this.#lastSeen.get(host) ?? null)
             : Math.round(clock.wallTime() - silentForMs);
-        return [host, { since, vms: [] as HostOutage['vms'][number][] }];
+        const awaits = awaited.some((one) => one.host === host) && { awaitsDaemon: true };
+        return [host, { since, ...awaits, vms: [] as HostOutage['vms'][number][] }];
       }),
     );
     const reported = new Map(

@@ -23,6 +23,7 @@ import { pinningMs } from '../../model/passthrough/pinning.ts';
 import { nextStartSpec, savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { assertNoStandby } from '../../model/standby/standby.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../model/storage-problem.ts';
+import { silentDaemonText } from '../../model/text/silent-daemon-text.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
@@ -227,7 +228,7 @@ export class VmPower {
       }
       const isOff = view.accessible.accessible && views.powerWhenNotRunning(view) === 'off';
       if (host === null && mayBeStopped && isOff) return views.info(view);
-      if (host === null) throw this.#notRunning(view);
+      if (host === null) throw this.#awaitsDaemon(view) ?? this.#notRunning(view);
       try {
         const timeoutMs = responseTimeoutMs + shutdownGraceOf(view.spec, timings);
         const request = { vm, force, tellKill: true } as const;
@@ -248,7 +249,8 @@ export class VmPower {
         const hasMigrated = isError(error, 'lock-held') && this.#isStartedElsewhere(vm, host);
         if (!isError(error, at === null ? 'lock-held' : 'unreachable') && !hasMigrated) throw error;
         deadlineMs = Math.min(deadlineMs, clock.now() + 2 * timings.leaseDurationMs);
-        if (clock.now() > deadlineMs) throw at === null ? holderUnreachable(view) : error;
+        if (clock.now() > deadlineMs)
+          throw this.#awaitsDaemon(view) ?? (at === null ? holderUnreachable(view) : error);
         mayBeStopped ||= at !== null;
       }
       await pause(clock, timings.heartbeatIntervalMs);
@@ -305,6 +307,14 @@ export class VmPower {
         ? 'may be running on an unreachable host'
         : `last ran on ${holder}, which is unreachable`;
     return new HoldfastError('unreachable', `VM ${view.name} ${text}`);
+  }
+
+  #awaitsDaemon({ name, lock: { holder } }: VmView): HoldfastError | null {
+    const host = this.#context.storage.hosts().find((one) => one.host === holder);
+    if (host?.isDaemonAwaited !== true) return null;
+    const text = `VM ${name} waits for the daemon of ${holder}, which has stopped answering`;
+    const hint = `Try again when the daemon is back or the grace has ended. ${silentDaemonText.noWait}`;
+    return new HoldfastError('unreachable', text, { hint });
   }
 }
 

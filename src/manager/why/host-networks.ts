@@ -4,6 +4,7 @@ import { vmSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { byFate } from '../../model/text/fate-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { silentDaemonText } from '../../model/text/silent-daemon-text.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { Contacts } from '../../schema/monitoring/why.ts';
 import { byHand, finding, inspectHosts, named, run } from './finding.ts';
@@ -43,6 +44,16 @@ export function absence(facts: HostFacts): Condition | null {
     return { finding: isolated, vms: 'limited', data: 'limited' };
   }
   const since = outage?.since ?? (silentForMs === null ? null : at - silentForMs);
+  if (outage?.awaitsDaemon === true) {
+    const { title, effect, fix, noWait } = silentDaemonText;
+    const text = {
+      since,
+      hosts: [name],
+      next: `${effect} ${noWait}`,
+      actions: [byHand(fix([name]))],
+    };
+    return { finding: finding('down', title([name]), text), ...nothing };
+  }
   const up = new Set(survey.all.flatMap(({ ha, storage }) => [...ha, ...storage]));
   if (2 * up.size <= survey.members.length) {
     const text = `${name} is unreachable from ${named([...up].sort())}: it is down, or in another partition`;

@@ -7,12 +7,17 @@ import {
   type Infer,
   numberOrNull,
   objects,
+  optional,
   textOrNull,
   vmIdAndName,
 } from '../common.ts';
 
 export const HostOutageSchema = closed({
   since: numberOrNull('Its last heartbeat, in Unix milliseconds; null if that is not known.'),
+  awaitsDaemon: optional(
+    Type.Boolean(),
+    'True if only its daemon is silent: its keeper reports intact guests, and HA waits for the grace.',
+  ),
   vms: objects('The VMs that ran on it, by name.', {
     ...vmIdAndName,
     fate: field(

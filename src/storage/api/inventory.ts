@@ -137,6 +137,8 @@ export interface StorageHostView {
   readonly incarnation: number | null;
   /** As it last reported. */
   readonly faults: HostFaults;
+  /** Its daemon is silent, and its keeper has the voters wait for it. */
+  readonly isDaemonAwaited?: true;
   /** State of the main device, which holds the host's votes. */
   readonly store: 'ok' | 'failed' | 'unknown';
   /** Why it failed. */

@@ -6,7 +6,7 @@ import {
   type Encryption,
   mainDeviceName,
 } from '../../model/device.ts';
-import type { StoreId } from '../../model/ids.ts';
+import type { HostId, StoreId } from '../../model/ids.ts';
 import type { SpaceOutlook } from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { ScrubReport } from '../api/inventory.ts';
@@ -57,6 +57,8 @@ export interface StoreReport extends DeviceReport {
   readonly reservedBytes?: Readonly<Record<string, number>>;
   /** Absent: there are none, or the host runs an older release. */
   readonly hostFaults?: HostFaults;
+  /** The hosts whose keeper asks this voter to wait for their daemon; absent: there are none. */
+  readonly awaitedDaemons?: readonly HostId[];
   /** On all devices; absent: no device has files of a former store. */
   readonly foundReplicas?: number;
   readonly devices?: readonly DeviceReport[];

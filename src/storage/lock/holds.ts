@@ -36,6 +36,13 @@ export class Holds {
     return hold === null || hold.untilMs <= nowMs ? null : hold.account.leftMs(this.#graceMs());
   }
 
+  /** The hosts whose keeper is asking for time. */
+  holders(nowMs: number): HostId[] {
+    return [...this.#holds].flatMap(([host, { epochs, untilMs }]) =>
+      untilMs > nowMs && epochs.size > 0 ? host : [],
+    );
+  }
+
   #holdOf({ vm, lock }: NamespaceRecord): Hold | null {
     const hold = lock.holder === null ? undefined : this.#holds.get(lock.holder);
     return hold?.epochs.get(vm) === lock.epoch ? hold : null;

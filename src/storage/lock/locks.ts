@@ -375,6 +375,8 @@ function lockHeld(record: NamespaceRecord, status: LockStatus | null): HoldfastE
   const time =
     status === null
       ? ''
-      : `, whose lease runs for at least ${Math.ceil(status.remainingMs)} ms more`;
+      : status.graceLeftMs !== undefined
+        ? `, whose silent daemon has up to ${Math.ceil(status.graceLeftMs / 1000)} s of grace left`
+        : `, whose lease runs for at least ${Math.ceil(status.remainingMs)} ms more`;
   return new HoldfastError('lock-held', aboutVm(record.name, `its lock is held by ${who}${time}`));
 }

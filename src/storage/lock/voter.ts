@@ -129,6 +129,12 @@ export class LeaseVoter implements Admission {
     return Math.max(heldMs, this.#leasedMs(record, from, isTransfer));
   }
 
+  /** For the heartbeat, so that the status of each host can tell a silent daemon from a dead host. */
+  awaitedDaemons(): { awaitedDaemons?: HostId[] } {
+    const awaitedDaemons = this.#holds.holders(this.#options.clock.now());
+    return awaitedDaemons.length === 0 ? {} : { awaitedDaemons };
+  }
+
   /** How long the holder's keeper can keep the lock protected at most; null if the keeper does not ask for that. */
   graceLeftMs(record: NamespaceRecord, from: HostId): number | null {
     const leftMs = this.#holds.graceLeftMs(record, this.#options.clock.now());

@@ -61,7 +61,15 @@ export class HostViews {
   }
 
   hosts(): StorageHostView[] {
-    return this.#members().map((member) => this.#host(member));
+    const awaited = this.#members().flatMap(({ host }) =>
+      this.#heartbeats.isReachable(host)
+        ? (this.#heartbeats.lastFrom(host)?.store.awaitedDaemons ?? [])
+        : [],
+    );
+    return this.#members().map((member) => {
+      const view = this.#host(member);
+      return awaited.includes(member.host) ? { ...view, isDaemonAwaited: true } : view;
+    });
   }
 
   /** Hosts on which objects could be placed now. */

@@ -57,6 +57,7 @@ export function addConsensus(parts: Local) {
       ...space.report(),
       ...parts.formerStores.report(),
       ...faultsOf(options),
+      ...voter.awaitedDaemons(),
       ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
     }),
     digest: () => directory.digest(),

@@ -45,6 +45,25 @@ it('says what the VM waits for, and reports no failure of the VM', async () => {
   expect(types.filter((type) => type.startsWith('failover'))).toEqual([]);
 });
 
+it('tells a silent daemon from a dead host in the status and in refusals', async () => {
+  const { cluster, home, other } = await withWeb({ hosts: 5 });
+  const { manager } = cluster.machine('host-5'); // no voter of the VM
+  const problem = async () =>
+    JSON.stringify((await cluster.wait(manager.health.status())).problems[0]);
+  home.killDaemon();
+  await cluster.run(8000);
+  const silent = 'The daemon of host-1 does not answer, but the host is up';
+  expect(await problem()).toContain(silent);
+  expect((await cluster.wait(manager.why.host('host-1'))).findings[0]?.text).toContain(silent);
+  await expect(other.startVm('web')).rejects.toThrow('s of grace left');
+  await expect(cluster.wait(other.manager.stopVm('web', { force: true }))).rejects.toThrow(
+    'waits for the daemon of host-1',
+  );
+  home.crash();
+  await cluster.run(4000);
+  expect(await problem()).toContain('host-1 is down');
+});
+
 it('holds the lock while a daemon that has woken lists the VM as lapsed', async () => {
   const { cluster, home, goesOn } = await withWeb();
   home.virtual.freezeDaemon();
