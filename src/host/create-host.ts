@@ -2,7 +2,6 @@
 // through the ports, so the same code runs on real machines and on virtual time.
 
 import type { Manager } from '../manager/api.ts';
-import { createLifetime } from '../manager/context/lifetime.ts';
 import { caSwitchTask } from '../manager/request-tasks/cluster-tasks.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
@@ -52,7 +51,6 @@ export class Host {
   readonly clock: Clock;
   readonly #base: Base;
   readonly #modules: ReturnType<typeof createModules>;
-  readonly #endWork: () => Promise<unknown>;
   readonly #gossip: readonly MemberGossip[];
   readonly #caKeySharing: CaKeySharing | undefined;
   readonly #certificateRotation: CertificateRotation | undefined;
@@ -69,10 +67,9 @@ export class Host {
     this.#base = base;
     this.settings = base.settings;
     this.clock = clock;
-    const { lifetime, end } = createLifetime(base.jobs);
-    this.#endWork = end;
     this.#modules = createModules(base, parts, {
-      ...lifetime,
+      isStopping: () => base.jobs.isStopped,
+      onStop: (stop) => base.jobs.onStop(stop),
       removeHost: createMemberRemoval({
         peers: networks.peers,
         members,
@@ -143,12 +140,10 @@ export class Host {
   async stop(): Promise<void> {
     await this.#fallBackToConfiguredLease();
     this.#pulse?.cancel();
-    this.#base.upgrade.stop();
     this.#modules.downtime.stop();
-    this.#base.settings.stop();
     this.#modules.networkProbes?.stop();
     this.#modules.ha.stop();
-    await this.#endWork();
+    await this.#base.jobs.stop();
     await this.#modules.runner.detach();
     this.#base.cephPools.stop();
     await Promise.all([this.#base.storage.stop(), this.#modules.history.stop()]);

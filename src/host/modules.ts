@@ -5,7 +5,6 @@ import { ClusterClock } from '../ha/membership/cluster-clock.ts';
 import { createEventLog } from '../manager/context/event-log.ts';
 import { type ExportDisks } from '../manager/context/exported-disks.ts';
 import { type HostContext, loggingAs } from '../manager/context/host.ts';
-import type { Lifetime } from '../manager/context/lifetime.ts';
 import { withChains } from '../manager/export/chain-export.ts';
 import { createDiskExporter } from '../manager/export/image-exports.ts';
 import { ClusterHistory } from '../manager/history/history.ts';
@@ -189,7 +188,7 @@ function deviceOptions(ports: HostPorts, options: HostOptions, jobs: Jobs) {
 export function createModules(
   base: Base,
   parts: HostParts,
-  host: Lifetime & Pick<HostContext, 'removeHost' | 'upSinceMs'>,
+  host: Pick<HostContext, 'isStopping' | 'onStop' | 'removeHost' | 'upSinceMs'>,
 ) {
   const { ports, options, networks, upgrade, random, log } = base;
   const { members } = options;

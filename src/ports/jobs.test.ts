@@ -89,7 +89,7 @@ it("fails only one VM's part, although another step for that VM succeeds", async
   await clock.run(3000);
   expect(runs).toEqual([1000, 2000, 3000]);
   expect(jobs.failures.failing()).toMatchObject([{ subject: 'VM web' }]);
-  jobs.stop();
+  void jobs.stop();
   await clock.run(600_000);
   expect(jobs.failures.failing()).toEqual([]);
 });
@@ -142,7 +142,7 @@ it('gives a stopped job no further slice or run', async () => {
   const steps: number[] = [];
   function* work(): Work<void> {
     steps.push(1);
-    jobs.stop();
+    void jobs.stop();
     yield;
     steps.push(2);
   }

@@ -12,6 +12,8 @@ const backoff = { minMs: 250, maxMs: 30_000 };
 /** Failing jobs travel in each heartbeat. */
 const maxReported = 3;
 
+type Stop = () => void | Promise<void>;
+
 export interface JobSpec {
   /** If it returns or resolves with `idle`, the job sleeps until it is woken. */
   readonly run: (job: Job) => unknown;
@@ -36,6 +38,7 @@ export class Jobs {
   readonly skipsOptionalWork: boolean;
   /** The jobs that may have a timer. */
   readonly active = new Set<Job>();
+  readonly #stops = new Set<Stop>();
   isStopped = false;
 
   constructor(options: JobFailuresOptions & { readonly skipsOptionalWork?: boolean | undefined }) {
@@ -65,6 +68,13 @@ export class Jobs {
     };
   }
 
+  /** For a single call, which is left out once the jobs have stopped. What repeats is a job. */
+  after(ms: number, callback: () => unknown): Timer {
+    const run = (job: Job) => (void job.contain('', callback), 'idle');
+    const job = new Job(this, 'timer', { intervalMs: ms, run }).start();
+    return { cancel: () => job.stop() };
+  }
+
   /** Keeps a listener's exceptions from its caller and from the other listeners. */
   listener<Args extends unknown[]>(name: string, listener: (...args: Args) => unknown) {
     return (...args: Args): void => void this.failures.contain(name, '', () => listener(...args));
@@ -77,10 +87,18 @@ export class Jobs {
     return this.skipsOptionalWork ? { ...faults, skipsOptionalWork: true } : faults;
   }
 
-  /** For good. Runs that are under way are not waited for. */
-  stop(): void {
+  /** Ends other work with the jobs. Returns a function that removes the callback. */
+  onStop(stop: Stop): () => void {
+    this.#stops.add(stop);
+    return () => void this.#stops.delete(stop);
+  }
+
+  /** For good. It waits for the callbacks of `onStop`, but not for runs that are under way. */
+  async stop(): Promise<void> {
+    if (this.isStopped) return;
     this.isStopped = true;
     for (const job of this.active) job.stop();
+    await Promise.all([...this.#stops].map(async (stop) => stop()));
   }
 }
 

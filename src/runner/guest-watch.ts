@@ -45,7 +45,7 @@ export function watchGuest(options: {
     },
   });
   const heartbeat = new GuestHeartbeat({
-    clock,
+    jobs,
     isRunning,
     stalledMs,
     silentAfterMs: timings.guestSilentAfterMs,

@@ -1,5 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
+import { SilentLog } from '../../test/support/silent-log.ts';
 import { VirtualClock } from '../../test/support/virtual-ports.ts';
+import { Jobs } from '../ports/jobs.ts';
 import { GuestHeartbeat } from './heartbeat.ts';
 
 let clock: VirtualClock;
@@ -12,7 +14,7 @@ beforeEach(() => {
   said = [];
   isRunning = true;
   heartbeat = new GuestHeartbeat({
-    clock,
+    jobs: new Jobs({ clock, log: new SilentLog() }),
     silentAfterMs: 1000,
     isRunning: () => isRunning,
     stalledMs: () => 0,

@@ -2,10 +2,11 @@
 // it may be hung. A paused guest cannot send any, so its silence means nothing. Nor does time count in which
 // Holdfast stalls it.
 
-import type { Clock, Timer } from '../ports/clock.ts';
+import type { Timer } from '../ports/clock.ts';
+import type { Jobs } from '../ports/jobs.ts';
 
 interface HeartbeatOptions {
-  readonly clock: Clock;
+  readonly jobs: Jobs;
   readonly silentAfterMs: number;
   readonly isRunning: () => boolean;
   /** See `Stalls.totalMs`. */
@@ -87,12 +88,12 @@ export class GuestHeartbeat {
   }
 
   #unstalledMs(): number {
-    return this.#options.clock.now() - this.#options.stalledMs();
+    return this.#options.jobs.clock.now() - this.#options.stalledMs();
   }
 
   #watch(delayMs = this.#options.silentAfterMs): void {
-    const { clock, silentAfterMs, isRunning, events } = this.#options;
-    this.#timer ??= clock.after(delayMs, () => {
+    const { jobs, silentAfterMs, isRunning, events } = this.#options;
+    this.#timer ??= jobs.after(delayMs, () => {
       this.#timer = null;
       if (this.#ended || this.#isSilent || this.#sinceMs === null) return;
       if (!isRunning()) return this.#watch();

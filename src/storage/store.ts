@@ -264,7 +264,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       claims.start();
       if (repairAfter === undefined) parts.repair.start();
       else void repairAfter.then(() => isStopped || parts.repair.start());
-      parts.offlineRepair.start();
+      parts.offlineRepair.job.start('now');
       parts.dormantMoves.job.start();
       parts.audits.start();
       parts.retirement.start();
@@ -276,7 +276,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       relearning?.stop();
       claims.stop();
       await parts.disks.stop();
-      parts.jobs.stop();
+      void parts.jobs.stop();
       await parts.offlineRepair.stop();
       parts.locks.stop();
       parts.tombstones.stop();

@@ -23,8 +23,8 @@ import {
 import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { atTick, type Clock, inTime, type Timer } from '../../ports/clock.ts';
-import type { Jobs } from '../../ports/jobs.ts';
+import { type Clock, inTime } from '../../ports/clock.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { checksumOfEntry, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
@@ -59,14 +59,23 @@ export class GossipedSettings implements ClusterSettings {
   readonly #listeners = new Set<() => void>();
   /** HA and placement read settings in their inner loops. */
   readonly #byKind = new Map<string, ReadonlyMap<string, JsonValue>>();
-  #timer: Timer | null = null;
+  readonly #job: Job;
+  /** Of gossip, since the last change. */
+  #round = 0;
   #saveError: string | null = null;
-  #isStopped = false;
   /** The entry `disarmed` of this version, with the steps of the cluster's time since it was written. */
   #moved: { readonly version: string; readonly value: JsonValue } | null = null;
 
   constructor(options: SettingsOptions) {
     this.#options = options;
+    this.#job = options.jobs.add('settings-gossip', {
+      intervalMs: options.timings.directorySyncMs,
+      atTick: true,
+      run: () => {
+        this.#gossip(this.#round + 1);
+        this.#copy.dropObsolete();
+      },
+    });
     this.#peers = options.peers.map((peer) => typedPeer<SettingMessages>(peer));
     this.#copy = new LocalCopy(options, () => this.#changed(), this.#reportIfLost.bind(this));
     this.#turns = new Turns({ ...options, hosts: () => this.#others() });
@@ -175,11 +184,6 @@ export class GossipedSettings implements ClusterSettings {
     if (this.#copy.entries.size > 0 || this.#copy.isIncomplete) this.#changed();
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
-  }
-
   #others(): HostId[] {
     const { self, members } = this.#options;
     return members.list().flatMap(({ name }) => (name === self ? [] : [name]));
@@ -219,7 +223,7 @@ export class GossipedSettings implements ClusterSettings {
   }
 
   async #write(kind: SettingKind, make: () => Entry): Promise<SettingWrite> {
-    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+    if (this.#options.jobs.isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
     const entry = await this.#add(kind, make);
     const hosts = [this.#options.self, ...this.#others()];
     const saved = await Promise.all(hosts.map((host) => this.#saveOn(host, entry)));
@@ -305,7 +309,7 @@ export class GossipedSettings implements ClusterSettings {
   async #fetch(peer: SettingsPeer, host: HostId): Promise<void> {
     const known = [...this.#copy.entries.values()].map(checksumOfEntry);
     const { entries, incomplete } = await peer.ask(host, 'settings.fetch', known, fetchTimeoutMs);
-    if (this.#isStopped) return;
+    if (this.#options.jobs.isStopped) return;
     const wasDamaged = this.isDamaged();
     this.#copy.receive(entries.filter(isEntry), !incomplete);
     if (wasDamaged && !incomplete) this.#options.log.info(`restored the settings from ${host}`);
@@ -324,7 +328,8 @@ export class GossipedSettings implements ClusterSettings {
       return { entries, incomplete: this.isDamaged() };
     });
     peer.serve('settings.save', (entries) => {
-      if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+      if (this.#options.jobs.isStopped)
+        throw new HoldfastError('stopped', 'The daemon is stopping');
       this.#copy.receive(entries.filter(isEntry));
       return this.#copy.save().then(() => null);
     });
@@ -334,7 +339,7 @@ export class GossipedSettings implements ClusterSettings {
   }
 
   #compareWith(peer: SettingsPeer, hosts: readonly HostId[]): void {
-    if (this.#isStopped) return;
+    if (this.#options.jobs.isStopped) return;
     const others = hosts.filter((host) => host !== peer.self);
     const { entries } = this.#copy;
     if (entries.size > 0) peer.sendAll(others, 'settings.digest', digestOf(entries));
@@ -343,25 +348,22 @@ export class GossipedSettings implements ClusterSettings {
 
   #changed(): void {
     this.#byKind.clear();
-    if (this.#isStopped) return;
-    this.#gossip();
+    if (this.#options.jobs.isStopped) return;
+    // No timer runs, and nothing is sent, in a cluster that has never had a setting.
+    this.#job.start();
+    this.#gossip(0);
     for (const listener of [...this.#listeners])
       this.#options.clock.defer(() => this.#notify(listener));
   }
 
   #notify(listener: () => void): void {
-    if (!this.#isStopped && this.#listeners.has(listener))
+    if (!this.#options.jobs.isStopped && this.#listeners.has(listener))
       this.#options.jobs.failures.contain('settings-listener', '', listener);
   }
 
-  /** No timer runs, and nothing is sent, in a cluster that has never had a setting. */
-  #gossip(round = 0): void {
-    const { clock, timings, log } = this.#options;
-    this.#timer?.cancel();
-    this.#timer = atTick(clock, timings.directorySyncMs, () => {
-      this.#gossip(round + 1);
-      this.#copy.dropObsolete();
-    });
+  #gossip(round: number): void {
+    const { log } = this.#options;
+    this.#round = round;
     for (const peer of this.#peers) {
       this.#compareWith(peer, round === 0 ? peer.connected() : gossipTargets(peer, round));
     }

@@ -21,7 +21,6 @@ import type { ProjectLimits } from '../quotas/limits.ts';
 import type { Upgrade } from '../upgrade/upgrade.ts';
 import type { EventLog } from './event-log.ts';
 import type { ExportDisks } from './exported-disks.ts';
-import type { Lifetime } from './lifetime.ts';
 
 type Ports = Pick<
   HostPorts,
@@ -44,12 +43,15 @@ type Ports = Pick<
   | 'machineTests'
 >;
 
-export interface HostContext extends Ports, Lifetime {
+export interface HostContext extends Ports {
   readonly self: HostId;
   readonly cluster: string;
   readonly clusterId: string;
   readonly timings: Timings;
   readonly jobs: Jobs;
+  readonly isStopping: () => boolean;
+  /** Calls back when the daemon stops. The runner and the store stay up until the result has settled. */
+  readonly onStop: Jobs['onStop'];
   readonly events: EventLog;
   readonly emit: Emit;
   /** This host's peer on the HA network. */

@@ -90,10 +90,10 @@ export class DrillParticipant {
   }
 
   #reserve(id: string, fault: Fault, isOwn: boolean): null {
-    const { self, clock, timers, runner } = this.#context;
+    const { self, clock, jobs, runner } = this.#context;
     if (this.#turn !== null)
       throw drillRefusal(clusterRefusals('drill', ['drill']).map(capitalised));
-    const expiry = isOwn ? null : timers.after(turnMs, () => this.#release());
+    const expiry = isOwn ? null : jobs.after(turnMs, () => this.#release());
     this.#turn = { id, sinceMs: clock.now(), fault: fault.host === self ? fault : null, expiry };
     for (const { vm } of this.#turn.fault?.guests ?? []) runner.markForDrill(vm, true);
     return null;
@@ -108,7 +108,7 @@ export class DrillParticipant {
 
   /** Synchronous, so that no guest arrives and no operation begins between the check and the kill. */
   #strike(id: string): null {
-    const { self, clock, timers, runner, peers, members, setOffline } = this.#context;
+    const { self, clock, jobs, runner, peers, members, setOffline } = this.#context;
     const turn = this.#turn;
     if (turn?.id !== id || turn.fault === null || clock.now() - turn.sinceMs > strikeWithinMs) {
       throw new HoldfastError('conflict', `The order for the drill has reached ${self} too late`);
@@ -123,7 +123,7 @@ export class DrillParticipant {
     if (obstacles.length > 0) throw drillRefusal(obstacles);
     turn.fault = null;
     if (fault.kind === 'host') {
-      this.#comeback = timers.after(Math.min(fault.awayMs, drillLimits.awayMs.max), () =>
+      this.#comeback = jobs.after(Math.min(fault.awayMs, drillLimits.awayMs.max), () =>
         this.#comeBack(),
       );
       setOffline(true); // first, or it would release its guests' locks, which a dead host cannot

@@ -55,13 +55,10 @@ export class Follower {
     });
     return () => {
       this.#listeners.delete(listener);
-      if (this.#listeners.size === 0) this.stop();
+      if (this.#listeners.size > 0) return;
+      this.#job.stop();
+      this.#sources.clear();
     };
-  }
-
-  stop(): void {
-    this.#job.stop();
-    this.#sources.clear();
   }
 
   #gaps(): HistoryGapReply[] {

@@ -69,7 +69,6 @@ export class ClusterHistory {
   }
 
   stop(): Promise<void> {
-    this.#follower.stop();
     return this.#recorder.stop();
   }
 

@@ -34,11 +34,8 @@ export class Channel<Kind extends ChannelKind, Item> {
     this.#context = context;
     this.#definition = definition;
     this.#followSettings();
-    context.onStop(context.settings.onChange(() => this.#followSettings()));
-    context.onStop(context.events.onEvent((event) => this.#enqueue(event)));
-    context.onStop(() => {
-      for (const { queue } of this.#queues.values()) queue.stop();
-    });
+    context.settings.onChange(() => this.#followSettings());
+    context.events.onEvent((event) => this.#enqueue(event));
   }
 
   receivers(): [name: string, receiver: SettingValues[Kind]][] {
@@ -101,7 +98,7 @@ export class Channel<Kind extends ChannelKind, Item> {
 
   /** A receiver that was removed or replaced loses its queue. */
   #followSettings(): void {
-    const { settings, clock, log } = this.#context;
+    const { settings, jobs, log } = this.#context;
     const { kind, noun, deliveryTo } = this.#definition;
     const wanted = settings.all(kind);
     for (const [name, { receiver, queue }] of this.#queues) {
@@ -111,7 +108,7 @@ export class Channel<Kind extends ChannelKind, Item> {
     }
     for (const [name, receiver] of wanted) {
       if (this.#queues.has(name)) continue;
-      const queue = new DeliveryQueue(clock, deliveryTo(name, receiver), (error) =>
+      const queue = new DeliveryQueue(jobs, deliveryTo(name, receiver), (error) =>
         log.warn(`cannot deliver to ${noun} ${name}: ${error}`),
       );
       this.#queues.set(name, { receiver, queue });

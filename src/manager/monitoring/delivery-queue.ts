@@ -1,7 +1,8 @@
 // Delivers the events of one receiver in order, singly or in batches, with back-off. The queue and the attempts are
 // bounded, so a receiver that is down costs a fixed amount of memory.
 
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Attempt } from '../../ports/notifications.ts';
 import type { WebhookReply } from '../../schema/monitoring/webhooks.ts';
 
@@ -31,13 +32,14 @@ export class DeliveryQueue<Item> {
   readonly #counts = { delivered: 0, failed: 0, dropped: 0 };
   #retries = 0;
   #lastError: string | null = null;
-  #timer: Timer | null = null;
-  #isStopped = false;
+  #sinceMs = 0;
+  readonly #job: Job;
 
-  constructor(clock: Clock, delivery: Delivery<Item>, onFailed: (error: string) => void) {
-    this.#clock = clock;
+  constructor(jobs: Jobs, delivery: Delivery<Item>, onFailed: (error: string) => void) {
+    this.#clock = jobs.clock;
     this.#delivery = delivery;
     this.#onFailed = onFailed;
+    this.#job = jobs.add('notifications', { intervalMs: 0, run: () => this.#deliver() });
   }
 
   get isRetrying(): boolean {
@@ -61,29 +63,28 @@ export class DeliveryQueue<Item> {
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#job.stop();
   }
 
-  #next(sinceMs = this.#clock.now()): void {
-    if (this.#waiting.length === 0 || this.#isStopped) return;
-    const dueAtMs = this.#delivery.batchDueAtMs?.(sinceMs);
-    const delayMs = dueAtMs === undefined ? 0 : Math.round(dueAtMs - this.#clock.now());
-    if (delayMs > 0) this.#timer = this.#clock.after(delayMs, () => this.#next(sinceMs));
-    else void this.#deliver(this.#waiting.splice(0, dueAtMs === undefined ? 1 : this.#length));
+  #next(): void {
+    this.#sinceMs = this.#clock.now();
+    if (this.#waiting.length > 0) this.#job.start('now');
+    else this.#job.stop();
   }
 
-  async #deliver(items: readonly Item[]): Promise<void> {
-    this.#current = items;
-    const { error, isRetryable } = await this.#delivery.attempt(items);
-    if (this.#isStopped) return;
+  async #deliver(): Promise<void> {
+    if (this.#current.length === 0) {
+      const dueAtMs = this.#delivery.batchDueAtMs?.(this.#sinceMs);
+      const delayMs = dueAtMs === undefined ? 0 : Math.round(dueAtMs - this.#clock.now());
+      if (delayMs > 0) return this.#job.wake(delayMs);
+      this.#current = this.#waiting.splice(0, dueAtMs === undefined ? 1 : this.#length);
+    }
+    const { error, isRetryable } = await this.#delivery.attempt(this.#current);
+    if (this.#job.isStopped) return;
     this.#lastError = error;
     const delayMs = isRetryable ? this.#delivery.retryDelaysMs[this.#retries++] : undefined;
-    if (delayMs !== undefined) {
-      this.#timer = this.#clock.after(delayMs, () => void this.#deliver(items));
-      return;
-    }
-    this.#counts[error === null ? 'delivered' : 'failed'] += items.length;
+    if (delayMs !== undefined) return this.#job.wake(delayMs);
+    this.#counts[error === null ? 'delivered' : 'failed'] += this.#current.length;
     if (error !== null) this.#onFailed(error);
     this.#current = [];
     this.#retries = 0;

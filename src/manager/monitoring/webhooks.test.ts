@@ -26,12 +26,13 @@ function fixture(require: () => void = () => {}) {
     },
   };
   const log = new SilentLog();
-  const events = createEventLog(hostId('h1'), clock, log, new Jobs({ clock, log }));
+  const jobs = new Jobs({ clock, log });
+  const events = createEventLog(hostId('h1'), clock, log, jobs);
   const receiver = { status: 200, posts: [] as { id: string; text: string }[] };
   const webhooks = new Webhooks({
     self: hostId('h1'),
     cluster: 'test',
-    onStop() {},
+    jobs,
     clock,
     log,
     events,

@@ -30,7 +30,7 @@ export class LayoutFollower {
     });
     this.usage = new BridgeUsage(context, () => this.#review());
     // Before the first reading, the networks that only VMs have would look unwanted.
-    context.onStop(context.settings.onChange(() => this.#networks && this.#review()));
+    context.settings.onChange(() => this.#networks && this.#review());
     context.onStop(() => context.privateBridges?.stop());
   }
 

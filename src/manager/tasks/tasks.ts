@@ -159,12 +159,9 @@ export class Tasks {
 
   /** Calls `report` regularly until `work` settles. */
   during<Result>(work: Promise<Result>, report: () => void): Promise<Result> {
-    const tick = (): void => {
-      report();
-      timer = this.#context.timers.after(taskLimits.pollMs, tick);
-    };
-    let timer = this.#context.timers.after(0, tick);
-    return work.finally(() => timer.cancel());
+    const spec = { intervalMs: taskLimits.pollMs, run: report };
+    const job = this.#context.jobs.start('task-progress', spec, 0);
+    return work.finally(() => job.stop());
   }
 
   async #poll(

@@ -46,7 +46,6 @@ export class Upgrade {
   readonly #setting: LevelSetting;
   /** The last report that came with each host's member list. */
   readonly #reports = new Map<HostId, LevelReport>();
-  #isStopped = false;
 
   constructor(options: UpgradeOptions) {
     this.#options = options;
@@ -74,10 +73,6 @@ export class Upgrade {
   start(): void {
     this.#setting.save();
     this.checkUnanimity();
-  }
-
-  stop(): void {
-    this.#isStopped = true;
   }
 
   report(): LevelReport {
@@ -150,14 +145,15 @@ export class Upgrade {
     const deadlineMs = clock.now() + finishTimeoutMs;
     const hasSaved = (host: HostId) => (this.#reportOf(host)?.saved.level ?? 0) >= level;
     while (!members().every(hasSaved) && clock.now() < deadlineMs) {
-      if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+      if (this.#options.jobs.isStopped)
+        throw new HoldfastError('stopped', 'The daemon is stopping');
       await pause(clock, pollMs);
     }
   }
 
   #merge(levels: Levels): void {
     const before = this.level;
-    if (this.#isStopped || !this.#setting.merge(levels)) return;
+    if (this.#options.jobs.isStopped || !this.#setting.merge(levels)) return;
     this.#options.onChange();
     if (this.level > before) {
       this.#options.emit('cluster.upgraded', `The cluster is at feature level ${this.level}`);

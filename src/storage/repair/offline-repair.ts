@@ -43,12 +43,6 @@ const cooldown = { minMs: 10_000, maxMs: 600_000 };
 /** A repair runs for this long before it pauses for an update of a standby VM, so that both make progress. */
 const minTurnMs = 15_000;
 
-export interface OfflineRepair {
-  start(): void;
-  /** Call it after the jobs have stopped. Resolves when all locks are released. */
-  stop(): Promise<void>;
-}
-
 interface OfflineRepairOptions extends SessionOptions, IdleVmsOptions {
   readonly self: HostId;
   readonly jobs: Jobs;
@@ -70,12 +64,7 @@ interface Backoff {
   readonly untilMs: number;
 }
 
-export function createOfflineRepair(options: OfflineRepairOptions): OfflineRepair {
-  const scheduler = new OfflineScheduler(options);
-  return { start: () => void scheduler.job.start('now'), stop: () => scheduler.stop() };
-}
-
-class OfflineScheduler {
+export class OfflineRepair {
   private readonly options: OfflineRepairOptions;
   private readonly idleVms: IdleVms;
   private readonly badBlocks = new BadBlocks();
@@ -116,6 +105,7 @@ class OfflineScheduler {
     });
   }
 
+  /** Call it after the jobs have stopped. Resolves when all locks are released. */
   async stop(): Promise<void> {
     await Promise.all([...this.running.values()].map(({ ended }) => ended));
   }

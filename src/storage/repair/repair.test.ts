@@ -14,7 +14,7 @@ import { FailingReplicas } from '../disk/failing-replicas.ts';
 import { Exclusions } from '../placement/exclusions.ts';
 import { createPolicyChange } from './policy-change.ts';
 import { Relocations } from './relocation/relocations.ts';
-import { createRepair } from './repair.ts';
+import { Repair } from './repair.ts';
 
 const before = { failuresToTolerate: 1, stripes: 1 };
 const spec = (policy: typeof before) => ({
@@ -37,7 +37,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
   const exclusions = new Exclusions({ heartbeats, members: () => [], settings: undefined });
   const none = { placementHosts: () => [], isStoreReachable: () => true, exclusions };
   const jobs = new Jobs({ clock, log: new SilentLog() });
-  const repair = createRepair({
+  const repair = new Repair({
     jobs,
     ...none,
     openDisks: () => [],
@@ -84,7 +84,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
   repair.start();
   for (const record of records.slice(known)) learn(record);
   await clock.run(2 * timings.repairIntervalMs);
-  jobs.stop();
+  void jobs.stop();
   return [...new Set(followed)];
 }
 

@@ -44,12 +44,6 @@ const maxRunning = 4;
 const failuresBeforeBackoff = 5;
 const maxBackoffMs = 16_000;
 
-export interface Repair {
-  /** Whether a step is running for the object. The record does not show a component that is still being created. */
-  isStepRunning(object: ObjectId): boolean;
-  start(): void;
-}
-
 type RepairOptions = PlanView &
   StepContext & {
     readonly clock: Clock;
@@ -68,17 +62,7 @@ interface Backoff {
   readonly lastErrors: Map<RepairStep['kind'], string>;
 }
 
-export function createRepair(options: RepairOptions): Repair {
-  const scheduler = new RepairScheduler(options);
-  options.directory.onChange((record, previous) => scheduler.onRecord(record, previous));
-  options.relocations.onWanted((record) => scheduler.onRecord(record, record));
-  return {
-    isStepRunning: (object) => scheduler.isRunning(object),
-    start: () => scheduler.start(),
-  };
-}
-
-class RepairScheduler implements RepairStatus {
+export class Repair implements RepairStatus {
   private readonly options: RepairOptions;
   /** Objects with a running step; true if the step is a long one. */
   private readonly running = new Map<ObjectId, boolean>();
@@ -94,8 +78,11 @@ class RepairScheduler implements RepairStatus {
   constructor(options: RepairOptions) {
     this.options = options;
     this.stayingHosts = options.relocations.stayingHosts();
+    options.directory.onChange((record, previous) => this.onRecord(record, previous));
+    options.relocations.onWanted((record) => this.onRecord(record, record));
   }
 
+  /** Whether a step is running for the object. The record does not show a component that is still being created. */
   isRunning(object: ObjectId): boolean {
     return this.running.has(object);
   }
@@ -108,7 +95,7 @@ class RepairScheduler implements RepairStatus {
     return this.backoffs.get(object)?.lastErrors.has('rebuild') === true;
   }
 
-  onRecord(record: ObjectRecord, previous: ObjectRecord | null): void {
+  private onRecord(record: ObjectRecord, previous: ObjectRecord | null): void {
     const { options, pending } = this;
     if (!isSupported(record)) return void pending.delete(record.id);
     const vm = this.namespaceToCheck(record, previous);

@@ -13,12 +13,12 @@ import { availableBytesOn, devicesAt, withReplicasBuilt } from '../placement/off
 import { Audits } from '../repair/audits.ts';
 import { DormantMoves } from '../repair/dormant-moves.ts';
 import { createLayoutChange } from '../repair/layout-change.ts';
-import { createOfflineRepair } from '../repair/offline-repair.ts';
+import { OfflineRepair } from '../repair/offline-repair.ts';
 import { createPolicyChange } from '../repair/policy-change.ts';
 import type { RelocationMessages } from '../repair/relocation/messages.ts';
 import { Relocations } from '../repair/relocation/relocations.ts';
 import { createRelocation } from '../repair/relocation/requests.ts';
-import { createRepair, type Repair } from '../repair/repair.ts';
+import { Repair } from '../repair/repair.ts';
 import { Retirement } from '../repair/retired/retirement.ts';
 import { createVoterChange } from '../repair/voter-change.ts';
 import type { WithVmObjects } from './vm-objects.ts';
@@ -36,7 +36,7 @@ export function addRepair(parts: WithVmObjects) {
     stayingHosts: () => view.relocations.stayingHosts(),
     hasEvacuation: () => view.relocations.hasEvacuation(),
   });
-  const view = clusterView(parts, (object): boolean => repair.isStepRunning(object));
+  const view = clusterView(parts, (object): boolean => repair.isRunning(object));
   const repair: Repair = wireRepair(parts, view, policyChange);
   const relocation = createRelocation({
     ...view,
@@ -57,7 +57,7 @@ export function addRepair(parts: WithVmObjects) {
     log: log.child('audit'),
     isStoreReachable: parts.isReachable,
   });
-  const offlineRepair = createOfflineRepair({
+  const offlineRepair = new OfflineRepair({
     ...parts,
     audits,
     log: log.child('repair'),
@@ -70,7 +70,7 @@ export function addRepair(parts: WithVmObjects) {
         .placementHosts()
         .flatMap(devicesAt)
         .flatMap((device) => (availableBytesOn(device) > 0 ? device.store : [])),
-    isStepRunning: (object) => repair.isStepRunning(object),
+    isStepRunning: (object) => repair.isRunning(object),
   });
   directory.onChange((record, previous) => {
     if (record.kind === 'disk' && isSupported(record)) components.objectChanged(record, previous);
@@ -121,7 +121,7 @@ function wireDrains(
     dormantMoves: new DormantMoves({
       ...parts,
       ...view,
-      isStepRunning: (object) => repair.isStepRunning(object),
+      isStepRunning: (object) => repair.isRunning(object),
     }),
     deviceRemover: new DeviceRemover({
       ...parts,
@@ -136,7 +136,7 @@ function wireDrains(
 }
 
 /** What repair and relocation believe about the cluster. */
-function clusterView(parts: WithVmObjects, isStepRunning: Repair['isStepRunning']) {
+function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
   const { options, clock, directory, absence, sites, hostViews, deviceBackoff, failingReplicas } =
     parts;
   const placementHosts = () =>
@@ -167,7 +167,7 @@ function wireRepair(
   const { self, clock, log, timings, emit, holder } = parts;
   const { heartbeats, isReachable, disks, absence } = parts;
   const { placementHosts, relocations } = view;
-  return createRepair({
+  return new Repair({
     ...view,
     self,
     clock,

@@ -109,7 +109,7 @@ export async function caHosts() {
     async function stop() {
       if (running.get(name)?.peer !== peer) return;
       running.delete(name);
-      jobs.stop();
+      void jobs.stop();
       await peer.stop();
       await until(() => [...running.values()].every((other) => !other.peer.isConnected(name)));
     }

@@ -3,7 +3,7 @@
 
 import type { VmId } from '../../../model/ids.ts';
 import { timingsInForce } from '../../../model/settings/timing-profile.ts';
-import type { Timer } from '../../../ports/clock.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import type { HostContext } from '../../context/host.ts';
 import { type LeaseSample, stretched } from '../messages.ts';
 
@@ -17,11 +17,13 @@ export class LeaseWatch {
   #marginMs = Infinity;
   #stallMs = 0;
   #untilMs = 0;
-  #timer: Timer | null = null;
+  #dueMs = 0;
+  readonly #job: Job;
   #isListening = false;
 
   constructor(context: HostContext) {
     this.#context = context;
+    this.#job = context.jobs.add('lease-watch', { intervalMs: tickMs, run: () => this.#tick() });
   }
 
   take(): LeaseSample | null {
@@ -29,25 +31,26 @@ export class LeaseWatch {
     const inForce = timingsInForce(timings, settings);
     const idealMarginMs =
       inForce.leaseDurationMs - inForce.safetyMarginMs - inForce.heartbeatIntervalMs;
-    const sample = this.#timer && {
+    const sample = {
       idealMarginMs,
       marginMs: this.#marginMs === Infinity ? null : Math.round(this.#marginMs),
       delayMs: Math.round(Math.max(this.#stallMs, idealMarginMs - this.#marginMs)),
     };
     [this.#marginMs, this.#stallMs] = [Infinity, 0];
     this.#untilMs = clock.now() + stretched(forgottenAfterMs, timings);
-    if (this.#timer === null) this.#start();
-    return sample;
+    if (!this.#job.isStopped) return sample;
+    this.#start();
+    return null;
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#job.stop();
     this.#leases.clear();
   }
 
   #start(): void {
-    this.#tick();
+    this.#dueMs = this.#context.clock.now() + tickMs;
+    this.#job.start();
     if (this.#isListening) return;
     this.#isListening = true;
     this.#context.storage.onLease({
@@ -58,7 +61,7 @@ export class LeaseWatch {
   }
 
   #note(vm: VmId, deadlineMs: number | null): void {
-    if (this.#timer === null) return;
+    if (this.#job.isStopped) return;
     const { clock, storage } = this.#context;
     const [before, epoch] = [this.#leases.get(vm), storage.vm(vm)?.lock.epoch];
     if (before !== undefined && before.epoch === epoch)
@@ -68,12 +71,9 @@ export class LeaseWatch {
   }
 
   #tick(): void {
-    const { clock, timers } = this.#context;
-    const dueMs = clock.now() + tickMs;
-    this.#timer = timers.after(tickMs, () => {
-      this.#stallMs = Math.max(this.#stallMs, clock.now() - dueMs);
-      if (clock.now() < this.#untilMs) this.#tick();
-      else this.stop();
-    });
+    const nowMs = this.#context.clock.now();
+    this.#stallMs = Math.max(this.#stallMs, nowMs - this.#dueMs);
+    this.#dueMs = nowMs + tickMs;
+    if (nowMs >= this.#untilMs) this.stop();
   }
 }

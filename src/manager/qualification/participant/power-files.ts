@@ -58,7 +58,7 @@ function blockOf(salt: number, round: number, lane: number): Uint8Array {
 }
 
 export class PowerFiles {
-  readonly #context: Pick<HostContext, 'clock' | 'timers' | 'timings' | 'onStop' | 'isStopping'>;
+  readonly #context: Pick<HostContext, 'clock' | 'jobs' | 'timings' | 'onStop' | 'isStopping'>;
   readonly #tests: Pick<MachineTests, 'bootId' | 'openFile'>;
   /** By device. */
   readonly #writers = new Map<string, Writer>();
@@ -76,7 +76,7 @@ export class PowerFiles {
   }
 
   write({ run, device, bootId, salt, rounds: round }: PowerOrder): Promise<boolean> {
-    const { timers, timings, isStopping } = this.#context;
+    const { jobs, timings, isStopping } = this.#context;
     return this.#turns.run(device, async () => {
       if (bootId !== this.#tests.bootId) return false;
       if (isStopping()) throw new HoldfastError('unreachable', 'The daemon is stopping');
@@ -94,7 +94,7 @@ export class PowerFiles {
       }
       writer.rounds = round + 1;
       const idleMs = stretched(idleAfterMs, timings);
-      writer.idle = timers.after(idleMs, () => void this.#markIdle(device));
+      writer.idle = jobs.after(idleMs, () => void this.#markIdle(device));
       return true;
     });
   }

@@ -97,6 +97,11 @@ it('keeps all daemons and guests running while every job throws', async () => {
   await cluster.wait(
     cluster.machine('host-1').manager.firewall.create({ name: 'http', rules: [] }),
   );
+  const { webhooks, tasks } = cluster.machine('host-2').manager;
+  await cluster.wait(
+    webhooks.create({ name: 'chat', url: 'https://chat.invalid/', events: ['host.removed'] }),
+  );
+  await tasks.during(Promise.resolve(), () => {});
   await cluster.runWeb({ disks, nics: cardWith('http') });
   cluster.machine('host-1').virtual.restartDaemon();
   await cluster.run(5000);
