@@ -1,7 +1,7 @@
 // How all clients treat a host that sheds load. A reply with status 429 and `Retry-After` says that the request has had no
 // effect, so any request may be sent again.
 
-export const maxRetryMs = 60_000;
+const maxRetryMs = 60_000;
 
 /** Null unless the reply asks for a retry. */
 export function retryAfterMs(status: number | undefined, header: unknown): number | null {

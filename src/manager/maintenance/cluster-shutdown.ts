@@ -11,6 +11,7 @@ import type { ClusterShutdownReply } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import type { ShutdownRequest } from './api.ts';
+import { hostGuests } from './host-guests.ts';
 import { installingHosts } from './installing.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
@@ -122,7 +123,7 @@ export class ClusterShutdown {
     const order = settings.get('shutdown');
     if (order === null) return { phase: 'none', since: null, vms: [], unconfirmed: [] };
     const hosts = ha.hosts();
-    const vms = hosts.flatMap(({ host, running }) => running.map(({ name }) => ({ name, host })));
+    const vms = hostGuests(this.#context).map(({ name, host }) => ({ name, host }));
     const isStarting = hosts.some(({ drain }) => drain === 'clusterStart');
     const installing = installingHosts(this.#context);
     return {

@@ -10,6 +10,7 @@ import type { MaintenanceReply, MaintenanceRequestBody } from '../../schema/clus
 import type { HostContext } from '../context/host.ts';
 import type { Maintenance } from './api.ts';
 import { evacuationRefusal } from './evacuation-check.ts';
+import { hostGuests } from './host-guests.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import type { Origins } from './origins.ts';
 import { restartForecast } from './restart-forecast.ts';
@@ -19,7 +20,7 @@ import { absentHosts, findHost, stopBlockersInSlices } from './stop-check.ts';
 const maxNamed = 5;
 
 export function createMaintenance(context: HostContext, origins: Origins): Maintenance {
-  const { storage, ha, settings, upgrade, clock, timings } = context;
+  const { storage, settings, upgrade, clock, timings } = context;
   const peer = typedPeer<MaintenanceMessages>(context.peer);
 
   async function status(host: HostId): Promise<MaintenanceReply> {
@@ -27,9 +28,11 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
       .ask(host, 'maintenance.report', null, timings.failAfterMs)
       .catch(() => null);
     const setting = settings.get('maintenance', host);
-    const listed = ha.hosts().find((it) => it.host === host)?.running ?? [];
+    const listed = hostGuests(context).filter((it) => it.host === host);
     const unknown = { state: 'pending', to: null, percent: null, problem: null } as const;
-    const vms = report?.vms ?? listed.map(({ vm, name }) => ({ vm, name, ...unknown }));
+    // A daemon that has just returned may not have adopted its guests yet.
+    const reported = listed.some(({ awaitsDaemon }) => awaitsDaemon) ? undefined : report?.vms;
+    const vms = reported ?? listed.map(({ vm, name }) => ({ vm, name, ...unknown }));
     const here = new Set(vms.map(({ vm }) => vm));
     const away = origins.boundFor(host).filter(([vm]) => !here.has(vm) && !origins.isTied(vm));
     const restarts = restartForecast(context, host);
@@ -82,8 +85,8 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
       const hosts = [...new Set(names)].map((name) => findHost(context, name));
       await storage.caughtUp();
       const blockers = await stopBlockersInSlices(context, hosts);
-      const stopping = ha.hosts().filter(({ host }) => hosts.includes(host));
-      const vms = stopping.flatMap(({ running }) => running.map(({ name }) => name)).sort();
+      const guests = hostGuests(context).filter(({ host }) => hosts.includes(host));
+      const vms = guests.map(({ name }) => name).sort();
       return { hosts, ok: blockers.length === 0, blockers, vms };
     },
   };

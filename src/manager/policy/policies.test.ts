@@ -61,7 +61,7 @@ class Host {
   }
 
   kill(): void {
-    this.#jobs?.stop();
+    void this.#jobs?.stop();
     this.#run?.kill();
     network.detach(this.name);
   }

@@ -64,6 +64,35 @@ it('tells a silent daemon from a dead host in the status and in refusals', async
   expect(await problem()).toContain('host-1 is down');
 });
 
+it('does not call a host empty or removable while its guests wait for its daemon', async () => {
+  const { cluster, home, other } = await withWeb({ hosts: 4 });
+  const { manager } = other;
+  home.killDaemon();
+  await cluster.run(6000);
+  await expect(cluster.wait(manager.removeHost('host-1'))).rejects.toThrow('has intact guests');
+  const status = await cluster.wait(manager.maintenance.set('host-1', { on: true }));
+  expect(status.vms).toMatchObject([{ name: 'web' }]);
+  await home.boot();
+  while ((await cluster.wait(manager.maintenance.status('host-1'))).vms.length > 0)
+    await cluster.run(100);
+  expect(cluster.running('web')).not.toContain('host-1');
+  expect(cluster.boots('web')).toBe(1);
+});
+
+it('lets a cluster shutdown wait for the guests of a silent daemon', async () => {
+  const { cluster, home, other } = await withWeb();
+  home.killDaemon();
+  await cluster.run(6000);
+  let reply = null;
+  void other.manager.shutdown.cluster().then((ended) => (reply = ended));
+  await cluster.run(10_000);
+  expect(reply).toBeNull();
+  await home.boot();
+  await cluster.until(() => reply !== null, 60_000, 100);
+  expect(reply).toMatchObject({ vms: [], unconfirmed: [] });
+  expect(cluster.running('web')).toEqual([]);
+});
+
 it('holds the lock while a daemon that has woken lists the VM as lapsed', async () => {
   const { cluster, home, goesOn } = await withWeb();
   home.virtual.freezeDaemon();
