@@ -137,7 +137,7 @@ export class Cluster {
     for (let attempt = 1; ; attempt += 1) {
       const [failure] = await this.#move(hosts);
       if (failure === undefined) return this.untilGuestsRun();
-      if (attempt === maxAttempts) throw failure;
+      if (attempt === maxAttempts) throw new Error('cannot place the guests', { cause: failure });
       await delay(timings.leaseDurationMs);
     }
   }
