@@ -151,6 +151,14 @@ it('operating/daemon-faults.md', async () => {
   await rest();
 });
 
+it('operating/crashes.md', async () => {
+  const { rest, cluster } = await manual('operating/crashes.md');
+  const last = { cause: 'out-of-memory', message: 'its heap was full', pid: 812 } as const;
+  cluster.machine('h2').virtual.config.faults = () => ({ crashes: { count: 1, last } });
+  await cluster.run(2000);
+  await rest();
+});
+
 it('operating/clocks.md', async () => {
   const { rest, cluster } = await manual('operating/clocks.md');
   cluster.machine('h2').virtual.setClock(-600_000);
