@@ -131,8 +131,8 @@ function failureOf(
       : new HoldfastError('migration-failed', `${text}: ${error}`, { hint: stays });
   }
   if (phase === 'lost') {
-    const hint = `HA restarts the VM if it is protected. \`holdfast vm show ${name}\` shows its state.`;
-    const text = `The guest of VM ${name} was lost during its migration to ${to}: ${error}`;
+    const hint = `If only the daemon has failed, the guest goes on. Otherwise HA restarts a protected VM. \`holdfast vm why ${name}\` says which.`;
+    const text = `The guest of VM ${name} went missing during its migration to ${to}: ${error}`;
     return new HoldfastError('migration-failed', text, { hint });
   }
   return new HoldfastError('migration-failed', `VM ${name} was not migrated to ${to}: ${error}`, {

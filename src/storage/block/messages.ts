@@ -166,6 +166,8 @@ export interface ReadComponent extends MayBeRepair {
   readonly adopt?: boolean;
   /** Return the bytes whatever their checksums say. From feature level 5. */
   readonly isUnchecked?: true;
+  /** No further replica can be asked for this one block. If it is corrupt, the component lists it as bad. */
+  readonly isLast?: true;
 }
 
 /** A block is empty if it is a hole and has the checksum of zeros. */

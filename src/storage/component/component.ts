@@ -151,7 +151,7 @@ class Component implements OpenComponent {
     token: string,
     offset: number,
     length: number,
-    adopt: boolean | 'unchecked',
+    adopt: boolean | 'unchecked' | 'last',
     done: ReadDone,
   ): void {
     const { blocks } = this;
@@ -168,8 +168,8 @@ class Component implements OpenComponent {
       const from = offset - first * blockBytes;
       const bytes = length === whole.length ? whole : whole.subarray(from, from + length);
       if (adopt === 'unchecked') return done(null, bytes);
-      const mismatch = blocks.mismatch(first, whole, adopt);
-      if (mismatch?.code === 'bad-block' && first === last && token === this.token)
+      const mismatch = blocks.mismatch(first, whole, adopt === true);
+      if (mismatch?.code === 'bad-block' && adopt === 'last' && token === this.token)
         this.onBadBlock(first);
       done(mismatch, bytes);
     });

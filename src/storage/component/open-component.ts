@@ -30,12 +30,12 @@ export interface OpenComponent {
   fence(fence: Fence): Promise<FenceResult>;
   /** Fails with `bad-block` if a block is not what was written or cannot be read, and with `unsettled-block` if a crash
    * may be the reason that a block does not match its checksum. With `adopt`, such a block is accepted as it is.
-   * `unchecked` only fails if the device does. */
+   * `unchecked` only fails if the device does. `last`: see `ReadComponent.isLast`. */
   read(
     token: string,
     offset: number,
     length: number,
-    adopt: boolean | 'unchecked',
+    adopt: boolean | 'unchecked' | 'last',
     done: ReadDone,
   ): void;
   /** Finds out how many bytes at the start of the range are known to be empty; see `EmptyRanges`. The scrub has no token,

@@ -130,8 +130,8 @@ export class ComponentServer {
   }
 
   private read(request: ReadComponent, reply: Reply): void {
-    const { token, offset, length, isUnchecked } = request;
-    const adopt = isUnchecked === true ? 'unchecked' : request.adopt === true;
+    const { token, offset, length, isUnchecked, isLast } = request;
+    const adopt = isUnchecked ? 'unchecked' : isLast ? 'last' : request.adopt === true;
     this.inTurn(request, 'read', length, reply, (component, ended) =>
       component.read(token, offset, length, adopt, (error, bytes) => {
         ended(error === null);

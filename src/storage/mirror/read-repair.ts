@@ -132,15 +132,20 @@ function readBlock(
     const source = replicas[index];
     if (source === undefined) return noneMatches();
     const { state } = source;
-    source.read(offset, length, 'plain', (error, bytes) => {
-      if (source.state !== state) again();
-      else if (error === null) found(bytes);
-      else if (!isBlockError(error)) again();
-      else {
-        failures.push({ replica: source, error });
-        ask(replicas, index + 1);
-      }
-    });
+    source.read(
+      offset,
+      length,
+      index === replicas.length - 1 ? 'last' : 'plain',
+      (error, bytes) => {
+        if (source.state !== state) again();
+        else if (error === null) found(bytes);
+        else if (!isBlockError(error)) again();
+        else {
+          failures.push({ replica: source, error });
+          ask(replicas, index + 1);
+        }
+      },
+    );
   }
 
   function noneMatches(): void {

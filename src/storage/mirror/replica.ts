@@ -48,6 +48,7 @@ export type LossDecision = 'out' | 'wait' | 'over';
 /** See `ReadComponent`. */
 const readFlags = {
   adopt: { adopt: true },
+  last: { isLast: true },
   repair: { isRepair: true },
   unchecked: { isUnchecked: true },
 } as const;
