@@ -193,9 +193,13 @@ export class LabHost {
     child.once('exit', (code, name) => onEnd(name ?? `exit status ${code}`));
   }
 
-  killKeeper(): void {
+  keepers(): number[] {
     const isKeeper = (pid: number) => readArguments(pid).some((it) => it.endsWith('/keeper.cjs'));
-    for (const pid of this.processes().filter(isKeeper)) signal(pid, 'SIGKILL');
+    return this.processes().filter(isKeeper);
+  }
+
+  killKeeper(): void {
+    for (const pid of this.keepers()) signal(pid, 'SIGKILL');
   }
 
   #daemonFellSilent(): void {

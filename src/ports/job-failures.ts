@@ -74,7 +74,7 @@ export class JobFailures {
     }
   }
 
-  /** Returns whether the error is unexpected. Simulated clusters fail at the line that such an error logs. */
+  /** Returns whether the error is unexpected. The log line of such an error is marked, so that tests can fail on it. */
   note(job: string, subject: string, error: unknown, mayFail = false): boolean {
     const { clock, log } = this.#options;
     const [key, nowMs] = [`${job} ${subject}`, clock.now()];

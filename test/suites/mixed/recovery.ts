@@ -143,7 +143,8 @@ async function objectProblem({ client }: Testbed): Promise<string | null> {
 
 function processProblem({ hosts }: Testbed, guestHost: string | null): string | null {
   for (const host of hosts) {
-    const others = host.processes().filter((pid) => pid !== host.daemon);
+    const own = [host.daemon, host.keepers()[0]];
+    const others = host.processes().filter((pid) => !own.includes(pid));
     const names = others.map((pid) => basename(readArguments(pid)[0] ?? '')).sort();
     const wanted =
       host.name === guestHost ? `guard, holdfast-linker ${vmName}, qemu-system-x86_64` : '';
