@@ -168,6 +168,25 @@ describe('the Debian package', () => {
     expect([0, daemon]).not.toContain(await beta.daemonPid());
   });
 
+  it('keeps its guest while the unit is restarted slowly, and when the daemon hangs', async () => {
+    const guests = survivor.guestPids();
+    for (const fault of [
+      'systemctl stop holdfast; sleep 10; systemctl start holdfast',
+      'systemctl kill --kill-whom=main --signal=STOP holdfast',
+    ]) {
+      const daemon = await survivor.daemonPid();
+      await survivor.sh(fault);
+      await eventually('another daemon runs', async () => {
+        return ![0, daemon].includes(await survivor.daemonPid());
+      });
+      await untilGuestWrites(survivor);
+      expect(survivor.guestPids()).toEqual(guests);
+    }
+    await survivor.sh('systemctl restart holdfast'); // ends the problem `daemon-crashed`
+    await untilHealthy(survivor);
+    expect(survivor.guestPids()).toEqual(guests);
+  });
+
   it('migrates its guest when the system shuts down, and not when only the unit stops', async () => {
     const guests = survivor.guestPids();
     await survivor.sh('systemctl restart holdfast-shutdown');
