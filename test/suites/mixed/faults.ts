@@ -77,9 +77,9 @@ const table = {
   },
   /** The guest reboots by itself. */
   panic: { errors: [], boots: true, inject: (testbed) => panic(testbed, 'panic') },
-  /** Only a kill brings the guest back. */
+  /** Only a kill brings the guest back. An operation may see QEMU's monitor close before it learns of that kill. */
   panicAndStay: {
-    errors: ['not-running', 'migration-failed'],
+    errors: ['not-running', 'unreachable', 'migration-failed'],
     boots: true,
     inject: (testbed) => panic(testbed, 'panicAndStay'),
   },
