@@ -6,11 +6,12 @@ import type { RealCluster } from '../../e2e/support/real-cluster.ts';
 
 const patienceMs = 120_000;
 
-/** Its sockets show that it has connected to the capture. */
+/** A socket beside its standard streams and its channel to the daemon shows that it has connected to the capture. */
 function isReading(pid: string): boolean {
   try {
     if (!readFileSync(`/proc/${pid}/cmdline`).includes('backup-worker')) return false;
-    const files = readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`));
+    const descriptors = readdirSync(`/proc/${pid}/fd`).filter((fd) => Number(fd) > 2);
+    const files = descriptors.map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`));
     return files.filter((file) => file.startsWith('socket:')).length > 1;
   } catch {
     return false; // it has exited, or closed a file
