@@ -12,7 +12,7 @@ const pollMs = 25;
 
 export class StartOrder {
   readonly #guestsServed = new Deferred<void>();
-  /** Resolves when the rest of the start may go on. */
+  /** Resolves when the adopted guests have their leases and disks, or the wait for that has ended. */
   readonly guestsServed = this.#guestsServed.promise;
 
   /** Call this when the host has started. */
@@ -22,7 +22,7 @@ export class StartOrder {
     this.goOn();
   }
 
-  /** Waits no longer. A host that stops needs its files. */
+  /** Ends the wait for the guests. Also call this before the host stops, which would otherwise wait for its history. */
   goOn(): void {
     this.#guestsServed.resolve();
   }

@@ -22,7 +22,7 @@ export const runRecordName = '.last-run';
 /** How long a crash or a stall stays in the status. */
 export const faultShownForMs = 3_600_000;
 
-/** Completes "The daemon". */
+/** How the daemon has ended, as the rest of a sentence that begins with "The daemon". */
 export function crashText({ cause, message, place, silentMs }: Crash): string {
   const detail = message === undefined ? '' : `: ${message}`;
   if (cause === 'error')
