@@ -153,6 +153,11 @@ export class LabHost {
     return found;
   }
 
+  /** All devices that have a file system of their own. */
+  get devices(): readonly LabDevice[] {
+    return [...this.#devices.values()];
+  }
+
   /** Puts an empty device in the place of a further one that failed. */
   async replaceDevice(name: string): Promise<void> {
     await this.device(name).install();

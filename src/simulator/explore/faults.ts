@@ -8,6 +8,7 @@ import type { OnDevice } from '../../scenario/steps/stage.ts';
 import type { Ledger } from '../checkers/ledger.ts';
 import { Replicas } from '../checkers/storage/replicas.ts';
 import { apply } from '../run/steps.ts';
+import type { VirtualDisk } from '../world/disk/disk.ts';
 import { stampAt } from '../world/guest/disk-truth.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import { type Machine, type Observer } from '../world/machine.ts';
@@ -72,10 +73,19 @@ export class Faults implements Observer {
   }
 
   apply(step: StepKind, struckAt: FaultPoint['point'] | null = null): void {
-    const admitted = this.#budget.admit(step);
+    const admitted = this.#budget.admit(this.#aimed(step));
     if (admitted === null) return;
     this.done.push({ atMs: this.#world.nowMs(), step: admitted, struckAt });
     void apply(this.#world, admitted, this.#vms);
+  }
+
+  /** Damage to a host's replicas goes to the drive that has most of them, which a plan cannot know. */
+  #aimed(step: StepKind): StepKind {
+    if (step.kind !== 'corruptDisk' && step.kind !== 'damageReplica') return step;
+    const { disk, devices } = this.#world.machine(step.host);
+    if (step.device !== undefined || replicasOn(disk) > 0) return step;
+    const [most] = devices.toSorted((a, b) => replicasOn(b.disk) - replicasOn(a.disk));
+    return most === undefined ? step : { ...step, device: most.name };
   }
 
   guestChanged(_machine: Machine, { vm, name }: VirtualGuest): void {
@@ -146,4 +156,8 @@ export class Faults implements Observer {
     const { vm, from, to } = point;
     return { vm: this.#names.get(vm) ?? vm, from, to };
   }
+}
+
+function replicasOn({ files }: VirtualDisk): number {
+  return [...files.keys()].filter((file) => Replicas.componentOf(file)).length;
 }

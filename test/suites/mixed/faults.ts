@@ -69,7 +69,8 @@ const table = {
   fill: {
     errors: ['disk-full', 'no-capacity', 'policy-unsatisfiable', 'migration-failed'],
     async inject({ hosts }, host, random) {
-      const devices = (random.chance(0.5) ? hosts : [host]).map((one) => one.device());
+      const all = (random.chance(0.5) ? hosts : [host]).flatMap((one) => one.devices);
+      const devices = random.chance(0.5) ? all : all.filter(() => random.chance(0.5));
       await Promise.all(devices.map((device) => device.fill()));
       await sleep(1000 + random.below(4000));
       await Promise.all(devices.map((device) => device.free()));

@@ -313,13 +313,14 @@ const table = {
       });
     },
   },
-  /** Of a device with a replica of the VM. Each host has one device, so the replicas move to the third host. */
+  /** Of a device with a replica of the VM. The replicas move to another device of their host. */
   drainDevice: {
     weight: 2,
     needsAllHosts: true,
     async run({ client, testbed, random, vm }) {
       const components = vm.objects.flatMap((object) => object.components);
-      const target = { host: random.pick(components).host, device: 'main' };
+      const { host, device } = random.pick(components);
+      const target = { host, device: device ?? 'main' };
       await client.call('PUT /v1/hosts/:host/devices/:device/drain', {
         ...target,
         body: { force: true },

@@ -153,16 +153,15 @@ function processProblem({ hosts }: Testbed, guestHost: string | null): string | 
   return null;
 }
 
-/** On its device, and in deleted files that its daemon keeps open. */
+/** On its devices, and in deleted files that its daemon keeps open. */
 export function usedBytes(host: LabHost): number {
-  const { blocks, bfree, bsize } = statfsSync(host.device().place);
+  const onDevices = host.devices
+    .map(({ place }) => statfsSync(place))
+    .reduce((sum, { blocks, bfree, bsize }) => sum + (blocks - bfree) * bsize, 0);
   const descriptors = `/proc/${host.daemon}/fd`;
   return readdirSync(descriptors)
     .map((name) => statSync(`${descriptors}/${name}`, { throwIfNoEntry: false }))
-    .reduce(
-      (sum, file) => sum + (file?.nlink === 0 ? 512 * file.blocks : 0),
-      (blocks - bfree) * bsize,
-    );
+    .reduce((sum, file) => sum + (file?.nlink === 0 ? 512 * file.blocks : 0), onDevices);
 }
 
 /** Removes the VM. `before` is what each host has used before the guest's first write. */

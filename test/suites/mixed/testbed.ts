@@ -1,4 +1,4 @@
-// The lab of one sequence: three real daemons, each on a device of its own, and the VM that all operations are about.
+// The lab of one sequence: three real daemons, each with a system drive and two data drives, and the VM that all operations are about.
 
 import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,9 +34,15 @@ export const patienceMs = 480_000;
 /** The guest always has a request under way. The limit keeps it from taking a whole core. */
 export const usualIops = 20;
 
+const hostOf = (name: string, ...sizesGiB: number[]): string => {
+  const drives = sizesGiB.map((size, at) => `{name: d${at + 1}, class: fast, diskGiB: ${size}}`);
+  return `{name: ${name}, devices: [${drives.join(', ')}]}`;
+};
+
 /** The steps never run. They make the lab give each host a file system that can fill up and lose unsynced data. */
 const scenario = readScenario(`{name: Mixed operations, duration: 1s, vms: [],
-  cluster: {hosts: 3, options: {leaseDuration: ${leaseMs}ms, suspectAfter: 4s, failAfter: 6s, componentTimeout: 4s,
+  cluster: {hosts: [${hostOf('h1', 12, 24)}, ${hostOf('h2', 16, 30)}, ${hostOf('h3', 24, 8)}],
+    options: {leaseDuration: ${leaseMs}ms, suspectAfter: 4s, failAfter: 6s, componentTimeout: 4s,
     guestSilentAfter: 6s, guestHungAfter: 17s}},
   steps: [{at: 0s, fillDisk: h1}, {at: 0s, fillDisk: h2}, {at: 0s, fillDisk: h3}]}`);
 

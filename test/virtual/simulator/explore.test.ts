@@ -12,7 +12,9 @@ import { timings, timingsProblem } from '../../../src/model/limits.ts';
 import { hostsNeeded } from '../../../src/model/policy.ts';
 import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
+import type { ScenarioHost } from '../../../src/scenario/scenario.ts';
 import { writeScenario } from '../../../src/scenario/write.ts';
+import { drawDevices } from '../../../src/simulator/explore/draw/faults/devices.ts';
 import {
   operatedPlanOf,
   planOf,
@@ -79,12 +81,12 @@ describe('a run', () => {
       ['leaves a VM behind a dead uplink when no host has room', 4066],
     ]),
   )('that %s finds nothing', async (_what, seed) => {
-    const { run } = await story(planOf(seed));
+    const { run } = await story(planOf(seed, drawDevices));
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
   it('accepts a lock transfer whose voters never return', async () => {
-    const plan = planOf(197661557);
+    const plan = planOf(197661557, drawDevices);
     const { run, lines } = await story(plan);
     expect(plan.abandoned).toEqual(expect.arrayContaining(['h1', 'h2']));
     expect(lines.join('\n')).toMatch(/h7 reaches migration.sent[^]*vm2: running -> paused/);
@@ -178,6 +180,15 @@ describe('a plan', () => {
       expect(some.length).toBeGreaterThan(0);
       expect(some.length).toBeLessThan(all.length / 2);
     }
+  });
+
+  it('mostly has a small system drive and several data drives of different sizes', () => {
+    const all = Array.from({ length: 60 }, (_, seed) => planOf(seed).scenario.cluster.hosts);
+    const isServer = ({ diskBytes, devices = [] }: ScenarioHost) =>
+      new Set(devices.map((one) => one.diskBytes)).size > 1 &&
+      devices.every((one) => one.diskBytes > diskBytes);
+    expect(all.filter((hosts) => hosts.some(isServer)).length).toBeGreaterThan(40);
+    expect(all.some((hosts) => hosts.every(({ devices }) => devices === undefined))).toBe(true);
   });
 
   it('leaves kinds of faults out, and has all of them over many seeds', () => {

@@ -5,13 +5,15 @@ import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { extended, type Plan } from '../plan.ts';
 import { devicesOf, drawTime, drawVia } from './choices.ts';
+import { areServers } from './faults/devices.ts';
 
-/** Adds these to half of the plans that have data devices, and to a few others. */
+/** Adds these to many of the plans that have data devices, and to a few others. */
 export function withDrains(random: SeededRandom, plan: Plan): Plan {
   const { scenario } = plan;
   const { hosts } = scenario.cluster;
   const pooled = hosts.filter(({ devices }) => devices !== undefined);
-  if (!random.chance(pooled.length > 0 ? 0.5 : 0.1)) return plan;
+  const share = areServers(hosts) ? 0.3 : 0.5;
+  if (!random.chance(pooled.length > 0 ? share : 0.1)) return plan;
   const full = pooled.length > 0 ? pooled : hosts.filter(({ kind }) => kind === 'full');
   const steps: Step[] = [];
   for (let index = random.pick([1, 2, 4]); index > 0; index--) {

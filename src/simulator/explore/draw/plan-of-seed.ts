@@ -27,7 +27,13 @@ import { drawExports } from './exports.ts';
 import { drawErrors, drawFaults, drawHangs, drawImages, drawRot } from './faults/basic.ts';
 import { withWrongClocks } from './faults/clocks.ts';
 import { withDamagedReplica, withDamagedVotes } from './faults/damaged-files.ts';
-import { drawClasses, drawDeviceFaults, drawDevices } from './faults/devices.ts';
+import {
+  type DrawDrives,
+  drawClasses,
+  drawDeviceFaults,
+  drawDevices,
+  drawServers,
+} from './faults/devices.ts';
 import { drawFaultPoints, drawFaultPointsAtRequests } from './faults/fault-points.ts';
 import { withGuestSystems } from './faults/guest-systems.ts';
 import { withLinkFaults, withSecondPath } from './faults/links.ts';
@@ -50,9 +56,9 @@ import { withSnapshots } from './snapshots.ts';
 import { withWorkers } from './workers.ts';
 
 /** The same seed gives the same plan. Each part draws from a stream of its own. */
-export function planOf(seed: number): Plan {
+export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   const random = new SeededRandom(`plan ${seed}`);
-  let plan = withNetworkChanges(random.stream('host networks'), operatedPlanOf(seed));
+  let plan = withNetworkChanges(random.stream('host networks'), operatedPlanOf(seed, drives));
   plan = withSecondPath(random.stream('second path'), plan);
   plan = withUplinkFaults(random.stream('uplinks'), plan);
   plan = withEncryption(random.stream('encryption'), plan);
@@ -67,20 +73,20 @@ export function planOf(seed: number): Plan {
   return withLiveRestore(random.stream('live restore'), plan);
 }
 
-/** The plan without changes of the hosts' networks, the second path, faults of uplinks, encryption, firewalls, device pools,
+/** The plan on hosts with few drives, without changes of the hosts' networks, the second path, faults of uplinks, encryption, firewalls, device pools,
  * damaged files, faults inside guests, conversions, qualifications, wrong clocks and live restores. */
-export function operatedPlanOf(seed: number): Plan {
+export function operatedPlanOf(seed: number, drives: DrawDrives = drawDevices): Plan {
   const random = new SeededRandom(`plan ${seed}`);
-  let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));
+  let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed, drives));
   plan = withSites(random.stream('sites'), plan);
   return withCapacityLimits(random.stream('capacity'), plan);
 }
 
 /** The plan on hosts that have ample memory and no sites, without balancing, admission control, restart limits or
  * the features of administration.ts. */
-export function roomyPlanOf(seed: number): Plan {
+export function roomyPlanOf(seed: number, drives: DrawDrives = drawDevices): Plan {
   const random = new SeededRandom(`plan ${seed}`);
-  let plan = drawBasicPlan(random, seed);
+  let plan = drawBasicPlan(random, seed, drives);
   plan = withPlannedRestarts(random.stream('planned restarts'), plan);
   plan = withWorkers(random.stream('workers'), plan);
   plan = withMaintenance(random.stream('operations'), plan);
@@ -93,9 +99,9 @@ export function roomyPlanOf(seed: number): Plan {
   return withLongTimes(random.stream('long times'), plan);
 }
 
-function drawBasicPlan(random: SeededRandom, seed: number): Plan {
+function drawBasicPlan(random: SeededRandom, seed: number, drives: DrawDrives): Plan {
   const drawn = drawCluster(random);
-  const cluster = { ...drawn, hosts: drawDevices(random.stream('devices'), drawn.hosts) };
+  const cluster = { ...drawn, hosts: drives(random.stream('devices'), drawn.hosts) };
   const plainVms = drawVms(random.stream('VMs'), cluster.hosts);
   const ruledVms = drawRules(random.stream('rules'), plainVms);
   const placedVms = drawClasses(random.stream('classes'), ruledVms, cluster.hosts);

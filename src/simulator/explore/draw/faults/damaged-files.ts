@@ -4,6 +4,7 @@ import type { Step } from '../../../../scenario/scenario.ts';
 import { voteDamages, voteFiles } from '../../../../scenario/steps/stage.ts';
 import type { SeededRandom } from '../../../world/random.ts';
 import { extended, type Plan } from '../../plan.ts';
+import { devicesOf } from '../choices.ts';
 
 /** A crash of a host follows in half of these, while the damaged one may be relearning its votes. */
 export function withDamagedVotes(random: SeededRandom, plan: Plan): Plan {
@@ -31,11 +32,13 @@ export function withDamagedVotes(random: SeededRandom, plan: Plan): Plan {
 export function withDamagedReplica(random: SeededRandom, plan: Plan): Plan {
   const { cluster, steps } = plan.scenario;
   if (steps.some(({ kind }) => kind === 'imageDisk') || !random.chance(0.3)) return plan;
-  const host = random.pick(cluster.hosts).name;
+  const victim = random.pick(cluster.hosts);
+  const host = victim.name;
   const atMs = 300 + random.below(Math.max(1, (steps[0]?.atMs ?? 5000) - 300));
   const [file, how] = [random.pick(['head', 'data', 'both'] as const), random.pick(voteDamages)];
+  const imageMs = random.below(atMs);
   return extended(plan, [
-    { atMs: random.below(atMs), kind: 'imageDisk', host },
+    ...devicesOf(victim).map((on): Step => ({ atMs: imageMs, kind: 'imageDisk', ...on })),
     { atMs, kind: 'damageReplica', host, file, how },
   ]);
 }
