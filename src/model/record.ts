@@ -176,6 +176,24 @@ export interface UpToDate {
   readonly version: number;
 }
 
+/** A component that holds only what another one, its *base*, misses. It is never read alone
+ * (docs/internals/protocols/partial-replicas.md). */
+export interface PartialReplica extends Component {
+  readonly stripe: number;
+  /** A component of the layout, or a retired one. */
+  readonly base: ComponentId;
+  /** Random. It marks the sectors that were overwritten with zeros. */
+  readonly salt: string;
+  /** Together with its base it has every flushed write. Absent: it is being filled, and protects nothing. */
+  readonly isComplete?: true;
+  /** A base with a lower version has gone back. */
+  readonly baseVersion?: number;
+  /** The base may have writes that no other replica has got, so its checksums must add up to this. */
+  readonly proof?: number;
+  /** The writer that `fence` names, or the one before it, may have sent writes to the base. */
+  readonly isBaseWritten?: true;
+}
+
 export interface DiskRecord extends RecordBase {
   readonly kind: 'disk';
   /** `disk0`, `disk1`, ... */
@@ -190,6 +208,8 @@ export interface DiskRecord extends RecordBase {
   readonly retired?: readonly RetiredReplica[];
   /** An opening for a client removes this list before its first I/O. From feature level 6. */
   readonly upToDate?: readonly UpToDate[];
+  /** At most one for each stripe. From feature level 6. */
+  readonly partials?: readonly PartialReplica[];
   /** The disk was larger than the free space when it was created, grown or rebuilt, and its later replicas may be too. */
   readonly overcommitted?: true;
   /** Its creator chose its hosts, so it is never rebalanced. From feature level 2. */
@@ -237,9 +257,19 @@ export function isSameStripe(a: PlacedComponent, b: PlacedComponent): boolean {
   return a.stripe === b.stripe && a.stripes === b.stripes && a.stripeBytes === b.stripeBytes;
 }
 
-/** The components whose files must be kept: those of both layouts, and the retired ones. */
+/** The components whose files must be kept: those of both layouts, the retired ones and the partial ones. */
 export function namedComponents(record: DiskRecord): Component[] {
-  return [...allComponents(record), ...(record.retired ?? [])];
+  return [...allComponents(record), ...(record.retired ?? []), ...(record.partials ?? [])];
+}
+
+/** The stripe's complete partial replica and its base, which together can replace the in-sync replicas. Null: it has none. */
+export function mergeablePair(
+  record: DiskRecord,
+  stripe: number,
+): readonly [partial: PartialReplica, base: Component] | null {
+  const partial = record.partials?.find((one) => one.stripe === stripe && one.isComplete);
+  const base = partial && namedComponents(record).find(({ id }) => id === partial.base);
+  return partial && base ? [partial, base] : null;
 }
 
 /** The components that may grow to their size: those of the layout and of the target layout. */
