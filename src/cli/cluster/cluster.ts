@@ -28,6 +28,7 @@ const parts: Parts = {
   migration: async () => (await import('../migration/migration-limits.ts')).addMigrationLimits,
   repair: async () => (await import('./repair.ts')).addRepair,
   balance: async () => (await import('../capacity/balance.ts')).addBalance,
+  moves: async () => (await import('./moves.ts')).addMoves,
   update: async () => (await import('./update.ts')).addUpdate,
   upgrade: async () => (await import('./upgrade.ts')).addUpgrade,
 };

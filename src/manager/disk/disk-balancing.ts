@@ -15,6 +15,7 @@ export function createDiskBalancing(context: HostContext) {
   }
 
   return {
+    moves: () => storage.replicaMoves(),
     status: () => balance(false),
     /** Resolves when the moves have begun. */
     apply: () => balance(true),

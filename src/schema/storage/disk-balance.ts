@@ -1,5 +1,7 @@
-// Schemas of the rebalancing of disks.
+// Schemas of the rebalancing of disks, and of the replicas that are moving.
 
+import { Type } from 'typebox';
+import { type MoveReason, moveReasons } from '../../model/storage/move-reasons.ts';
 import {
   boolean,
   closed,
@@ -7,6 +9,7 @@ import {
   field,
   type Infer,
   integer,
+  integerOrNull,
   objects,
   text,
   textOrNull,
@@ -28,8 +31,25 @@ export const DiskBalanceSchema = closed({
   isAutomatic: boolean('Whether automatic balancing of disks is on.'),
 });
 
+export const ReplicaMovesSchema = closed({
+  moves: objects('The replicas that are being copied to another place. Rebuilds are not listed.', {
+    vm: text('Id of the VM or the library image.'),
+    name: text('Its name.'),
+    disk: text('The disk, or the layer of a snapshot.'),
+    from: textOrNull('The host that the replica leaves; null if that is decided after the copy.'),
+    fromDevices: texts('Its devices there.'),
+    to: text('The host that it moves to. It may be the same.'),
+    toDevices: texts('Its devices there.'),
+    bytesDone: integerOrNull('What has been copied; null while nothing is being copied.'),
+    bytesTotal: integerOrNull('An estimate of all that is to be copied; null if there is none.'),
+    secondsLeft: integerOrNull('At the present rate; null if that is not known.'),
+    reason: field(Type.Enum(Object.keys(moveReasons) as MoveReason[]), 'Why the replica moves.'),
+  }),
+});
+
 export const AutoDiskBalancingSchema = closed({
   disks: field(Flag, 'Whether the cluster balances disks by itself.'),
 });
 
 export type DiskBalanceReply = Infer<typeof DiskBalanceSchema>;
+export type ReplicaMoveReply = Infer<typeof ReplicaMovesSchema>['moves'][number];

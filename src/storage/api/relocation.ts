@@ -2,6 +2,7 @@
 // adds a replica and removes the old one when the new one is in sync, so it never lowers redundancy.
 
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
+import type { MoveReason } from '../../model/storage/move-reasons.ts';
 
 /** One replica's relocation to another host, or to another device of its host. */
 export type ReplicaRelocation = {
@@ -12,6 +13,25 @@ export type ReplicaRelocation = {
   readonly fromDevices: readonly string[];
   readonly to: HostId;
   readonly toDevices: readonly string[];
+};
+
+/** A replica that is being copied to another place. */
+export type ReplicaMoving = {
+  readonly vm: VmId;
+  /** Of the VM or the image. */
+  readonly name: string;
+  /** `disk0`. */
+  readonly disk: string;
+  /** Null: the replica that leaves is chosen when the copy is complete. */
+  readonly from: HostId | null;
+  readonly fromDevices: readonly string[];
+  readonly to: HostId;
+  readonly toDevices: readonly string[];
+  /** Null: nothing is being copied at the moment. */
+  readonly bytesDone: number | null;
+  readonly bytesTotal: number | null;
+  readonly secondsLeft: number | null;
+  readonly reason: MoveReason;
 };
 
 export type DiskBalance = {
@@ -59,6 +79,8 @@ export interface StorageRelocation {
   stuckUnencrypted(): Promise<StuckObject[]>;
   /** What the requirement of encryption excludes, as a clause; null if nothing. */
   exclusionText(): string | null;
+  /** For any reason, by the names of the VMs. Rebuilds are not listed. */
+  replicaMoves(): Promise<ReplicaMoving[]>;
   /** Plans relocations that even out the devices. With `apply`, also begins to carry them out, one at a time. */
   balanceDisks(request: BalanceRequest): Promise<DiskBalance>;
 }

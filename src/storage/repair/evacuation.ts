@@ -3,6 +3,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import { type Component, components, type DiskRecord } from '../../model/record.ts';
+import type { MoveReason } from '../../model/storage/move-reasons.ts';
 import type { DeviceReport } from '../devices/report.ts';
 import { isMuchFaster } from '../devices/slow-devices.ts';
 import { devicesAt, type ReplicaShape, shapeOf } from '../placement/offers.ts';
@@ -22,7 +23,7 @@ type Place = ReturnType<typeof placeAnother>;
 
 /** `why` is absent for a slow device. The other reasons come from moves/relocations.ts. */
 export type Evacuation = {
-  readonly why?: 'maintenance' | 'drain' | 'encryption' | 'balance' | 'locality';
+  readonly why?: MoveReason;
 } /** Add a mirror, on another host unless a device is drained. The slow one is removed when that is complete. */ & (
   | { readonly by: 'mirror'; readonly from: HostId; readonly to: Place }
   /** Only the replica's own host has a faster device. Two mirrors must not share a host, so a whole layout is built on

@@ -4,6 +4,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Component, DiskRecord, NamespaceRecord, Voter } from '../../model/record.ts';
+import { moveReasons } from '../../model/storage/move-reasons.ts';
 import type { Log } from '../../ports/log.ts';
 import type { LayoutAction, LayoutChange } from './layout-change.ts';
 import type { RepairStep } from './plan.ts';
@@ -57,14 +58,6 @@ export function objectName(record: RepairableRecord, vm: NamespaceRecord): strin
   return record.kind === 'disk' ? `${vm.name}/${record.name}` : vm.name;
 }
 
-const purposes = {
-  maintenance: 'for maintenance',
-  drain: 'to drain a device',
-  encryption: 'because the cluster requires encrypted devices',
-  balance: 'to balance the devices',
-  locality: 'where the VM runs',
-} as const;
-
 async function changeLayout(
   context: StepContext,
   record: DiskRecord,
@@ -79,7 +72,7 @@ async function changeLayout(
   const { plan } = action;
   const to = plan.by === 'mirror' && plan.to.host !== plan.from ? plan.to.host : 'another device';
   if (plan.why !== undefined) {
-    const text = `Moving a replica of ${objectName(record, vm)} from ${plan.from} to ${to}, ${purposes[plan.why]}`;
+    const text = `Moving a replica of ${objectName(record, vm)} from ${plan.from} to ${to}, ${moveReasons[plan.why]}`;
     return context.emit('storage.moving', text, vm);
   }
   context.emit(
@@ -139,7 +132,7 @@ async function changeVoters(
   const hosts = hostsOf(voters).join(', ');
   const isExcluded = record.voters.some(({ host }) => context.exclusions.now.hosts.has(host));
   const why = context.relocations.hasLeavingVoter(record)
-    ? purposes[isExcluded ? 'encryption' : 'maintenance']
+    ? moveReasons[isExcluded ? 'encryption' : 'maintenance']
     : 'as its policy requires';
   context.log.info(`changing the voters of ${objectName(record, vm)} to ${hosts}, ${why}`);
 }

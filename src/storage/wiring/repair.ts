@@ -20,6 +20,7 @@ import { Relocations } from '../repair/relocation/relocations.ts';
 import { createRelocation } from '../repair/relocation/requests.ts';
 import { Repair } from '../repair/repair.ts';
 import { Retirement } from '../repair/retired/retirement.ts';
+import type { Target } from '../repair/targets.ts';
 import { createVoterChange } from '../repair/voter-change.ts';
 import type { WithVmObjects } from './vm-objects.ts';
 
@@ -46,6 +47,8 @@ export function addRepair(parts: WithVmObjects) {
     peer: typedPeer<RelocationMessages>(peer),
     log: log.child('balance'),
     members: parts.memberHosts,
+    deviceOf: (device) => reportOn(parts, device),
+    progressOf: (disk) => parts.resyncReports.of(disk),
     workingHosts: () => hostViews.workingHosts(),
     settings: options.settings,
   });
@@ -135,6 +138,12 @@ function wireDrains(
   };
 }
 
+/** Null: the device's host is unreachable, or does not report it. */
+function reportOn({ heartbeats }: WithVmObjects, { host, store }: Target) {
+  const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;
+  return report === undefined ? null : deviceWith(report, store);
+}
+
 /** What repair and relocation believe about the cluster. */
 function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
   const { options, clock, directory, absence, sites, hostViews, deviceBackoff, failingReplicas } =
@@ -189,10 +198,7 @@ function wireRepair(
       placementHosts,
       hostsAsTheyAre: () => parts.hostViews.placementHosts(),
       openDisk: (record) => disks.openDisk(record),
-      deviceOf({ host, store }) {
-        const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;
-        return report === undefined ? null : deviceWith(report, store);
-      },
+      deviceOf: (device) => reportOn(parts, device),
       isAway: ({ host, store }) => !isReachable(host, store),
       isLost: ({ host, store }) => absence.isGone(host, store),
     }),

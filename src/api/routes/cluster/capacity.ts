@@ -13,6 +13,7 @@ import { ClusterModelSchema } from '../../../schema/cluster/model.ts';
 import {
   AutoDiskBalancingSchema,
   DiskBalanceSchema,
+  ReplicaMovesSchema,
 } from '../../../schema/storage/disk-balance.ts';
 import type { RouteTable } from '../route.ts';
 
@@ -91,5 +92,10 @@ export const capacityRoutes = {
       ifTrue: 'turn on automatic balancing of disks',
       ifFalse: 'turn off automatic balancing of disks',
     },
+  },
+  'GET /v1/cluster/replica-moves': {
+    role: 'viewer',
+    summary: 'List the replicas that are moving to other devices or hosts.',
+    reply: ReplicaMovesSchema,
   },
 } satisfies RouteTable;

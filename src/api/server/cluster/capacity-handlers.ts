@@ -22,6 +22,7 @@ export function capacityHandlers(manager: Manager): Handlers<typeof capacityRout
       await manager.capacity.balancing.setAutomatic(body.vms);
       return body;
     },
+    'GET /v1/cluster/replica-moves': async () => ({ moves: await manager.diskBalancing.moves() }),
     'GET /v1/cluster/balance/disks': () => manager.diskBalancing.status(),
     'POST /v1/cluster/balance/disks': async (_request, reply) => {
       const plan = await manager.diskBalancing.apply();

@@ -1,13 +1,15 @@
 // What the parts that request relocations of replicas share.
 
-import type { HostId } from '../../../model/ids.ts';
+import type { HostId, ObjectId } from '../../../model/ids.ts';
 import type { Timings } from '../../../model/limits.ts';
 import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import type { TypedPeer } from '../../../peer/typed-peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Jobs } from '../../../ports/jobs.ts';
 import type { Log } from '../../../ports/log.ts';
+import type { Progress } from '../../api/progress.ts';
 import type { PlacementHost } from '../../placement/placement.ts';
+import type { EvacuationView } from '../evacuation.ts';
 import type { ClusterView } from '../targets.ts';
 import type { RelocationMessages } from './messages.ts';
 
@@ -19,6 +21,8 @@ export interface RelocationContext extends ClusterView {
   readonly log: Log;
   /** See `HostViews.workingHosts`. */
   readonly workingHosts: () => PlacementHost[];
+  readonly deviceOf: EvacuationView['deviceOf'];
+  readonly progressOf: (disk: ObjectId) => Progress | null;
   readonly members: () => readonly HostId[];
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'> | undefined;
 }

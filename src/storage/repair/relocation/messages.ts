@@ -11,7 +11,8 @@ export type RelocationOrder = {
   readonly from: readonly ComponentId[];
   /** The device of each stripe. */
   readonly to: { readonly host: HostId; readonly stores: readonly StoreId[] };
-  readonly why: 'balance' | 'locality';
+  /** `filling` and `system-drive` are sent from feature level 6 on. */
+  readonly why: 'filling' | 'system-drive' | 'balance' | 'locality';
 };
 
 export interface RelocationMessages {
@@ -24,6 +25,8 @@ export interface RelocationMessages {
     null,
     readonly { readonly disk: ObjectId; readonly text: string }[]
   >;
+  /** The orders that the receiver is carrying out. Since release 0.7.0. */
+  'storage.orders': Message<null, readonly RelocationOrder[]>;
   /** Whether the receiver is still at it. */
   'storage.isMoving': Message<{ readonly disk: ObjectId }, boolean>;
 }

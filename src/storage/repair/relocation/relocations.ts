@@ -144,6 +144,10 @@ export class Relocations {
     return count > 0 && voters.some(({ host }) => this.losesVotes(host));
   }
 
+  orders(): RelocationOrder[] {
+    return [...this.#orders.keys()].flatMap((disk) => this.#orderFor(disk) ?? []);
+  }
+
   isOrdered(disk: ObjectId): boolean {
     return this.#orderFor(disk) !== null;
   }

@@ -25,6 +25,7 @@ import { Balancer } from './balancer.ts';
 import type { RelocationContext } from './context.ts';
 import { replicasOn } from './drain-report.ts';
 import { stuckUnencrypted } from './exclusion-report.ts';
+import { replicaMoves } from './move-report.ts';
 import { keepsSites, replicaShape, replicasOf } from './rules.ts';
 
 export function createRelocation(context: RelocationContext): {
@@ -33,6 +34,7 @@ export function createRelocation(context: RelocationContext): {
 } {
   const balancer = new Balancer(context);
   context.peer.serve('storage.failedMoves', () => context.relocations.failures());
+  context.peer.serve('storage.orders', () => context.relocations.orders());
   const api: StorageRelocation = {
     replicasOn: (store) => replicasOn(context, store),
     stuckUnencrypted: () => stuckUnencrypted(context),
@@ -41,6 +43,7 @@ export function createRelocation(context: RelocationContext): {
     gatherScratchDisks: (vm) => gatherScratchDisks(context, vm),
     dataOn: (host) => dataOn(context, host),
     evacuationProblem: (host) => evacuationProblem(context, host),
+    replicaMoves: () => replicaMoves(context),
     balanceDisks: (request) => balancer.request(request),
   };
   return { api, balancer };

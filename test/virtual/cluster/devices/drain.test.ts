@@ -71,6 +71,9 @@ function helpers(cluster: Cluster) {
       await cluster.wait(asked().deviceDrains.start('host-1', 'old'));
       await cluster.until(() => places().length > before, 5000, 5);
       expect((await status()).replicas).toMatchObject([{ state: 'moving', to: 'host-1' }]);
+      expect(await cluster.wait(asked().diskBalancing.moves())).toMatchObject([
+        { name: 'web', from: 'host-1', fromDevices: ['old'], to: 'host-1', reason: 'drain' },
+      ]);
     },
     /** Fails if a disk has fewer copies at some time than now. */
     async drained(host = 'host-1', device = 'old', checksCopies = true): Promise<void> {

@@ -1,0 +1,108 @@
+// The replicas that are being copied to another place, for status output. Any host can tell, from the records, the
+// writers' reports of progress, and the orders that it fetches from the writers.
+
+import type { HostId } from '../../../model/ids.ts';
+import { replicaCount } from '../../../model/policy.ts';
+import type { Component, DiskRecord, NamespaceRecord } from '../../../model/record.ts';
+import type { MoveReason } from '../../../model/storage/move-reasons.ts';
+import { flatMapOf, inSlices } from '../../../ports/slices.ts';
+import type { ReplicaMoving } from '../../api/relocation.ts';
+import { nameOf } from '../../devices/report.ts';
+import type { RelocationContext } from './context.ts';
+import type { RelocationOrder } from './messages.ts';
+import { type ReplicaAt, replicasOf } from './rules.ts';
+
+/** A status does not wait long for a host. Without its answer, the reason of its moves is `other`. */
+const answerWithinMs = 2000;
+
+interface Copy {
+  readonly leaving: ReplicaAt | undefined;
+  readonly arriving: ReplicaAt;
+  readonly reason: MoveReason;
+}
+
+export async function replicaMoves(context: RelocationContext): Promise<ReplicaMoving[]> {
+  const { clock, directory, peer } = context;
+  const moving = await inSlices(
+    clock,
+    flatMapOf(directory.entries(), ({ record }) => {
+      if (record.kind !== 'disk') return [];
+      const hasSpare = record.blueprint.mirrors.length > replicaCount(record.policy);
+      const vm = hasSpare || record.next !== undefined ? directory.namespace(record.vm) : null;
+      return vm === null ? [] : [{ record, vm }];
+    }),
+  );
+  const writers = new Set(moving.flatMap(({ vm }) => vm.lock.holder ?? []));
+  const ask = (host: HostId) => peer.ask(host, 'storage.orders', null, answerWithinMs);
+  const orders = (await Promise.all([...writers].map((host) => ask(host).catch(() => [])))).flat();
+  return moving
+    .flatMap(({ record, vm }) => {
+      const order = orders.find(({ disk }) => disk === record.id);
+      return described(context, record, vm, copiesOf(context, record, order));
+    })
+    .sort((a, b) => a.name.localeCompare(b.name) || a.disk.localeCompare(b.disk));
+}
+
+function copiesOf(context: RelocationContext, record: DiskRecord, order?: RelocationOrder): Copy[] {
+  const replicas = replicasOf(record);
+  const reasonFor = (replica: ReplicaAt) =>
+    replica.stripes.map((one) => reasonToLeave(context, one, order)).find(Boolean);
+  if (record.next !== undefined) {
+    const built = replicasOf({ ...record, blueprint: record.next });
+    const givenUp = replicas.filter(({ host }) => built.every((one) => one.host !== host));
+    const reason = replicas.map(reasonFor).find(Boolean) ?? 'layout';
+    return built.map((arriving) => {
+      const leaving = replicas.find(({ host }) => host === arriving.host) ?? givenUp.shift();
+      return { leaving, arriving, reason };
+    });
+  }
+  // A new mirror is appended. It is listed until the old one has gone, unless the policy has merely been lowered.
+  const arriving = replicas.at(-1) as ReplicaAt;
+  const candidates = replicas.slice(0, -1);
+  const leaving =
+    candidates.find(({ host }) => host === arriving.host) ?? candidates.find(reasonFor);
+  const isWhole = arriving.stripes.every(({ id }) => record.inSync.includes(id));
+  if (leaving === undefined && isWhole) return [];
+  return [{ leaving, arriving, reason: (leaving && reasonFor(leaving)) ?? 'other' }];
+}
+
+function reasonToLeave(
+  { relocations, exclusions, deviceOf }: RelocationContext,
+  component: Component,
+  order?: RelocationOrder,
+): MoveReason | undefined {
+  const { id, host, store } = component;
+  if (order?.from.includes(id) === true) return order.why;
+  if (relocations.isEvacuated(host)) return 'maintenance';
+  if (exclusions.now.stores.has(store)) return 'encryption';
+  if (relocations.isDrained(store)) return 'drain';
+  return deviceOf(component)?.slow === 'evacuate' ? 'slow-device' : undefined;
+}
+
+function described(
+  { deviceOf, progressOf }: RelocationContext,
+  record: DiskRecord,
+  vm: NamespaceRecord,
+  copies: readonly Copy[],
+): ReplicaMoving[] {
+  const progress = progressOf(record.id);
+  const isKnown = progress !== null && progress.isEstimating !== true;
+  const nameOn = (one: Component): string => {
+    const device = deviceOf(one);
+    return device === null ? one.store : nameOf(device);
+  };
+  const devicesOf = (replica?: ReplicaAt) => [...new Set(replica?.stripes.map(nameOn))];
+  return copies.map(({ leaving, arriving, reason }) => ({
+    vm: vm.vm,
+    name: vm.name,
+    disk: record.name,
+    from: leaving?.host ?? null,
+    fromDevices: devicesOf(leaving),
+    to: arriving.host,
+    toDevices: devicesOf(arriving),
+    bytesDone: progress?.bytesDone ?? null,
+    bytesTotal: isKnown ? progress.bytesDone + progress.bytesLeft : null,
+    secondsLeft: progress?.secondsLeft ?? null,
+    reason,
+  }));
+}
