@@ -60,9 +60,9 @@ export const replicaBugs: readonly PlantedBug[] = [
   {
     name: 'proof: a checkpoint frees the log without a sync',
     why: 'a power cut takes the pages that the log no longer has',
-    file: 'storage/component/table/logged-table.ts',
-    find: '      await this.#sync();\n    }\n    await this.vouching',
-    replace: '    }\n    await this.vouching',
+    file: 'storage/component/table/checkpoint.ts',
+    find: 'if (this.#synced < this.#written) await steps.sync();',
+    replace: '',
     ...ofChain('checkpoint frees'),
   },
   {

@@ -1,6 +1,6 @@
 // The checksum table of format 2. A flush appends the changed entries to a log, before its single sync. Two things happen in
 // the background. *Vouching* stores the summary and the log's position in the `.head` file, so that a log which has become
-// shorter is noticed. A *checkpoint* applies a full segment to the table, and so frees it.
+// shorter is noticed. A *checkpoint* applies a full segment to the table, and so frees it (`checkpoint.ts`).
 // docs/internals/protocols/checksums.md, "The chain of checksums".
 
 import { InFlight } from '../../../model/primitives/in-flight.ts';
@@ -12,6 +12,7 @@ import type { Versions } from '../../block/messages.ts';
 import type { ComponentHeader } from '../header.ts';
 import { ownerOf } from '../layout.ts';
 import type { LogPosition, Proof, ProvenMeta } from '../meta.ts';
+import { Checkpoint } from './checkpoint.ts';
 import { digestIn, encodeRecord, encodeSection, pageOf, recordHeaderWords } from './log-record.ts';
 import { LoggedChanges } from './logged-changes.ts';
 import { enterDigests, isBefore, nextSegment, segmentOffset } from './replay.ts';
@@ -19,8 +20,6 @@ import type { OnDamagedPage, StoredPages } from './stored-pages.ts';
 import type { Summary } from './summary.ts';
 import type { ChecksumTable, PageChange, PageRead } from './table.ts';
 
-/** A checkpoint syncs after so many pages, because a guest's flush waits for all that is unsynced in the file. */
-const pagesPerSync = 128;
 /** An idle component keeps no more than this in memory. */
 const maxWhenIdle = { pages: 256, bytes: 64 * 1024 };
 
@@ -51,8 +50,8 @@ export class LoggedTable implements ChecksumTable {
   durable: { readonly end: LogPosition; readonly version: number };
   readonly #parts: LoggedTableParts;
   readonly #owner: number;
-  /** The segment that awaits its checkpoint, if any, and the one that is being filled. */
-  #sealed: LoggedChanges | null;
+  /** The segment that awaits the end of its checkpoint, if any, and the one that is being filled. */
+  #sealed: { readonly changes: LoggedChanges; readonly checkpoint: Checkpoint } | null;
   #current: LoggedChanges;
   /** Behind the last record. */
   #end: LogPosition;
@@ -62,9 +61,6 @@ export class LoggedTable implements ChecksumTable {
   #wantedVersion: number;
   #confirmed: number;
   #isAppending = false;
-  #checkpointing: Promise<void> | null = null;
-  /** A checkpoint that was interrupted or has failed begins again when the log has reached this offset. */
-  #resumeAtOffset = 0;
   readonly #inFlight = new InFlight();
   #isClosed = false;
 
@@ -73,7 +69,8 @@ export class LoggedTable implements ChecksumTable {
     this.#parts = parts;
     this.#owner = ownerOf(this.#meta.component);
     this.summary = state.summary;
-    this.#sealed = changes.at(-2) ?? null;
+    const sealed = changes.at(-2);
+    this.#sealed = sealed ? { changes: sealed, checkpoint: this.#checkpointOf(sealed) } : null;
     this.#current = changes.at(-1) as LoggedChanges;
     this.#currentStart = state.lastStart;
     this.#end = end;
@@ -98,19 +95,20 @@ export class LoggedTable implements ChecksumTable {
 
   read(index: number, entries: Uint32Array, done: PageRead): void {
     const { pages, onDamage } = this.#parts;
-    const changes = this.#sealed === null ? [this.#current] : [this.#sealed, this.#current];
+    const changes = this.#sealed === null ? [this.#current] : [this.#sealed.changes, this.#current];
     pages.read({ index, entries, digest: this.summary.get(index) }, changes, onDamage, done);
   }
 
   write(changes: readonly PageChange[], done: Done): void {
     if (changes.length === 0 && !this.hasNews) return done(null);
-    if (this.#sealed !== null && this.#next.offset >= this.#resumeAtOffset) this.#beginCheckpoint();
     this.#append(changes.map(encodeSection), this.#wantedVersion, done);
   }
 
   syncing(): () => void {
     const covered = { end: this.#end, version: this.#version };
+    const pagesSynced = this.#sealed?.checkpoint.syncing();
     return () => {
+      pagesSynced?.();
       if (!isBefore(covered.end, this.durable.end)) this.durable = covered;
     };
   }
@@ -133,7 +131,7 @@ export class LoggedTable implements ChecksumTable {
     const isLarge =
       this.#current.pageCount > maxWhenIdle.pages || this.#next.offset > maxWhenIdle.bytes;
     if (isLarge && this.#sealed === null && !this.#isAppending) this.#seal();
-    else if (this.#sealed !== null) this.#beginCheckpoint();
+    this.#sealed?.checkpoint.finish().catch(() => undefined);
   }
 
   close(): Promise<void> {
@@ -150,25 +148,39 @@ export class LoggedTable implements ChecksumTable {
     return isBefore(this.#end, this.#currentStart) ? this.#currentStart : this.#end;
   }
 
-  /** Only the last record has the new version, because that vouches for all of the sections. */
+  /** Writes as many records as the sections need. Only the last has the new version, because that vouches for all of them. */
   #append(sections: readonly Uint32Array[], version: number, done: Done): void {
-    const { data, crc32, header, marksSequence } = this.#parts;
-    let roomWords = (this.#meta.log.segmentBytes - this.#next.offset) / 4 - recordHeaderWords;
-    if (roomWords < (sections[0]?.length ?? 0)) {
+    const { offset } = this.#next;
+    const { segmentBytes } = this.#meta.log;
+    let end = offset + 4 * recordHeaderWords;
+    if (end + (sections[0]?.byteLength ?? 0) > segmentBytes) {
       const again = (): void => this.#append(sections, version, done);
-      if (this.#sealed !== null) return void this.#checkpoint().then(again, done);
+      if (this.#sealed !== null) return void this.#sealed.checkpoint.finish().then(again, done);
       this.#seal();
       return again();
     }
-    let { root } = this.summary;
     let count = 0;
-    for (const section of sections) {
-      roomWords -= section.length;
-      if (roomWords < 0) break;
-      root = updated(root, pageOf(section), this.summary.get(pageOf(section)), digestIn(section));
+    for (const { byteLength } of sections) {
+      if (end + byteLength > segmentBytes) break;
+      end += byteLength;
       count += 1;
     }
     const isLast = count === sections.length;
+    const write = (): void =>
+      this.#writeRecord(sections.slice(0, count), isLast ? version : this.#version, (error) => {
+        if (error !== null || isLast) done(error);
+        else this.#append(sections.slice(count), version, done);
+      });
+    this.#isAppending = true;
+    if (this.#sealed === null) write();
+    else this.#sealed.checkpoint.makeWay(offset, end, write);
+  }
+
+  #writeRecord(sections: readonly Uint32Array[], version: number, done: Done): void {
+    const { data, crc32, header, marksSequence } = this.#parts;
+    let { root } = this.summary;
+    for (const section of sections)
+      root = updated(root, pageOf(section), this.summary.get(pageOf(section)), digestIn(section));
     const { generation, offset, link } = this.#next;
     const fields = {
       owner: this.#owner,
@@ -177,11 +189,10 @@ export class LoggedTable implements ChecksumTable {
       headSequence: header.sequence,
       marksSequence: marksSequence(),
       root,
-      version: isLast ? version : this.#version,
+      version,
       confirmed: this.#confirmed,
     };
-    const { words, crc } = encodeRecord(fields, sections.slice(0, count), crc32);
-    this.#isAppending = true;
+    const { words, crc } = encodeRecord(fields, sections, crc32);
     data.write(segmentOffset(this.#meta, generation) + offset, [bytesOf(words)], (error) => {
       this.#isAppending = false;
       if (error !== null) return done(error);
@@ -189,47 +200,33 @@ export class LoggedTable implements ChecksumTable {
       this.#current.add(logged);
       enterDigests(this.summary, logged);
       this.#end = { generation, offset: offset + words.byteLength, link: crc };
-      this.#version = fields.version;
-      if (isLast) done(null);
-      else this.#append(sections.slice(count), version, done);
+      this.#version = version;
+      done(null);
     });
   }
 
   #seal(): void {
-    this.#sealed = this.#current;
+    this.#sealed = { changes: this.#current, checkpoint: this.#checkpointOf(this.#current) };
     this.#current = new LoggedChanges();
     this.#currentStart = nextSegment(this.#end);
-    this.#beginCheckpoint();
   }
 
-  #beginCheckpoint(): void {
-    this.#resumeAtOffset = this.#next.offset + this.#meta.log.segmentBytes / 8;
-    this.#checkpoint().catch(() => undefined);
-  }
-
-  #checkpoint(): Promise<void> {
-    this.#checkpointing ??= this.#applySealed().finally(() => {
-      this.#checkpointing = null;
-    });
-    return this.#checkpointing;
-  }
-
-  async #applySealed(): Promise<void> {
+  #checkpointOf(sealed: LoggedChanges): Checkpoint {
     const { pages } = this.#parts;
-    const sealed = this.#sealed as LoggedChanges;
-    // The table must never have an entry that a crash can take from the log.
-    await this.#makeDurable();
-    const indices = sealed.pages();
-    for (let from = 0; from < indices.length; from += pagesPerSync) {
-      const batch = indices.slice(from, from + pagesPerSync);
-      const images = await Promise.all(batch.map((index) => pages.unchecked(index, [sealed])));
-      await this.#step(() =>
-        allEnded(batch.map((index, at) => pages.write(index, images[at] as Uint32Array))),
-      );
-      await this.#sync();
-    }
-    await this.vouching.run(() => this.#vouch(this.#currentStart));
-    this.#sealed = null;
+    return new Checkpoint(sealed.pages(), this.#meta.log.segmentBytes, {
+      begin: () => this.#makeDurable(),
+      apply: async (batch) => {
+        const images = await Promise.all(batch.map((index) => pages.unchecked(index, [sealed])));
+        await this.#step(() =>
+          allEnded(batch.map((index, at) => pages.write(index, images[at] as Uint32Array))),
+        );
+      },
+      sync: () => this.#sync(),
+      end: async () => {
+        await this.vouching.run(() => this.#vouch(this.#currentStart));
+        this.#sealed = null;
+      },
+    });
   }
 
   async #vouch(newStart: LogPosition | null): Promise<void> {
