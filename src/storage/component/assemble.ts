@@ -98,7 +98,7 @@ async function assembleFrom(files: ComponentFiles, options: AssemblyOptions): Pr
   sums.unsettle(intent.unsynced());
   const inFlight = new InFlight();
   const failed = options.onFailedSync;
-  const syncs = new ComponentSyncs({ disk, header, data, intent, sums, inFlight, failed });
+  const syncs = new ComponentSyncs({ disk, header, data, intent, sums, inFlight, timeout, failed });
   const blocks = new CheckedBlocks(meta, data, reads, sums, syncs);
   return { header, data, intent, reads, table, logged, sums, badList, syncs, blocks, inFlight };
 }

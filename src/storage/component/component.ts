@@ -207,6 +207,10 @@ class Component implements OpenComponent {
     );
   }
 
+  admitWrite(isRepair: boolean, start: () => void): void {
+    this.syncs.writeBack.admit(isRepair, start);
+  }
+
   write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
     const { length } = bytes;
     const finish = this.beginWrite(token, offset, length, done);
@@ -220,7 +224,7 @@ class Component implements OpenComponent {
 
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void {
     const { unmap, fua } = options;
-    const finish = this.beginWrite(token, offset, length, done);
+    const finish = this.beginWrite(token, offset, length, done, unmap ? 0 : length);
     if (finish !== null) this.writePath.write({ offset, length, bytes: null, unmap, fua }, finish);
   }
 
@@ -351,6 +355,7 @@ class Component implements OpenComponent {
     const { header, data, table, intent } = this.parts;
     this.token = null;
     this.reservation.close();
+    syncs.writeBack.close();
     this.idleTimer?.cancel();
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
     this.blocks.isClosed = true;
@@ -400,7 +405,13 @@ class Component implements OpenComponent {
   }
 
   /** Admits a write and returns the function that completes it. Returns null if `done` has been called already. */
-  private beginWrite(token: string, offset: number, length: number, done: Done): WriteDone | null {
+  private beginWrite(
+    token: string,
+    offset: number,
+    length: number,
+    done: Done,
+    dataBytes = length,
+  ): WriteDone | null {
     const invalid = this.validate(token, offset, length);
     const unreported = this.unreportedErrors.get(offset);
     if (invalid !== null) done(invalid);
@@ -415,6 +426,7 @@ class Component implements OpenComponent {
       if (this.parts.badList.hasFound) this.listBadBlocks(offset, offset + length);
       this.inFlight.began();
       this.writes.began(range);
+      this.syncs.writeBack.began(dataBytes);
       return (error, translate = componentError) => {
         this.writes.ended(range);
         this.inFlight.ended();
@@ -425,6 +437,7 @@ class Component implements OpenComponent {
         }
         if (error?.kind === 'failed') this.syncs.doubt();
         done(error === null ? null : translate(error, this.parts.name));
+        this.syncs.writeBack.ended(dataBytes);
       };
     }
     return null;

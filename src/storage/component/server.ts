@@ -207,8 +207,8 @@ export class ComponentServer {
     component.flush(request.token, flushed, request.isLast);
   }
 
-  /** Starts a request when it is its turn on the device. Its token is checked only then, so a request that was queued
-   * before another writer fenced the component does not land afterwards. */
+  /** Starts a request when it is its turn on the device, and a write when its component has room. The token is checked
+   * only then, so a request that was queued before another writer fenced the component does not land afterwards. */
   private inTurn(
     { component: id, isRepair, sharePercent }: MayBeRepair & { readonly component: ComponentId },
     kind: RequestKind,
@@ -231,7 +231,12 @@ export class ComponentServer {
         reply.fail(asHoldfastError(thrown));
       }
     };
-    this.options.scheduler.enqueue(disk, flow, kind, bytes, reply.working, begin, sharePercent);
+    const admit = (ended: Ended): void => {
+      const component = kind === 'write' ? this.options.open.get(id) : undefined;
+      if (component === undefined) begin(ended);
+      else component.admitWrite(isRepair === true, () => begin(ended));
+    };
+    this.options.scheduler.enqueue(disk, flow, kind, bytes, reply.working, admit, sharePercent);
   }
 
   private reserve({ component: id, fence, ...growth }: ReserveComponent, reply: Reply): void {

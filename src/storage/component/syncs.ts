@@ -7,12 +7,10 @@ import type { InFlight } from '../../model/primitives/in-flight.ts';
 import { DiskError, type DiskFile, type Done, type LocalDisk } from '../../ports/disk.ts';
 import { beforeBatch } from '../../ports/disk-calls.ts';
 import type { BlockChecksums } from './block-checksums.ts';
+import type { ReadTimeout } from './block-reads.ts';
 import type { ComponentHeader } from './header.ts';
 import type { WriteIntent } from './intent/write-intent.ts';
-
-/** After this many bytes the component begins a sync that nobody has asked for. The next sync that a request waits for,
- * of any component on the device, then has less to write. */
-const maxUnsyncedBytes = 256 * 1024 * 1024;
+import { WriteBack } from './write-back.ts';
 
 interface Parts {
   readonly disk: LocalDisk;
@@ -22,6 +20,7 @@ interface Parts {
   readonly sums: BlockChecksums;
   /** Changes of the component, and syncs that nobody waits for. */
   readonly inFlight: InFlight;
+  readonly timeout: ReadTimeout | null;
   /** A sync has failed. */
   readonly failed: () => void;
 }
@@ -29,13 +28,13 @@ interface Parts {
 export class ComponentSyncs {
   /** A sync has failed, and the header does not say so yet. */
   isLossUnrecorded = false;
+  readonly writeBack: WriteBack;
   private readonly parts: Parts;
   private failedSyncs = 0;
   private isInDoubt = false;
   /** Counts writes. Whatever an earlier run may have left unsynced counts as one. */
   private writes: number;
   private syncedWrites = 0;
-  private unsyncedBytes = 0;
   /** Checksums are being written out to make room in their cache. */
   private isWritingOut = false;
   /** The FUA writes that share the next record of the log. */
@@ -44,24 +43,29 @@ export class ComponentSyncs {
   constructor(parts: Parts) {
     this.parts = parts;
     this.writes = parts.intent.unsynced().size > 0 ? 1 : 0;
+    this.writeBack = new WriteBack(parts.timeout, (ended) => this.syncInBackground(ended));
   }
 
   /** Call this for each write that has landed. */
-  wrote(bytes: number): void {
-    const { inFlight, sums } = this.parts;
+  wrote(offset: number, bytes: number): void {
     this.writes += 1;
-    this.unsyncedBytes += bytes;
-    const mustWriteOut = sums.isCrowding && !this.isWritingOut;
-    if (this.unsyncedBytes < maxUnsyncedBytes && !mustWriteOut) return;
-    inFlight.began();
-    // If this sync fails, the next request gets the error.
-    if (!mustWriteOut) return this.syncData(() => inFlight.ended());
+    this.writeBack.wrote(offset, bytes);
+    if (this.isWritingOut || !this.parts.sums.isCrowding) return;
     this.isWritingOut = true;
-    const ended = () => {
+    this.syncInBackground(() => {
       this.isWritingOut = false;
+    });
+  }
+
+  /** If this sync fails, the next request gets the error. */
+  private syncInBackground(done: () => void): void {
+    const { inFlight } = this.parts;
+    const ended = (): void => {
       inFlight.ended();
+      done();
     };
-    this.syncAll(ended, ended);
+    inFlight.began();
+    this.syncAll(() => this.syncData(ended), ended);
   }
 
   /** Stores which pieces were written, so that a resync or reconciliation after a restart costs no more than before. */
@@ -86,11 +90,11 @@ export class ComponentSyncs {
   /** Syncs the data, and those checksums that are written out. */
   syncData(done: Done): void {
     const { data, sums, intent, header, failed } = this.parts;
-    this.unsyncedBytes = 0;
+    const writtenBack = this.writeBack.syncing();
     const failedBefore = this.failedSyncs;
     const writesBefore = this.writes;
     const landed = sums.syncing();
-    data.sync((error) => {
+    const synced = (error: DiskError | null): void => {
       const isDurable = error === null && this.failedSyncs === failedBefore;
       if (isDurable) {
         this.syncedWrites = Math.max(this.syncedWrites, writesBefore);
@@ -108,6 +112,11 @@ export class ComponentSyncs {
         void this.recordLoss();
       }
       done(error ?? new DiskError('failed', 'another sync failed at the same time'));
+    };
+    data.sync((error) => {
+      synced(error);
+      if (error !== null) this.writeBack.close();
+      writtenBack();
     });
   }
 

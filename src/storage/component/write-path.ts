@@ -101,7 +101,7 @@ export class WritePath {
       data.write(offset, [bytes], (failure) => {
         if (failure !== null) return done(failure);
         reads.written(offset, blockBytes);
-        syncs.wrote(length);
+        syncs.wrote(offset, length);
         done(null);
       });
     };
@@ -152,7 +152,7 @@ export class WritePath {
       }
       reads.written(first * blockBytes, (last - first + 1) * blockBytes);
       if (isAlone) data.wroteAlone?.({ offset, length });
-      syncs.wrote(request.unmap ? 0 : length);
+      syncs.wrote(offset, request.unmap ? 0 : length);
       if (bad.length > 0) this.heal(request, bad, done);
       else finish(null);
     };
