@@ -13,8 +13,8 @@ export interface StoragePolicy {
   /** True: all space of the components is written, and so allocated, when they are created. Otherwise space is
    * allocated as the guest writes. */
   readonly thick?: boolean;
-  /** Components go only on devices of this class. Absent: on `large` devices, and on `fast` ones if no large one has
-   * space. */
+  /** Components go only on devices of this class. Absent: on `large` data devices, then on `fast` ones, and last on
+   * a system drive. */
   readonly deviceClass?: DeviceClass;
 }
 

@@ -35,6 +35,7 @@ export const warningCodes = [
   'device-failed',
   'device-full',
   'device-filling',
+  'data-on-system-drive',
   'device-slow',
   'device-loses-writes',
   'found-replicas',

@@ -26,6 +26,7 @@ import { type Floor, floorOf } from './journal/floor.ts';
 import { leaseForRestart } from './lock/restart-lease.ts';
 import { LockTransfer } from './lock/transfer.ts';
 import { createDiskSizes } from './objects/disk-sizes.ts';
+import { misplacedDisks } from './objects/misplaced-disks.ts';
 import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { acceptBlocks } from './repair/accept.ts';
@@ -240,6 +241,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     objects: (vm) => objectViews.ofVm(requireVm(directory, vm, self)),
     object: (object) => objectViews.object(object),
     damagedDisks: () => objectViews.damagedDisks(),
+    misplacedDisks: (vm) => misplacedDisks(parts, vm),
     conversion: () => objectViews.conversion(),
     repairs: () => repairOutlook(parts),
   };

@@ -35,6 +35,7 @@ import { liveRestoreWarnings } from './live-restores.ts';
 import { lostWriteWarnings } from './lost-writes.ts';
 import { downtimeWarnings } from './maintenance.ts';
 import { networkWarnings, staysOf } from './networks.ts';
+import { placementWarnings } from './placement.ts';
 import { processorWarnings } from './processors.ts';
 import { projectWarnings } from './projects.ts';
 import { qemuWarnings } from './qemu.ts';
@@ -74,6 +75,7 @@ export function* clusterWarnings(
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
     ...liveRestoreWarnings(vms),
+    ...placementWarnings(yield* storage.misplacedDisks()),
     ...foundWarnings(storage.hosts()),
     ...repairWarnings(status.repair),
     ...(yield* step(() => conversionWarnings(context))),

@@ -218,11 +218,23 @@ export interface StorageInventory {
   setOutlook(store: StoreId, outlook: SpaceOutlook): void;
   /** Of all VMs and images, by name. */
   damagedDisks(): DamagedDisk[];
+  /** By name; of one VM, or of all VMs and images. */
+  misplacedDisks(vm?: VmId): Work<MisplacedDisk[]>;
   conversion(): ConversionView;
   repairs(): Work<DiskRepair[]>;
   hosts(): StorageHostView[];
   objects(vm: VmId): ObjectView[];
   object(object: ObjectId): ObjectView | null;
+}
+
+/** A disk with a replica that would be better elsewhere. */
+export interface MisplacedDisk {
+  readonly vm: VmId;
+  /** The names of the disk's VM or image, and of its object. */
+  readonly owner: string;
+  readonly name: string;
+  /** The hosts that have a replica on their system drive, although their data devices have room. */
+  readonly onSystemDriveOf: readonly HostId[];
 }
 
 /** A disk that has fewer usable replicas than its policy says. */

@@ -176,6 +176,7 @@ export class HostViews {
       site,
       store: store.id,
       fullAtPercent,
+      hasDataDevices: devicesOf(store).length > 1,
       ...(maintenance === undefined ? {} : { maintenance }),
     };
     return { ...what, ...this.#usage.of(store.id), ...spaceOn(store), devices };

@@ -25,7 +25,13 @@ import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
 import { devicesAt, type ReplicaShape } from '../placement/offers.ts';
 import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
-import { blueprint, type Placed, type PlacementHost, placeObject } from '../placement/placement.ts';
+import {
+  blueprint,
+  hasGoodSpace,
+  type Placed,
+  type PlacementHost,
+  placeObject,
+} from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
 import type { Sites } from '../placement/sites.ts';
 import { descriptorText } from './disk-descriptor.ts';
@@ -179,7 +185,7 @@ class Planner {
     };
   }
 
-  /** Overcommits only a thin disk that fits nowhere else. */
+  /** Overcommits only a thin disk that fits nowhere else, or that other new disks would push onto a system drive. */
   #placeDisk(
     name: string,
     policy: StoragePolicy,
@@ -187,14 +193,30 @@ class Planner {
     mayOvercommit: boolean,
   ): { placed: Placed; isOvercommitted: boolean } {
     const shape = { ...policy, isNew: true };
+    const isThin = mayOvercommit && policy.thick !== true;
+    const overcommitted = (isCopy: boolean) => ({
+      placed: this.#place(name, { ...shape, mayOvercommit: true, isCopy }, sizeBytes),
+      isOvercommitted: true,
+    });
     try {
-      return { placed: this.#place(name, shape, sizeBytes), isOvercommitted: false };
+      const placed = this.#place(name, shape, sizeBytes);
+      if (isThin && this.#isCrowdedOut(placed, shape, sizeBytes)) {
+        const other = overcommitted(false);
+        if (onSystemDrives(other.placed).length < onSystemDrives(placed).length) return other;
+      }
+      return { placed, isOvercommitted: false };
     } catch (error) {
-      if (!mayOvercommit || policy.thick === true || !isError(error, 'no-capacity')) throw error;
-      const { isCopy = false } = this.#placement;
-      const placed = this.#place(name, { ...shape, mayOvercommit: true, isCopy }, sizeBytes);
-      return { placed, isOvercommitted: true };
+      if (!isThin || !isError(error, 'no-capacity')) throw error;
+      return overcommitted(this.#placement.isCopy ?? false);
     }
+  }
+
+  /** Whether a replica is on a system drive only because of space that is reserved for other new disks. */
+  #isCrowdedOut(placed: Placed, shape: ReplicaShape, sizeBytes: number): boolean {
+    const names = onSystemDrives(placed).map(({ host }) => host);
+    return this.#context.hosts.some(
+      (host) => names.includes(host.host) && hasGoodSpace(host, shape, sizeBytes),
+    );
   }
 
   #place(
@@ -251,6 +273,8 @@ class Planner {
     return this.#pinOf(name) !== null && couldSpread ? { gathered: true } : {};
   }
 }
+
+const onSystemDrives = ({ dataHosts }: Placed) => dataHosts.filter((it) => it.isLastChoice);
 
 /** Whether the policy needs members that are down: as voters, or for extra replicas, which a witness cannot hold. */
 function lacksHosts(

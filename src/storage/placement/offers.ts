@@ -1,5 +1,6 @@
 // What a host offers for a replica: its devices of the wanted class, and on each of them one component or several. The
-// stripes of a replica are spread over these devices, which is what stripes are for.
+// stripes of a replica are spread over these devices, which is what stripes are for. The main device of a host that has
+// data devices is its system drive, and the last choice.
 
 import { type DeviceClass, defaultDeviceClass } from '../../model/device.ts';
 import type { HostKind } from '../../model/host.ts';
@@ -48,6 +49,8 @@ export interface PlacementHost extends Omit<PlacementDevice, 'class' | 'name' | 
   readonly maintenance?: 'on' | 'evacuate';
   /** All usable devices, the main one included; absent: there is only the main one, which is of the default class. */
   readonly devices?: readonly PlacementDevice[];
+  /** The host has data devices, even if `devices` leaves them out because they are drained or have failed. */
+  readonly hasDataDevices?: boolean;
 }
 
 export interface ReplicaShape extends Pick<StoragePolicy, 'stripes' | 'deviceClass'> {
@@ -67,19 +70,50 @@ export function shapeOf(record: DiskRecord, policy = record.policy): StoragePoli
     : policy;
 }
 
-/** A host with the devices on which it would put a replica. The space is that of all its devices of the class. */
+/** A host with the devices on which it would put a replica. The space is that of all devices that it chose from. */
 export interface Offer extends PlacementHost {
   /** The device of each stripe; null: there is no space. */
   readonly stores: readonly StoreId[] | null;
   /** The devices are not of the class that is tried first. */
   readonly isSecondChoice: boolean;
+  /** There is only space with the system drive. */
+  readonly isLastChoice: boolean;
   /** There is only space with devices that are to be avoided. */
   readonly isAvoided: boolean;
+  /** The replica could not be filled on these devices, even if they held nothing else. */
+  readonly isTooSmall: boolean;
 }
 
-/** The classes to try, in this order. Without a class in the policy, fast devices are left to others if possible. */
-function classesFor({ deviceClass }: ReplicaShape): readonly DeviceClass[] {
-  return deviceClass === undefined ? [defaultDeviceClass, 'fast'] : [deviceClass];
+/** Whether the device is a system drive: the main device of a host that has data devices. It takes replicas only if no
+ * data device can. */
+export function isLastChoice(
+  host: PlacementHost,
+  { store }: Pick<PlacementDevice, 'store'>,
+): boolean {
+  if (store !== host.store) return false;
+  return host.hasDataDevices === true || devicesAt(host).some((one) => one.store !== store);
+}
+
+interface DeviceGroup {
+  readonly devices: readonly PlacementDevice[];
+  readonly isSecondChoice: boolean;
+}
+
+/** The groups of devices to try, in this order; the last has all that the policy allows. Without a class in the policy,
+ * fast devices are left to others if the host has large data devices. */
+function groupsFor(host: PlacementHost, { deviceClass }: ReplicaShape): DeviceGroup[] {
+  const allowed = devicesAt(host).filter((one) => one.class === (deviceClass ?? one.class));
+  const data = allowed.filter((one) => !isLastChoice(host, one));
+  const isOfDefault = (one: PlacementDevice) => one.class === defaultDeviceClass;
+  const large = data.filter(isOfDefault);
+  const sparesFast =
+    deviceClass === undefined && (large.length > 0 || data.some((one) => one.store === host.store));
+  const groups = sparesFast ? [large, data.filter((one) => !isOfDefault(one))] : [];
+  for (const wider of [data, allowed])
+    if (groups.every(({ length }) => length < wider.length)) groups.push(wider);
+  return groups
+    .map((devices, index) => ({ devices, isSecondChoice: sparesFast && index > 0 }))
+    .filter(({ devices }) => devices.length > 0);
 }
 
 export function devicesAt(host: PlacementHost): readonly PlacementDevice[] {
@@ -98,23 +132,55 @@ export function lessAwaited<Space extends DeviceSpace>(space: Space): Space {
   return { ...space, freeBytes: space.freeBytes - (space.awaitedBytes ?? 0) };
 }
 
-/** Offers devices of the first class that has space. If none has, `stores` is null, and the space is that of the first
- * class that the host has at all. */
+/** Offers the first group of devices that has space. An overcommitted replica goes to devices on which it could be
+ * filled, if there are any. Without space `stores` is null, and the space is that of the first group. */
 export function offerOf(host: PlacementHost, shape: ReplicaShape, sizeBytes: number): Offer {
-  const offers = classesFor(shape).map((deviceClass, index) => ({
-    devices: devicesAt(host).filter((device) => device.class === deviceClass),
-    isSecondChoice: index > 0,
-  }));
+  const groups = groupsFor(host, shape);
   const sizes = stripeSizes(sizeBytes, shape.stripes);
-  for (const isAvoided of [false, true]) {
-    for (const { devices, isSecondChoice } of offers) {
-      const able = isAvoided ? devices : devices.filter((device) => device.isAvoided !== true);
-      const stores = spread(sizes, able, shape);
-      if (stores !== null) return offer(host, devices, { stores, isSecondChoice, isAvoided });
+  const fillBytes = shape.mayOvercommit === true ? stripeFillBytes(host, shape, sizes) : 0;
+  for (const leastBytes of new Set([fillBytes, 0])) {
+    for (const isAvoided of [false, true]) {
+      for (const { devices, isSecondChoice } of groups) {
+        const able = isAvoided ? devices : devices.filter((device) => device.isAvoided !== true);
+        const chosen = spread(sizes, host, able, shape, leastBytes);
+        if (chosen === null) continue;
+        return offer(host, devices, {
+          stores: chosen.map(({ store }) => store),
+          isSecondChoice,
+          isLastChoice: chosen.some((device) => isLastChoice(host, device)),
+          isAvoided,
+          isTooSmall: fillBytes > 0 && fillableBytes(chosen) < sizeBytes,
+        });
+      }
     }
   }
-  const had = offers.find(({ devices }) => devices.length > 0)?.devices ?? [];
-  return offer(host, had, { stores: null, isSecondChoice: false, isAvoided: false });
+  const flags = { isSecondChoice: false, isLastChoice: false, isAvoided: false, isTooSmall: false };
+  return offer(host, groups[0]?.devices ?? [], { stores: null, ...flags });
+}
+
+/** Where a disk cannot be filled, a layout that holds this share of the most is as good as the one that holds the most. */
+export const nearlyAll = 0.85;
+
+/** How much of each stripe its device should be able to hold: all of it, or nearly as much as the host allows. */
+function stripeFillBytes(host: PlacementHost, shape: ReplicaShape, sizes: number[]): number {
+  const [wanted = 0] = sizes;
+  const most = largestFit(host, shape, capacityOf) / shape.stripes;
+  return most >= wanted ? wanted : most * nearlyAll;
+}
+
+/** How much of a device replicas may take if it holds nothing else. */
+export function capacityOf(device: DeviceSpace): number {
+  const { totalBytes } = device;
+  return totalBytes === undefined
+    ? Number.POSITIVE_INFINITY
+    : availableBytesOn({ ...device, freeBytes: totalBytes });
+}
+
+/** How much of a replica can be written before one of its devices is full, if they hold nothing else. `devices` has the
+ * device of each stripe. */
+export function fillableBytes(devices: readonly (DeviceSpace & { store: StoreId })[]): number {
+  const stripesOn = (store: StoreId) => devices.filter((one) => one.store === store).length;
+  return devices.length * Math.min(...devices.map((one) => capacityOf(one) / stripesOn(one.store)));
 }
 
 /** The size of the largest replica that the host could take, whole stripe chunks aside. `spaceOn` says how much of a
@@ -124,21 +190,18 @@ export function largestFit(
   shape: ReplicaShape,
   spaceOn: (device: PlacementDevice) => number = (device) => roomOn(device, shape),
 ): number {
-  const { stripes } = shape;
-  const ofClasses = classesFor(shape).map((deviceClass) => {
-    // All stripes are equally large, and a device with k of them gives each a k-th of its space.
-    const shares = devicesAt(host)
-      .filter((device) => device.class === deviceClass)
-      .flatMap((device) => Array.from({ length: stripes }, (_, k) => spaceOn(device) / (k + 1)));
-    return stripes * (shares.sort((a, b) => b - a)[stripes - 1] ?? 0);
-  });
-  return Math.floor(Math.max(0, ...ofClasses));
+  const { stripes, deviceClass } = shape;
+  // All stripes are equally large, and a device with k of them gives each a k-th of its space.
+  const shares = devicesAt(host)
+    .filter((device) => device.class === (deviceClass ?? device.class))
+    .flatMap((device) => Array.from({ length: stripes }, (_, k) => spaceOn(device) / (k + 1)));
+  return Math.floor(Math.max(0, stripes * (shares.sort((a, b) => b - a)[stripes - 1] ?? 0)));
 }
 
 function offer(
   host: PlacementHost,
   devices: readonly PlacementDevice[],
-  choice: Pick<Offer, 'stores' | 'isSecondChoice' | 'isAvoided'>,
+  choice: Omit<Offer, keyof PlacementHost>,
 ): Offer {
   const sum = (of: (device: PlacementDevice) => number | undefined) =>
     devices.reduce((total, device) => total + (of(device) ?? 0), 0);
@@ -154,32 +217,45 @@ function offer(
   };
 }
 
-/** Puts each stripe on a device with the fewest of them, and of these on the one with the most free space. Null if a
- * stripe fits on none. */
+/** Puts each stripe on a data device with the fewest of them, and of these on the least loaded one. A device takes only
+ * as many stripes as it has `leastBytes` of capacity for. Null if a stripe fits on none. */
 function spread(
   sizes: readonly number[],
+  host: PlacementHost,
   devices: readonly PlacementDevice[],
   shape: ReplicaShape,
-): readonly StoreId[] | null {
+  leastBytes: number,
+): PlacementDevice[] | null {
   const left = devices.map((device) => ({
-    store: device.store,
-    availableBytes: Math.max(0, roomOn(device, shape)),
+    device,
+    isLast: Number(isLastChoice(host, device)),
+    takenBytes: 0,
     count: 0,
   }));
-  const stores: StoreId[] = [];
+  const chosen: PlacementDevice[] = [];
   for (const sizeBytes of sizes) {
-    let best: (typeof left)[number] | null = null;
-    for (const one of left) {
-      if (one.availableBytes < sizeBytes) continue;
-      if (best === null || one.count < best.count) best = one;
-      else if (one.count === best.count && one.availableBytes > best.availableBytes) best = one;
-    }
-    if (best === null) return null;
-    best.availableBytes -= sizeBytes;
+    const load = (one: (typeof left)[number]) => loadOf(one.device, one.takenBytes + sizeBytes);
+    const [best] = left
+      .filter(
+        ({ device, takenBytes, count }) =>
+          takenBytes + sizeBytes <= Math.max(0, roomOn(device, shape)) &&
+          (count + 1) * leastBytes <= capacityOf(device),
+      )
+      .sort((a, b) => a.isLast - b.isLast || a.count - b.count || load(a) - load(b));
+    if (best === undefined) return null;
+    best.takenBytes += sizeBytes;
     best.count += 1;
-    stores.push(best.store);
+    chosen.push(best.device);
   }
-  return stores;
+  return chosen;
+}
+
+/** What the device has promised, with `addedBytes` more, for each byte that it has left. Thin disks take no space at
+ * first, so the free space alone would send them all to one device. */
+function loadOf(device: PlacementDevice, addedBytes: number): number {
+  const { freeBytes, totalBytes = freeBytes, placedBytes = 0 } = device;
+  const promisedBytes = Math.max(placedBytes, totalBytes - freeBytes) + addedBytes;
+  return promisedBytes / Math.max(1, availableBytesOn(device));
 }
 
 /** How much more may be provisioned on the device for such a replica. A full device is never overcommitted. */

@@ -51,7 +51,7 @@ export function placeObject(
     const index = preferred.indexOf(host.host);
     return index < 0 ? preferred.length : index;
   };
-  const measures = [avoided, rank, secondChoice, provisioned(sizeBytes), componentCount, lessFree];
+  const measures = [...drawbacks, rank, ...bySpace(sizeBytes)];
   const data = roundRobin(replicas, able, [], measures);
   const others = hosts.filter(({ host }) => !data.some((one) => one.host === host));
   return placedOn(
@@ -103,8 +103,7 @@ export function placeAnother(
   }
   const shape: ReplicaShape = { stripes, ...wanted };
   const able = offersOf(others, shape, replicaBytes);
-  const measures = [avoided, secondChoice, provisioned(replicaBytes), componentCount, lessFree];
-  const [best] = roundRobin(1, able, present, measures);
+  const [best] = roundRobin(1, able, present, [...drawbacks, ...bySpace(replicaBytes)]);
   if (best === undefined) throw tooLittleSpace('a new replica', replicaBytes, 1, others, shape);
   const stores = best.stores ?? [];
   return { host: best.host, store: stores[0] ?? best.store, stores };
@@ -113,6 +112,12 @@ export function placeAnother(
 /** Whether the host can take a replica. */
 export function hasSpace(host: PlacementHost, shape: ReplicaShape, sizeBytes: number): boolean {
   return host.kind === 'full' && offerOf(host, shape, sizeBytes).stores !== null;
+}
+
+/** Whether the host can take a replica without its system drive, on devices that are large enough to fill it. */
+export function hasGoodSpace(host: PlacementHost, shape: ReplicaShape, sizeBytes: number): boolean {
+  const { stores, isLastChoice, isTooSmall } = offerOf(host, shape, sizeBytes);
+  return host.kind === 'full' && stores !== null && !isLastChoice && !isTooSmall;
 }
 
 /** Offers of the hosts that hold data and have space. */
@@ -193,9 +198,20 @@ const fullness: Measure<PlacementHost> = (host) => {
 const avoidedVoter: Measure<PlacementHost> = ({ store, devices = [] }) =>
   Number(devices.some((device) => device.store === store && device.isAvoided === true));
 const voteCount: Measure<PlacementHost> = ({ votes = 0 }) => votes;
-const avoided: Measure<Offer> = ({ isAvoided }) => Number(isAvoided);
+/** These count more than the wish for certain hosts. */
+const drawbacks: readonly Measure<Offer>[] = [
+  ({ isAvoided }) => Number(isAvoided),
+  ({ isTooSmall }) => Number(isTooSmall),
+  ({ isLastChoice }) => Number(isLastChoice),
+];
 const secondChoice: Measure<Offer> = ({ isSecondChoice }) => (isSecondChoice ? 1 : 0);
 const lessFree: Measure<PlacementHost> = ({ freeBytes }) => -freeBytes;
+const bySpace = (sizeBytes: number): Measure<Offer>[] => [
+  secondChoice,
+  provisioned(sizeBytes),
+  componentCount,
+  lessFree,
+];
 
 /** The placement on hosts that are already chosen: `data` hold the replicas, the others only vote. */
 export function placedOn(data: readonly Offer[], witnesses: readonly PlacementHost[]): Placed {

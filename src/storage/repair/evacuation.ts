@@ -7,7 +7,12 @@ import type { MoveReason } from '../../model/storage/move-reasons.ts';
 import type { DeviceReport } from '../devices/report.ts';
 import { isMuchFaster } from '../devices/slow-devices.ts';
 import { devicesAt, type ReplicaShape, shapeOf } from '../placement/offers.ts';
-import { hasSpace, type PlacementHost, placeAnother } from '../placement/placement.ts';
+import {
+  hasGoodSpace,
+  hasSpace,
+  type PlacementHost,
+  placeAnother,
+} from '../placement/placement.ts';
 import type { Sites } from '../placement/sites.ts';
 
 type Target = Pick<Component, 'host' | 'store'>;
@@ -71,7 +76,11 @@ function planFor(view: EvacuationView, record: DiskRecord, slow: Component): Eva
   const others = able.filter(
     (host) => !current.has(host.host) && isAtGoodSite(host) && host.maintenance === undefined,
   );
-  if (others.length > 0) {
+  const isGood = (host: PlacementHost) => hasGoodSpace(host, shape, sizeBytes);
+  const isHomeBetter =
+    !others.some(isGood) &&
+    able.filter((host) => current.has(host.host) && isGood(host)).length === current.size;
+  if (others.length > 0 && !isHomeBetter) {
     const present = hosts.filter(({ host }) => staying.includes(host));
     const to = placeAnother([...others, ...present], new Set(staying), sizeBytes, shape);
     return { by: 'mirror', from, to };

@@ -16,8 +16,19 @@ import {
 import type { Directory } from '../directory/directory.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { Exclusions } from '../placement/exclusions.ts';
-import { devicesAt, type PlacementDevice, type ReplicaShape } from '../placement/offers.ts';
-import { hasSpace, type PlacementHost, placeAnother } from '../placement/placement.ts';
+import {
+  capacityOf,
+  devicesAt,
+  isLastChoice,
+  type PlacementDevice,
+  type ReplicaShape,
+} from '../placement/offers.ts';
+import {
+  hasGoodSpace,
+  hasSpace,
+  type PlacementHost,
+  placeAnother,
+} from '../placement/placement.ts';
 import { type Sites, sitesFor } from '../placement/sites.ts';
 import type { Absence } from './absence.ts';
 import type { Relocations } from './relocation/relocations.ts';
@@ -46,7 +57,8 @@ export interface ClusterView {
  * All stripes of a replica belong on one host. So if another stripe is still in place, or has moved already, the
  * component goes to the same host, to any device with capacity. If no device there has any, it goes to another host,
  * and a later layout change gathers the replica on one host. A component whose device failed or was replaced also stays
- * on its host if it can. It never goes to a host that has another replica, because one failure would take both.
+ * on its host if it can. It never goes to a host that has another replica, because one failure would take both. A system
+ * drive, and a device on which the replica could not be filled, come after the data devices of all hosts.
  */
 export function rebuildTarget(view: ClusterView, record: DiskRecord, lost: Component): Target {
   const needs = requirementsOf(record);
@@ -74,16 +86,29 @@ function targetWith(
   );
   const canStay = isFree(lost) && mainDeviceOf(view, lost.host) !== null;
   const homes = new Set(hostsOf(siblings.length > 0 || !canStay ? siblings : [lost]));
-  const on = (home: HostId, isEligible: (device: PlacementDevice) => boolean) => () => {
+  type Test = (device: PlacementDevice, host: PlacementHost) => boolean;
+  const on = (home: HostId, isEligible: Test) => () => {
     const hosts = view.placementHosts().flatMap((one) => {
-      const devices = devicesAt(one).filter(isEligible);
+      const devices = devicesAt(one).filter((device) => isEligible(device, one));
       return one.host === home ? [{ ...one, devices }] : [];
     });
     return placeAnother(hosts, new Set(), lost.sizeBytes, needs);
   };
   const isOther = ({ store }: PlacementDevice) => store !== lost.store;
   const isHealthy = (device: PlacementDevice) => isOther(device) && device.isAvoided !== true;
+  const stripesOn = ({ store }: PlacementDevice) =>
+    1 + siblings.filter((one) => one !== lost && one.store === store).length;
+  const isGood: Test = (device, host) =>
+    isHealthy(device) &&
+    !isLastChoice(host, device) &&
+    stripesOn(device) * lost.sizeBytes <= capacityOf(device);
   const choices = [
+    ...[...homes].map((home) => on(home, isGood)),
+    () => {
+      const target = otherHostFor(needs, view, record, lost, others);
+      const host = view.placementHosts().find((one) => one.host === target.host);
+      return host !== undefined && hasGoodSpace(host, needs, lost.sizeBytes) ? target : null;
+    },
     ...[...homes].map((home) => on(home, isHealthy)),
     () => otherHostFor(needs, view, record, lost, others),
     ...[...homes].map((home) => on(home, isOther)),
@@ -93,7 +118,8 @@ function targetWith(
     choices.push(on(lost.host, () => true));
   for (const choose of choices) {
     try {
-      return choose();
+      const target = choose();
+      if (target !== null) return target;
     } catch {
       // Try the next choice.
     }
@@ -124,7 +150,8 @@ function otherHostFor(
     eligible.filter((one) => replicasAtSite(one) === fewest),
     ({ maintenance }) => maintenance === undefined,
   );
-  const candidates = preferably(atBestSite, ({ host }) => !isVoter(record, host));
+  const good = preferably(atBestSite, (one) => hasGoodSpace(one, needs, lost.sizeBytes));
+  const candidates = preferably(good, ({ host }) => !isVoter(record, host));
   if (candidates.length === 0) return placeAnother(hosts, holding, lost.sizeBytes, needs);
   const used = hosts.filter(
     (one) => !candidates.includes(one) && (holding.has(one.host) || isVoter(record, one.host)),

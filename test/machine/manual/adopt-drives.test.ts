@@ -9,7 +9,8 @@ it('operating/adopt-drives.md', async () => {
     paths: { '/mnt/old-store': 'the-spare-slot' },
   });
   cluster.machine('h1').virtual.device('the-spare-slot').disk.pull();
-  await prepare('vm create web --memory 2G --disk 1G --storage-hosts h2,h3,h1');
+  await prepare('policy create on-main --failures-to-tolerate 1 --class large');
+  await prepare('vm create web --memory 2G --disk 1G --policy on-main --storage-hosts h2,h3,h1');
   await cluster.run(7000);
   for (const host of ['h2', 'h3']) cluster.machine(host).crash();
   const { disk } = cluster.machine('h2');

@@ -13,7 +13,12 @@ import {
   offerOf,
   type PlacementDevice,
 } from '../../placement/offers.ts';
-import { hasSpace, type PlacementHost, placeAnother } from '../../placement/placement.ts';
+import {
+  hasGoodSpace,
+  hasSpace,
+  type PlacementHost,
+  placeAnother,
+} from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
 import { keepsSites, type ReplicaAt, replicaShape, replicasOf } from './rules.ts';
 
@@ -52,7 +57,10 @@ export function placeDrained(
   const able = others.filter((host) => hasSpace(host, shape, leaving.sizeBytes));
   const [offer] = home.map((host) => offerOf(host, shape, leaving.sizeBytes));
   if (offer !== undefined && offer.stores !== null) {
-    const isGood = !offer.isAvoided && (!offer.isSecondChoice || record.pinned === true);
+    const hasBetter =
+      (offer.isSecondChoice || offer.isLastChoice || offer.isTooSmall) &&
+      able.some((host) => hasGoodSpace(host, shape, leaving.sizeBytes));
+    const isGood = !offer.isAvoided && (!hasBetter || record.pinned === true);
     if (isGood || able.length === 0) return placeAnother(home, new Set(), leaving.sizeBytes, shape);
   }
   if (able.length > 0) {

@@ -131,7 +131,8 @@ it('keeps a second replica on one host in reserve', async () => {
 it.each([1, 0])(
   'recovers from a main device, whose votes do not count (%d failures tolerated)',
   async (failuresToTolerate) => {
-    const { cluster, one, two, three, found } = await running({ failuresToTolerate });
+    const onMain = { failuresToTolerate, deviceClass: 'large' };
+    const { cluster, one, two, three, found } = await running(onMain);
     await cluster.wait(three.manager.stopVm('web', { force: true }));
     one.crash();
     two.crash();

@@ -7,13 +7,14 @@ import { Cluster, type ClusterOptions, GiB, MiB } from '../../../support/cluster
 const twoDevices = [{ name: 'nvme', class: 'fast', diskBytes: 8 * GiB }] as const;
 const fast = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
 const any = { failuresToTolerate: 1, stripes: 1 };
+const large = { failuresToTolerate: 1, stripes: 1, deviceClass: 'large' } as const;
 
 async function twoVms(options: Omit<ClusterOptions, 'hosts'> = {}) {
   const cluster = await Cluster.started({ hosts: 3, devices: twoDevices, ...options });
   const { manager } = cluster.machine('host-3');
   for (const [name, policy] of [
     ['quick', fast],
-    ['usual', any],
+    ['usual', large],
   ] as const) {
     const hosts = ['host-1', 'host-2', 'host-3'] as never;
     const disks = [{ sizeBytes: 4 * MiB }];
@@ -139,7 +140,7 @@ it('refuses a VM if no host has space on devices of its class, and names the lar
     code: 'no-capacity',
     message: expect.stringMatching(/free on fast devices of 2 hosts; .*the most/),
   });
-  // Without a class the large ones are taken, which have room.
+  // Without a class the system drives are taken, since only they have room.
   await make(any);
   expect(places(disk(cluster, 'big')).every((one) => one.includes(' main '))).toBe(true);
 });

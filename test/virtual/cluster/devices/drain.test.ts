@@ -11,8 +11,8 @@ import { Cluster, type ClusterOptions, fastPolicy, GiB, MiB } from '../../../sup
 import { firstOf, slowWrites } from '../../../support/effort.ts';
 import { FollowedCluster } from '../standby/followed-cluster.ts';
 
-const old = { name: 'old', class: 'fast', diskBytes: 2 * GiB } as const;
-/** Smaller, so that new disks go to the other. */
+const old = { name: 'old', class: 'fast', diskBytes: 32 * GiB } as const;
+/** Much smaller, so that new disks go to the other. */
 const spare = { name: 'spare', class: 'fast', diskBytes: GiB } as const;
 const triple = { ...fastPolicy, replicas: 3 };
 
@@ -256,7 +256,11 @@ it('is refused if the replicas fit nowhere, or not all together', async () => {
 });
 
 it("is refused if an overcommitted disk's data does not fit", async () => {
-  const { cluster, make, drain, drained, device } = await site({}, ({ machines }) => {
+  const devices = [
+    { ...old, diskBytes: 2 * GiB },
+    { ...spare, diskBytes: 256 * MiB },
+  ];
+  const { cluster, make, drain, drained, device } = await site({ devices }, ({ machines }) => {
     const thresholds = { ...defaultThresholds, overcommit: { ratio: 2, isStrict: false } };
     for (const { virtual } of machines) virtual.hostOptions = { thresholds };
   });

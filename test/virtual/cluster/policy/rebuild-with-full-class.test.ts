@@ -15,7 +15,8 @@ it('a lost copy is made anew on devices like those that the disk is on', async (
     devices: fastDevices,
     timings: { repairDelayMs },
   });
-  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+  const policy = { ...fastPolicy, deviceClass: 'large' } as const;
+  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], policy });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', fastPolicy));
   for (const { virtual } of cluster.machines) virtual.device('nvme').disk.isFull = true;
