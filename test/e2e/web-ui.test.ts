@@ -369,6 +369,11 @@ it('manages a VM through a migration and a failover', {
     await page.getByRole('heading', { name, level: 1 }).waitFor();
     await inspect(name.toLowerCase());
   }
+  await open('Storage');
+  await open('Space');
+  await page.getByRole('img', { name: /^main of h1: \d+% of / }).waitFor();
+  await see('No replica is moving');
+  await inspect('space');
 
   if (isLongRun) {
     // Split the storage network, and read why the VM waits once its guest has ended.

@@ -47,6 +47,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/updates': hosts,
   '/hosts/:host': lazy(async () => (await import('../pages/hosts/host-page.tsx')).HostPage),
   '/storage': storage,
+  '/storage/space': storage,
   '/storage/storages': storage,
   '/private-networks': lazy(
     async () =>

@@ -87,7 +87,10 @@ const parts: Readonly<Record<string, readonly Part[]>> = {
     ['What if', '/what-if', 'capacity'],
     ['Updates', '/updates', 'upgrade', 'versions'],
   ],
-  Storage: [['Storages', '/storage/storages', 'Ceph']],
+  Storage: [
+    ['Space', '/storage/space', 'full', 'drives', 'moves'],
+    ['Storages', '/storage/storages', 'Ceph'],
+  ],
   'Device pools': [['PCI and USB devices', '/pools', 'passthrough', 'GPU']],
   Failovers: [['Migrations', '/failovers/migrations']],
   Availability: [

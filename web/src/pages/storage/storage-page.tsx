@@ -1,4 +1,4 @@
-// Storage: the objects of the built-in store, and the named storages.
+// Storage: the objects of the built-in store, the space of its devices, and the named storages.
 
 import { Plus } from 'lucide-preact';
 import { useLocation } from 'preact-iso';
@@ -7,14 +7,18 @@ import { Page, Tabs } from '../../components/page.tsx';
 import { FoundReplicas } from './found-replicas.tsx';
 import { Objects } from './objects.tsx';
 import { RecoverDialog } from './recover-dialog.tsx';
+import { Space } from './space.tsx';
 import { AddStorageDialog, Storages } from './storages.tsx';
 
 export function StoragePage() {
   const { path, query, route } = useLocation();
   const { recover } = query;
   const isStorages = path === '/storage/storages';
+  const isSpace = path === '/storage/space';
+  const isObjects = !isStorages && !isSpace;
   const tabs = [
-    { label: 'Objects', href: '/storage', isCurrent: !isStorages },
+    { label: 'Objects', href: '/storage', isCurrent: isObjects },
+    { label: 'Space', href: '/storage/space', isCurrent: isSpace },
     { label: 'Storages', href: '/storage/storages', isCurrent: isStorages },
   ];
   const add = (
@@ -31,8 +35,10 @@ export function StoragePage() {
     <Page title="Storage" actions={isStorages && add}>
       <Tabs label="View" tabs={tabs} />
       {recover && <RecoverDialog vm={recover} onClose={() => route(path, true)} />}
-      {!isStorages && <FoundReplicas />}
-      {isStorages ? <Storages /> : <Objects />}
+      {isObjects && <FoundReplicas />}
+      {isObjects && <Objects />}
+      {isSpace && <Space />}
+      {isStorages && <Storages />}
     </Page>
   );
 }

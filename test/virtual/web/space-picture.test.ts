@@ -1,0 +1,61 @@
+import { expect, test } from 'vitest';
+import type { HostReply } from '../../../src/schema/cluster/cluster.ts';
+import type { ReplicaMoveReply } from '../../../src/schema/storage/disk-balance.ts';
+import { spacePicture } from '../../../web/src/pages/storage/space-picture.ts';
+
+const device = (name: string, totalBytes: number, usedBytes: number, more = {}) => ({
+  name,
+  totalBytes,
+  freeBytes: totalBytes - usedBytes,
+  problem: null,
+  fill: 'ok',
+  ...more,
+});
+const host = (name: string, devices: object[] | null, more = {}) =>
+  ({ name, kind: 'full', storage: 'reachable', devices, ...more }) as HostReply;
+const move = (more: object) =>
+  ({ from: 'h1', fromDevices: ['a'], to: 'h2', toDevices: ['a'], ...more }) as ReplicaMoveReply;
+
+test('a bar has the length of its device, and the smallest can still be read', () => {
+  const devices = [device('main', 10, 5), device('a', 1000, 900), device('b', 500, 0)];
+  const [only] = spacePicture([host('h1', devices)], []);
+  expect(only?.bars.map((bar) => [bar.length, bar.usedShare])).toEqual([
+    [0.25, 0.5],
+    [1, 0.9],
+    [0.5, 0],
+  ]);
+  expect(only).toMatchObject({ usedBytes: 905, totalBytes: 1510 });
+});
+
+test('a move marks only its own devices, and its rest is shared among its stripes', () => {
+  const devices = [device('a', 100, 50), device('b', 100, 90)];
+  const moves = [
+    move({ toDevices: ['a', 'b'], bytesDone: 20, bytesTotal: 60 }),
+    move({ from: null, fromDevices: [], bytesDone: null, bytesTotal: null }),
+  ];
+  const bars = spacePicture([host('h1', devices), host('h2', devices)], moves).flatMap(
+    (one) => one.bars,
+  );
+  expect(bars.map((bar) => [bar.leaving, bar.arriving, bar.arrivingShare])).toEqual([
+    [1, 0, 0],
+    [0, 0, 0],
+    [0, 2, 0.2],
+    [0, 1, 0.1],
+  ]);
+});
+
+test('a failed device and a silent host count as no space, and a witness is left out', () => {
+  const picture = spacePicture(
+    [
+      host('h1', [device('a', 100, 99, { fill: 'full' }), device('b', 0, 0, { problem: 'EIO' })]),
+      host('h2', [device('a', 100, 10)], { storage: 'unreachable' }),
+      host('h3', null),
+      host('w', [device('main', 100, 10)], { kind: 'witness' }),
+    ],
+    [],
+  );
+  expect(picture.map((one) => [one.totalBytes, ...one.bars.map((bar) => bar.state?.[0])])).toEqual([
+    [100, 'Full', 'Failed'],
+    [0, 'Unreachable'],
+  ]);
+});
