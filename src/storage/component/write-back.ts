@@ -33,6 +33,8 @@ export class WriteBack {
   /** What running syncs cover. */
   readonly #syncing = { bytes: 0, places: 0 };
   #bytesInFlight = 0;
+  /** Sums over the last seconds of syncing. One sync can look fast because the one before it has written its data. */
+  readonly #recent = { bytes: 0, places: 0, ms: 0 };
   #lastSyncEndedAtMs = 0;
   #isSyncing = false;
   #isAdmitting = false;
@@ -135,12 +137,21 @@ export class WriteBack {
     // The syncs of a file run one after the other.
     const tookMs = nowMs - Math.max(beganAtMs, this.#lastSyncEndedAtMs);
     this.#lastSyncEndedAtMs = nowMs;
+    const recent = this.#recent;
+    const weight = Math.exp(-tookMs / this.#timeout.writeMs);
+    for (const key of ['bytes', 'places'] as const)
+      recent[key] = recent[key] * weight + covered[key];
+    recent.ms = recent.ms * weight + tookMs;
     if (covered.bytes === 0) return;
-    const factor = Math.min(maxGrowth, (this.#timeout.writeMs * targetPart) / tookMs);
+    const targetMs = this.#timeout.writeMs * targetPart;
     const next = (key: keyof Amount): number => {
-      const least = factor < 1 ? minBatch[key] : this.#batch[key];
-      return Math.min(maxBatch[key], Math.max(least, covered[key] * factor));
+      if (tookMs > targetMs) return Math.max(minBatch[key], (covered[key] * targetMs) / tookMs);
+      const possible = (recent[key] * targetMs) / recent.ms;
+      return Math.max(this.#batch[key], Math.min(possible, covered[key] * maxGrowth));
     };
-    this.#batch = { bytes: next('bytes'), places: next('places') };
+    this.#batch = {
+      bytes: Math.min(maxBatch.bytes, next('bytes')),
+      places: Math.min(maxBatch.places, next('places')),
+    };
   }
 }
