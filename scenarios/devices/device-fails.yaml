@@ -2,7 +2,7 @@
 # replaced by an empty one.
 #
 # Expected: only the components on that device drop out of sync. `usual`, on the same hosts' main devices, keeps all its
-# replicas. After `repairDelay` the components of h2's device are rebuilt on another device of h2; h3's device returns
+# replicas. After 30 s the components of h2's device are rebuilt on another device of h2; h3's device returns
 # earlier and is resynced. No VM is restarted or paused.
 name: Losing one device loses only its components
 duration: 150s

@@ -1,7 +1,7 @@
 # A storage device fails under running VMs; its host stays up.
 #
 # Expected: the replicas on h2 drop out of sync, and the guests continue on the others, including `local`, which runs on
-# h2. No VM is restarted or paused.
+# h2. After 30 s the drive counts as dead, and its replicas and votes move to h1. No VM is restarted or paused.
 name: A disk fails under running VMs
 duration: 60s
 cluster: { hosts: 4 }

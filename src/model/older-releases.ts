@@ -133,6 +133,7 @@ export const features = {
   incompleteCopy: { level: 6, subject: 'Skipping unreadable blocks' },
   foundReplicas: { level: 6, subject: 'Giving a found replica back to its disk' },
   keeper: { level: 6, subject: 'A grace for a silent daemon' },
+  lastCopyTwin: { level: 6, subject: 'A second copy on the same host' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
 } as const;
 

@@ -268,6 +268,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       else void repairAfter.then(() => isStopped || parts.repair.start());
       parts.offlineRepair.job.start('now');
       parts.dormantMoves.job.start();
+      parts.dormantMoves.search.start();
       parts.audits.start();
       parts.retirement.start();
       parts.relocation.balancer.start();

@@ -131,6 +131,7 @@ export async function openPool(
       id: () => opened?.superblock.state.store ?? null,
       problem: () => storeFailure(journal)?.message ?? null,
       writeProblem: mainDevice.writeProblem,
+      fault: mainDevice.fault,
       probeMs: mainDevice.probeMs,
     },
     ports: options.devices ?? [],

@@ -9,10 +9,17 @@ import type { DevicePort } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import type { StoreUsage } from '../directory/usage.ts';
+import { type DeviceFault, deadlinePart } from './dead-devices.ts';
 import { type FullnessThresholds, watchFullness } from './fullness.ts';
 import type { MeasuredDisk } from './measured-disk.ts';
 import { currentSpace, PooledDevice, rounded, spaceOf } from './pooled-device.ts';
-import { type DeviceReport, encryptionPart, nameOf, type StoreReport } from './report.ts';
+import {
+  type DeviceReport,
+  devicesOf,
+  encryptionPart,
+  nameOf,
+  type StoreReport,
+} from './report.ts';
 import type { RollbackDetector } from './rollback-detector.ts';
 
 /** A device, for code that keeps components on it. */
@@ -73,6 +80,7 @@ export interface MainDevice {
   readonly problem: () => string | null;
   /** Why the device takes no writes, or null. */
   readonly writeProblem: () => string | null;
+  readonly fault: () => DeviceFault | null;
   readonly probeMs: () => number | null;
 }
 
@@ -185,12 +193,8 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
     dataDevices: () => pooled.filter(({ isLeaving, isRemoved }) => !isLeaving && !isRemoved),
     onChange: (listener) => void listeners.push(listener),
     report() {
-      const others = pooled.flatMap((device) => (device.isRemoved ? [] : device.report()));
-      const report: StoreReport = {
-        ...reportOfMain(options),
-        ...(others.length === 0 ? {} : { devices: others }),
-      };
-      for (const one of [report, ...others]) checkFullness(one);
+      const report = reportOf(options, pooled);
+      for (const one of devicesOf(report)) checkFullness(one);
       return report;
     },
     async stop(release) {
@@ -198,6 +202,20 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
       await release(mainDevice);
       await others;
     },
+  };
+}
+
+function reportOf(options: PoolOptions, pooled: readonly PooledDevice[]): StoreReport {
+  const mainFault = options.main.fault();
+  const faults = [mainFault, ...pooled.map(({ fault }) => fault)];
+  const deadline = (fault: DeviceFault | null) => deadlinePart(fault, faults, options.clock.now());
+  const others = pooled.flatMap((device) =>
+    device.isRemoved ? [] : { ...device.report(), ...deadline(device.fault) },
+  );
+  return {
+    ...reportOfMain(options),
+    ...deadline(mainFault),
+    ...(others.length === 0 ? {} : { devices: others }),
   };
 }
 

@@ -14,6 +14,7 @@ import type { DevicePort, OpenedDevice } from '../../ports/device.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { tryDevice } from '../../ports/disk-calls.ts';
 import type { StoreUsage } from '../directory/usage.ts';
+import { type DeviceFault, faultAfter } from './dead-devices.ts';
 import { countLoss, type DeviceIdentity, readIdentity } from './identity.ts';
 import { type MeasuredDisk, measured } from './measured-disk.ts';
 import { ProbeTimer, watchShortages } from './probe-timer.ts';
@@ -47,6 +48,8 @@ export class PooledDevice {
   isAway = false;
   /** Why the device is not used; null: it is used. */
   problem: string | null = 'it is being opened';
+  /** Null unless `problem` is the fault of the drive. */
+  fault: DeviceFault | null = null;
   /** Until the first attempt to open the device has ended, nobody knows what is on it. */
   isNew = true;
   /** It takes no new components, because it is being removed. */
@@ -139,6 +142,7 @@ export class PooledDevice {
     this.#timer?.cancel();
     this.#release();
     this.isRemoved = true;
+    this.fault = null;
     this.forget();
     this.#setProblem('it was removed');
     this.#stopped = true;
@@ -190,6 +194,7 @@ export class PooledDevice {
       this.#release(opened);
       // If somebody still has the device, such as an earlier run of this daemon that hangs, nothing is lost by that.
       if (!isError(error, 'conflict')) this.#hasFailedBefore = true;
+      this.#noteFault(error);
       this.#setProblem(this.#reasonOf(error));
     }
   }
@@ -206,6 +211,7 @@ export class PooledDevice {
     this.#wasShort = watchShortages(disk);
     this.id = identity.device;
     this.isAway = false;
+    this.fault = null;
     this.components.clear();
     for (const id of held) this.components.add(id);
     this.#setProblem(null);
@@ -234,15 +240,19 @@ export class PooledDevice {
       if (device === this.id) return this.#timeProbe();
       this.#markFailed(`device ${device} is in its place`);
     } catch (error) {
-      if (this.#disk === disk) this.#markFailed(this.#reasonOf(error));
+      if (this.#disk === disk) this.#failWith(error);
     }
   }
 
-  /** Only measures. Whether the device has failed is decided when an operation of a component fails. */
+  /** A probe that fails counts like a failed operation, or a dead device with only idle replicas would go unnoticed. */
   #timeProbe(): void {
     const disk = this.#opened?.disk;
     if (disk === undefined || this.#stopped || this.#probeTimer?.isRunning !== false) return;
-    this.#probeTimer.time(() => probeDevice(disk)).catch(() => undefined);
+    this.#probeTimer
+      .time(() => probeDevice(disk))
+      .catch((error: unknown) => {
+        if (error instanceof DiskError && this.#opened?.disk === disk) this.#onError(error);
+      });
   }
 
   #onError(error: DiskError): void {
@@ -251,11 +261,21 @@ export class PooledDevice {
     this.#isProbing = true;
     probeDevice(this.#opened?.disk ?? disk)
       .catch((failure: unknown) => {
-        if (this.#disk === disk) this.#markFailed(this.#reasonOf(failure));
+        if (this.#disk === disk) this.#failWith(failure);
       })
       .finally(() => {
         this.#isProbing = false;
       });
+  }
+
+  #failWith(error: unknown): void {
+    this.#noteFault(error);
+    this.#markFailed(this.#reasonOf(error));
+  }
+
+  #noteFault(error: unknown): void {
+    const nowMs = this.#options.clock.now();
+    this.fault = faultAfter(this.fault, error, { nowMs, wasRead: this.id !== null });
   }
 
   #markFailed(reason: string): void {

@@ -18,6 +18,8 @@ export interface DeviceReport extends SpaceOutlook {
   readonly id: StoreId | null;
   /** Why the device is not used; null: it is used. */
   readonly problem: string | null;
+  /** With `problem`: the time until its host takes it for dead; 0: it does. Absent: nothing says that the drive is at fault. */
+  readonly deadInMs?: number;
   readonly totalBytes: number;
   readonly freeBytes: number;
   /** The part of `freeBytes` that replicas being built there may still take; absent: nothing. */

@@ -1,6 +1,6 @@
 // Decides what is permanently gone: a host that has been unreachable for `repairDelay`, is back with other devices, or
-// is no longer a member; and a single device that has been failed for `repairDelay`. This is the opinion of one host.
-// It guides repair, and safety does not depend on it.
+// is no longer a member; and a single device that its host takes for dead, or that has been failed for `repairDelay`.
+// This is the opinion of one host. It guides repair, and safety does not depend on it.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -40,6 +40,8 @@ interface AbsenceOptions {
   readonly members: () => readonly HostId[];
   /** The host is in maintenance and keeps its data. */
   readonly isExpectedBack?: (host: HostId) => boolean;
+  /** Replaced replicas are retired. Otherwise a device that returns after an early rebuild would lose them. */
+  readonly mayRetire: () => boolean;
 }
 
 export function createAbsence(options: AbsenceOptions): Absence {
@@ -70,7 +72,16 @@ export function createAbsence(options: AbsenceOptions): Absence {
   function goneInMs(host: HostId, store: StoreId): number {
     if (isGone(host, store)) return 0;
     if (!heartbeats.isReachable(host)) return delayLeftMs(host);
-    return timings.repairDelayMs - (clock.now() - (failedSince.get(store) ?? clock.now()));
+    const failedForMs = clock.now() - (failedSince.get(store) ?? clock.now());
+    return Math.min(timings.repairDelayMs - failedForMs, deadInMs(host, store));
+  }
+
+  /** By the report of a host that answers. On a host in maintenance, somebody may be working on the drives. */
+  function deadInMs(host: HostId, store: StoreId): number {
+    const heard = heartbeats.lastFrom(host);
+    const isBelieved =
+      heard !== null && options.mayRetire() && options.isExpectedBack?.(host) !== true;
+    return (isBelieved ? deviceWith(heard.store, store)?.deadInMs : null) ?? Infinity;
   }
 
   function isGone(host: HostId, store: StoreId): boolean {
@@ -87,7 +98,7 @@ export function createAbsence(options: AbsenceOptions): Absence {
     if (device === null && devicesOf(heard.store).every(({ id }) => id !== null)) return true;
     const sinceMs = failedSince.get(store) ?? nowMs;
     failedSince.set(store, sinceMs);
-    return nowMs - sinceMs >= timings.repairDelayMs;
+    return nowMs - sinceMs >= timings.repairDelayMs || deadInMs(host, store) <= 0;
   }
 
   function isReplaced(host: HostId, store: StoreId): boolean {

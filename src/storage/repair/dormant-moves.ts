@@ -3,18 +3,19 @@
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
-import type { DiskRecord, ObjectRecord } from '../../model/record.ts';
+import { components, type DiskRecord, type ObjectRecord } from '../../model/record.ts';
 import { dormantObjects } from '../../model/snapshots/dependence.ts';
 import { diskName, specOf } from '../../model/vm/vm.ts';
 import type { Job, Jobs } from '../../ports/jobs.ts';
-import { forEachOf } from '../../ports/slices.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported } from '../directory/needs.ts';
-import { hasWork, isDegraded, type SessionOptions } from './offline-session.ts';
+import { disksOf, hasWork, isDegraded, type SessionOptions } from './offline-session.ts';
 
 type Options = Omit<SessionOptions, 'locks' | 'log'> & {
   readonly self: HostId;
   readonly jobs: Jobs;
+  readonly mayRetire: () => boolean;
 };
 
 export class DormantMoves {
@@ -22,6 +23,8 @@ export class DormantMoves {
   /** Disks whose replicas are to move or are moving, and those that have not been closed since. */
   readonly #pending = new Set<ObjectId>();
   readonly job: Job;
+  /** No record changes when a device dies, so this job looks for the objects that had a replica there. */
+  readonly search: Job;
 
   constructor(options: Options) {
     this.#options = options;
@@ -32,9 +35,27 @@ export class DormantMoves {
       isWanted: () => this.#pending.size > 0,
       run: (job) => job.inSlices(forEachOf(this.#pending, check)),
     });
+    this.search = options.jobs.add('dormant-losses', {
+      intervalMs: 5 * options.timings.repairIntervalMs,
+      run: (job) => job.inSlices(this.#findLosses()),
+    });
     options.directory.onChange((record) => this.#onRecord(record));
     options.relocations.onWanted((record) => this.#onRecord(record));
     options.audits.onDue((record) => this.#onRecord(record));
+  }
+
+  *#findLosses(): Work<void> {
+    const { self, directory, absence } = this.#options;
+    if (!absence.isAnythingGone()) return;
+    yield* forEachOf(directory.namespaces(), (vm) => {
+      if (vm.lock.holder === self) for (const disk of disksOf(directory, vm)) this.#onRecord(disk);
+    });
+  }
+
+  #hasLostReplica({ blueprint, vm }: DiskRecord): boolean {
+    const { self, directory, absence, mayRetire } = this.#options;
+    if (directory.namespace(vm)?.lock.holder !== self || !mayRetire()) return false;
+    return components(blueprint).some(({ host, store }) => absence.isGone(host, store));
   }
 
   #onRecord(record: ObjectRecord): void {
@@ -49,6 +70,7 @@ export class DormantMoves {
     // One that was opened for an audit stays open until what that has found is repaired.
     const isInRepair =
       this.#pending.has(record.id) && disks.openDisk(record) !== null && isDegraded(record);
+    if (this.#hasLostReplica(record)) return true;
     return hasSpare || relocations.hasLeavingReplica(record) || audits.isDue(record) || isInRepair;
   }
 

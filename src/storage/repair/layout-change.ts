@@ -16,7 +16,7 @@ import {
 import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Records } from '../directory/records.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
-import { shapeOf } from '../placement/offers.ts';
+import { availableBytesOn, devicesAt, shapeOf } from '../placement/offers.ts';
 import {
   blueprint,
   type PlacementHost,
@@ -35,10 +35,12 @@ import {
   type ReplicaSpaceOptions,
 } from './replica-space.ts';
 import type { Target } from './targets.ts';
+import { type TwinStep, twinStep } from './twins.ts';
 
 export type LayoutAction =
   | Exclude<LayoutStep, { readonly kind: 'evacuate' }>
   | { readonly kind: 'evacuate'; readonly plan: Evacuation }
+  | TwinStep
   /** Remove a target layout from the record that was aborted while the record was unreachable. */
   | { readonly kind: 'dropAborted'; readonly next: Blueprint };
 
@@ -47,6 +49,7 @@ const copyingActions = new Set<LayoutAction['kind']>([
   'addMirror',
   'spread',
   'evacuate',
+  'addTwin',
 ]);
 
 type ChooseTarget = (hosts: PlacementHost[], record: DiskRecord) => Target;
@@ -77,6 +80,7 @@ interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView, R
   /** Without regard to what replicas that are out of sync may still take. */
   readonly hostsAsTheyAre: () => PlacementHost[];
   readonly records: Records;
+  readonly mayAddTwins: () => boolean;
   readonly isAway: (component: Component) => boolean;
   readonly isLost: (component: Component) => boolean;
 }
@@ -105,7 +109,7 @@ class LayoutChanger implements LayoutChange {
   }
 
   step(record: DiskRecord): LayoutAction | null {
-    const { openDisk, peer, isAway, isLost, relocations } = this.options;
+    const { openDisk, peer, isAway, isLost, relocations, mayAddTwins } = this.options;
     const disk = openDisk(record);
     if (disk === null) return null;
     const { next } = record;
@@ -131,8 +135,10 @@ class LayoutChanger implements LayoutChange {
       isLost: (one: Component) => isLost(one) || isStuck(one),
       isSlow,
       sites,
+      ...(mayAddTwins() && { isCrowded: (one: Component) => this.isOnFullDevice(one) }),
     };
     const step = layoutStep(record, view);
+    if (step === null && mayAddTwins()) return twinStep(record, view, this.options.placementHosts);
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
     if (step.kind === 'spread' && this.wouldSpread(record)) return step;
     if (!canEvacuate(record, view)) return null;
@@ -170,6 +176,10 @@ class LayoutChanger implements LayoutChange {
         return this.addMirror(record, disk, this.placeMirror(record));
       case 'evacuate':
         return this.evacuate(record, disk, action.plan);
+      case 'addTwin':
+        return this.addMirror(record, disk, action.to);
+      case 'rebuildTwin':
+        return void (await this.replaceReplica(record, action.lost, () => action.to));
       case 'removeMirror':
         // A remaining mirror may have failed unnoticed, and then another step comes first.
         if (!(await disk.probeReplicas())) {
@@ -267,6 +277,11 @@ class LayoutChanger implements LayoutChange {
       if (named.includes(one.id) || isOrphan(one.id, record, null)) continue;
       void this.remote.abandon(record, one);
     }
+  }
+
+  private isOnFullDevice({ store }: Component): boolean {
+    const devices = this.options.hostsAsTheyAre().flatMap(devicesAt);
+    return devices.some((one) => one.store === store && availableBytesOn(one) <= 0);
   }
 
   private async measure(record: DiskRecord, disk: OpenDisk): Promise<void> {

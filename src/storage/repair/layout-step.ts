@@ -32,6 +32,8 @@ export interface LayoutView {
   readonly isLost: (component: Component) => boolean;
   /** The component is to leave its device: that has been slower than its peers for long, or a move is planned. */
   readonly isSlow: (component: Component) => boolean;
+  /** The component's device is full. Absent: the last copy of a disk gets no twin, and keeps none. */
+  readonly isCrowded?: (component: Component) => boolean;
   readonly sites: Sites;
 }
 
@@ -86,8 +88,9 @@ export function hasPolicyLayout({ policy, blueprint, next }: DiskRecord): boolea
   );
 }
 
-/** The mirrors that are entirely on the same host as another: one that leaves a drained device, and its successor. */
-function twinsOf({ mirrors }: Blueprint): Blueprint['mirrors'] {
+/** The mirrors that are entirely on the same host as another: one that leaves a drained device and its successor, or the
+ * two that hold a last copy (twins.ts). */
+export function twinsOf({ mirrors }: Blueprint): Blueprint['mirrors'] {
   const isOn = (host: HostId, { stripes }: Blueprint['mirrors'][number]): boolean =>
     stripes.every((one) => one.host === host);
   return mirrors.filter(
@@ -130,7 +133,7 @@ function isWanted(next: Blueprint, policy: StoragePolicy): boolean {
  */
 function leastWanted(
   { policy, blueprint, inSync }: DiskRecord,
-  { self, isAway, isLost, isSlow, sites }: LayoutView,
+  { self, isAway, isLost, isSlow, isCrowded, sites }: LayoutView,
 ): ReadonlySet<ComponentId> | null {
   const isWhole = ({ stripes }: Blueprint['mirrors'][number]) =>
     stripes.every(({ id }) => inSync.includes(id));
@@ -163,6 +166,15 @@ function leastWanted(
   const twins = twinsOf(blueprint);
   /** The twin that leaves waits for its successor, as long as that can be completed. */
   const spareTwins = () => {
+    const isServing = (one: Blueprint['mirrors'][number]) =>
+      isWhole(one) && !one.stripes.some(isAway);
+    const isLastCopy = blueprint.mirrors.every((one) => twins.includes(one) || !isServing(one));
+    // The twins of a last copy stay, unless a device needs the space.
+    if (isCrowded && isLastCopy && replicaCount(policy) > 1 && !twins.some(isOnSlow)) {
+      const hasTwin = (one: Blueprint['mirrors'][number]) =>
+        twins.some((other) => other !== one && isServing(other));
+      return twins.filter((one) => one.stripes.some(isCrowded) && hasTwin(one));
+    }
     // Hours of copying are not thrown away because their host restarts.
     const isHostAway = twins.every(({ stripes }) => stripes.some(isAway));
     const isGivenUp = isHostAway ? isLost : isAway;

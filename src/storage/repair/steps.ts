@@ -68,6 +68,10 @@ async function changeLayout(
     context.relocations.noteFailure(record, asHoldfastError(error));
     throw error;
   });
+  if (action.kind === 'addTwin' || action.kind === 'rebuildTwin') {
+    const text = `Copying ${objectName(record, vm)} to a second device of ${action.to.host}, because no other host can take a replica`;
+    return context.emit('storage.rebuild', text, vm);
+  }
   if (action.kind !== 'evacuate') return;
   const { plan } = action;
   const to = plan.by === 'mirror' && plan.to.host !== plan.from ? plan.to.host : 'another device';

@@ -22,6 +22,7 @@ import {
   isLastChoice,
   type PlacementDevice,
   type ReplicaShape,
+  roomOn,
 } from '../placement/offers.ts';
 import {
   hasGoodSpace,
@@ -69,6 +70,24 @@ export function rebuildTarget(view: ClusterView, record: DiskRecord, lost: Compo
     // A restored or cloned disk may exceed the default overcommit ratio on every device.
     return targetWith({ ...needs, isCopy: true }, view, record, lost);
   }
+}
+
+/** Whether some device could take the lost component. It is far cheaper than `rebuildTarget`, and errs towards yes: the
+ * data of a thin disk is not measured, so any device that is not full and may be overcommitted counts. */
+export function canRebuild(
+  hosts: readonly PlacementHost[],
+  { blueprint }: DiskRecord,
+  lost: Component,
+): boolean {
+  const { mirrors, deviceClass, thick } = blueprint;
+  const others = mirrors.filter(({ stripes }) => !stripes.includes(lost));
+  const taken = hostsOf(others.flatMap(({ stripes }) => stripes));
+  const needs = { stripes: 1, mayOvercommit: thick !== true, isCopy: true };
+  const hasRoom = (device: PlacementDevice): boolean =>
+    (deviceClass ?? device.class) === device.class && roomOn(device, needs) >= lost.sizeBytes;
+  return hosts.some(
+    (one) => one.kind === 'full' && !taken.includes(one.host) && devicesAt(one).some(hasRoom),
+  );
 }
 
 function targetWith(

@@ -1,6 +1,8 @@
 // Wires background work: repair of running and powered-off VMs, and garbage collection of components and tombstones.
 
+import { supportedLevel } from '../../model/feature-level.ts';
 import type { StoreId } from '../../model/ids.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import { allComponents } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { defaultThresholds } from '../devices/fullness.ts';
@@ -196,6 +198,7 @@ function wireRepair(
       ...parts,
       relocations,
       placementHosts,
+      mayAddTwins: () => hasFeature(parts.options.level?.() ?? supportedLevel, 'lastCopyTwin'),
       hostsAsTheyAre: () => parts.hostViews.placementHosts(),
       openDisk: (record) => disks.openDisk(record),
       deviceOf: (device) => reportOn(parts, device),

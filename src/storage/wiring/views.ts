@@ -66,6 +66,7 @@ export function addViews(parts: WithDisks) {
     usage,
     heartbeats,
     members: parts.memberHosts,
+    mayRetire: parts.mayRetire,
     isExpectedBack: (host) => maintenanceOf(options, host) === 'on',
   });
   return {

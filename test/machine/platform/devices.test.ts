@@ -108,6 +108,7 @@ async function host(
       id: () => storeId('main'),
       problem: () => null,
       writeProblem: () => null,
+      fault: () => null,
       probeMs: () => null,
     },
     ports: names.map((name, index) => port(name, ids[index] ?? null, change)),
