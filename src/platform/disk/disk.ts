@@ -1,5 +1,6 @@
 // The `LocalDisk` port on a directory of the file system: locks the directory, and shares it between threads.
 
+import { subtle } from 'node:crypto';
 import { constants, open as openDescriptor } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -27,6 +28,9 @@ import { lockName, lockStore } from './store-lock.ts';
 import { SyncFailureMarks } from './sync-failure-marks.ts';
 
 const blockCrcs = loadBlockCrcs();
+/** Unlike `createHash`, this runs in libuv's pool of threads. */
+const strongHash = async (bytes: Uint8Array): Promise<Uint8Array> =>
+  new Uint8Array(await subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>));
 
 export interface NodeDisk extends LocalDisk {
   /** Releases the store, so that another daemon may use it. Close its files first. */
@@ -153,6 +157,7 @@ function makeDisk(
   return {
     crc32,
     blockCrcs,
+    strongHash,
     get incarnation() {
       return incarnation;
     },

@@ -156,6 +156,8 @@ export class VirtualNetwork {
   readonly refusesLanes = new Set<HostId>();
   /** By host, for ports that are slower than the usual. Only the frames of bandwidth tests take time by their size. */
   readonly portBytesPerSecond = new Map<HostId, number>();
+  /** Of all frames between hosts. */
+  sentBytes = 0;
   /** Hosts whose ports drop large frames, in both directions. */
   readonly #blackHoles = new Set<HostId>();
 
@@ -436,6 +438,7 @@ export class VirtualNetwork {
     if (chunks[1]?.buffer === sinkPayload.buffer) return this.#sink(session, from.host, to, chunks);
     const frame = chunks.length === 1 ? (chunks[0] as Uint8Array) : concatenate(chunks);
     if (chunks.length > 1) for (const chunk of chunks) releaseBuffer(chunk);
+    this.sentBytes += frame.length;
     const delayMs = chunks[1] === probePayload ? this.#probeDelayMs() : this.#delayMs();
     const { giveUpMs, maxDelayMs, drop, duplicate } = this.manners;
     if (drop > 0 && this.#random.chance(drop)) return true;

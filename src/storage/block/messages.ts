@@ -30,6 +30,9 @@ export interface ComponentMessages {
   'component.digests': Message<QueryPieces>;
   /** The response's payload is the entries of one page of the checksum table. Only for format 2. */
   'component.entries': Message<QueryEntries>;
+  /** The response's payload is `GrainHashes`. The request's may be too: unsettled grains that agree with it are adopted.
+   * Releases up to 0.6.0 answer `bad-request`. */
+  'component.hash': Message<HashComponent>;
   /** Checks the component's files. It needs no token. Releases up to 0.5.0 answer `bad-request`. */
   'component.inspect': Message<{ readonly component: ComponentId }, ComponentState>;
   /** Gives the component format 2, which invalidates the token. From feature level 5. */
@@ -168,6 +171,18 @@ export interface ReadComponent extends MayBeRepair {
   readonly isUnchecked?: true;
   /** No further replica can be asked for this one block. If it is corrupt, the component lists it as bad. */
   readonly isLast?: true;
+}
+
+/** Whole blocks, at most as many as a region has. */
+export interface HashQuery {
+  readonly offset: number;
+  readonly length: number;
+  readonly grainBytes: number;
+}
+
+export interface HashComponent extends HashQuery, MayBeRepair {
+  readonly component: ComponentId;
+  readonly token: string;
 }
 
 /** A block is empty if it is a hole and has the checksum of zeros. */

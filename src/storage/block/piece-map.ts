@@ -124,6 +124,17 @@ export function lengthOf(ranges: readonly Range[]): number {
   return ranges.reduce((sum, { length }) => sum + length, 0);
 }
 
+/** Merges adjoining ranges, which must ascend. */
+export function joined(parts: readonly Range[]): Range[] {
+  const ranges: { offset: number; length: number }[] = [];
+  for (const { offset, length } of parts) {
+    const last = ranges.at(-1);
+    if (last !== undefined && last.offset + last.length === offset) last.length += length;
+    else ranges.push({ offset, length });
+  }
+  return ranges;
+}
+
 function pieceBytes(): number {
   return Math.max(limits.blockBytes, limits.regionBytes / 16);
 }

@@ -1,5 +1,7 @@
 // Zero detection. Runs of zeros need not be sent or stored. The data is checked in grains that are aligned to the disk,
-// because a much smaller hole saves nothing.
+// because a small hole saves no time.
+
+import { limits } from '../../model/limits.ts';
 
 export interface Run {
   /** Within the bytes. */
@@ -11,13 +13,18 @@ export interface Run {
 /** One grain costs about 10 us to check, and a hole of this size saves an operation of the disk. */
 export const grainBytes = 64 * 1024;
 
+/** A copy of a thin replica must take no more space than its source, in which a single block may lie between holes. */
+export function copyGrainBytes(isThin: boolean): number {
+  return isThin ? limits.blockBytes : grainBytes;
+}
+
 /** Splits `bytes`, which lie at `offset` of the disk, into runs of zeros and of data, in order. Runs that follow each
  * other differ. No bytes give no runs. */
-export function zeroRuns(bytes: Uint8Array, offset: number): Run[] {
+export function zeroRuns(bytes: Uint8Array, offset: number, grain = grainBytes): Run[] {
   const runs: Run[] = [];
   let at = 0;
   while (at < bytes.length) {
-    const length = Math.min(bytes.length - at, grainBytes - ((offset + at) % grainBytes));
+    const length = Math.min(bytes.length - at, grain - ((offset + at) % grain));
     const isZero = isAllZero(bytes, at, length);
     const last = runs.at(-1);
     if (last?.isZero === isZero) runs[runs.length - 1] = { ...last, length: last.length + length };

@@ -12,13 +12,15 @@ import type { DiskError, LocalDisk } from '../../ports/disk.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { entriesPerPage, pageSpanBytes, type Remains } from '../block/entries.ts';
-import type { ComponentState, Stamp } from '../block/messages.ts';
+import type { GrainHashes } from '../block/grain-hashes.ts';
+import type { ComponentState, HashQuery, Stamp } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { type Assembly, assemble } from './assemble.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { ReadTimeout } from './block-reads.ts';
 import type { CheckedBlocks } from './checked-blocks.ts';
 import { PageCache } from './checksum-cache.ts';
+import { hashData } from './data-hashes.ts';
 import { EmptyRanges } from './empty-ranges.ts';
 import { componentError, syncFailed } from './errors.ts';
 import { Reservation } from './growth/reservation.ts';
@@ -298,6 +300,11 @@ class Component implements OpenComponent {
         else reject(componentError(error, this.parts.name));
       });
     });
+  }
+
+  hashes(token: string, query: HashQuery, accepted: GrainHashes): Promise<GrainHashes> {
+    const assertValid = () => this.assertValid(token, query.offset, query.length);
+    return hashData(this.parts, query, accepted, assertValid);
   }
 
   async inspect(): Promise<ComponentState> {

@@ -4,7 +4,8 @@ import type { HoldfastError } from '../../model/errors.ts';
 import type { Fence } from '../../model/record.ts';
 import type { Done, ReadDone, ZeroOptions } from '../block/block-device.ts';
 import type { Remains } from '../block/entries.ts';
-import type { ComponentState, FenceResponse, Stamp } from '../block/messages.ts';
+import type { GrainHashes } from '../block/grain-hashes.ts';
+import type { ComponentState, FenceResponse, HashQuery, Stamp } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import type { Reservation } from './growth/reservation.ts';
 import type { ComponentMeta } from './meta.ts';
@@ -70,6 +71,8 @@ export interface OpenComponent {
   digests(token: string, first: number, count: number): Uint32Array;
   /** The entries of one page of the checksum table. */
   entries(token: string, page: number): Promise<Uint32Array>;
+  /** See `hashData`. */
+  hashes(token: string, query: HashQuery, accepted: GrainHashes): Promise<GrainHashes>;
   /** Checks the files. Rejects with `damaged`, or with the error of the device. */
   inspect(): Promise<ComponentState>;
   /** Reads all of the table, and syncs. The returned function gives the summary once the component is closed; null if the

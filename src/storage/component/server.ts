@@ -11,6 +11,7 @@ import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import { type Done } from '../block/block-device.ts';
 import { bytesOf } from '../block/entries.ts';
+import { GrainHashes } from '../block/grain-hashes.ts';
 import {
   type ComponentMessages,
   decodeRegions,
@@ -19,6 +20,7 @@ import {
   type FenceComponent,
   type FenceResponse,
   type FlushComponent,
+  type HashComponent,
   type MayBeRepair,
   maxQueriedPages,
   maxQueriedRegions,
@@ -68,6 +70,7 @@ export class ComponentServer {
     );
     peer.on('component.reserve', (_from, body, _payload, reply) => this.reserve(body, reply));
     peer.on('component.read', (_from, request, _payload, reply) => this.read(request, reply));
+    peer.on('component.hash', (_from, request, bytes, reply) => this.hash(request, bytes, reply));
     peer.on('component.empty', (_from, request, _payload, reply) => this.empty(request, reply));
     peer.on('component.write', (_from, request, bytes, reply) => this.write(request, bytes, reply));
     peer.on('component.zero', (_from, request, _payload, reply) => this.zero(request, reply));
@@ -139,6 +142,23 @@ export class ComponentServer {
         reply.ok(null, bytes);
         releaseBuffer(bytes);
       }),
+    );
+  }
+
+  private hash(request: HashComponent, payload: Uint8Array, reply: Reply): void {
+    const accepted = new GrainHashes(new Uint8Array(payload));
+    releaseBuffer(payload);
+    this.inTurn(request, 'read', request.length, reply, (component, ended) =>
+      component.hashes(request.token, request, accepted).then(
+        ({ bytes }) => {
+          ended(true);
+          reply.ok(null, bytes);
+        },
+        (error: unknown) => {
+          ended(false);
+          reply.fail(componentError(error, `component ${request.component} on ${this.self}`));
+        },
+      ),
     );
   }
 

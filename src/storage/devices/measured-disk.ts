@@ -115,6 +115,7 @@ export function measured(
   return {
     crc32: disk.crc32,
     blockCrcs: disk.blockCrcs,
+    strongHash: disk.strongHash,
     get incarnation() {
       return incarnation ?? disk.incarnation;
     },

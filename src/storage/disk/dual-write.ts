@@ -9,7 +9,7 @@ import { limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import type { Range } from '../block/piece-map.ts';
-import { zeroRuns } from '../block/zero-runs.ts';
+import { copyGrainBytes, zeroRuns } from '../block/zero-runs.ts';
 import { zeroPieceBytes } from '../mirror/mirror.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
 import type { DiskIo, StripedIo } from './striped-io.ts';
@@ -20,12 +20,14 @@ type Done = (isRefused?: boolean) => void;
 export class DualWriteIo implements DiskIo {
   private readonly from: StripedIo;
   private readonly to: StripedIo;
+  private readonly grainBytes: number;
   private readonly locks = createRangeLocks();
   private readonly inFlight = new InFlight();
   /** The layout that was being filled is aborted. */
   private isSingle = false;
 
-  constructor(from: StripedIo, to: StripedIo) {
+  constructor(from: StripedIo, to: StripedIo, isThin = true) {
+    this.grainBytes = copyGrainBytes(isThin);
     this.from = from;
     this.to = to;
   }
@@ -135,7 +137,7 @@ export class DualWriteIo implements DiskIo {
   }
 
   private copyBytes(offset: number, bytes: Uint8Array, done: Done): void {
-    const runs = zeroRuns(bytes, offset);
+    const runs = zeroRuns(bytes, offset, this.grainBytes);
     let missing = runs.length;
     const landed = () => {
       missing -= 1;

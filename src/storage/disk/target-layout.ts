@@ -56,7 +56,7 @@ export class TargetLayout {
     onUseless: (reason: string) => void,
   ) {
     this.layout = to;
-    this.io = new DualWriteIo(from.io, to.io);
+    this.io = new DualWriteIo(from.io, to.io, to.blueprint.thick !== true);
     this.sizeBytes = sizeBytes;
     this.clock = clock;
     this.begunAtMs = clock.now();

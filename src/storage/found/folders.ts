@@ -14,9 +14,9 @@ export const folderOf = (store: StoreId): string => `${foundFolder}/${store}/`;
 /** The folder of a former store, for code that expects the root of a device. */
 export function formerStoreOn(disk: LocalDisk, store: StoreId): LocalDisk {
   const folder = folderOf(store);
-  const { crc32, blockCrcs, incarnation, suspects, settled } = disk;
+  const { crc32, blockCrcs, strongHash, incarnation, suspects, settled } = disk;
   return {
-    ...{ crc32, blockCrcs, incarnation, suspects, settled },
+    ...{ crc32, blockCrcs, strongHash, incarnation, suspects, settled },
     open: (name, options) => disk.open(folder + name, options),
     list: async (name) => (await disk.list(folder + name)).map((one) => one.slice(folder.length)),
     remove: (name) => disk.remove(folder + name),

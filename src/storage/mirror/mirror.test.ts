@@ -77,7 +77,10 @@ it('makes copies equal though the source fails while it is read block by block',
       component: { host, sizeBytes },
       content,
       flush: (landed: () => void) => landed(),
-      upkeep: { pieces: (_first, _count, done) => done(null) },
+      upkeep: {
+        pieces: (_first, _count, done) => done(null),
+        hashes: (_query, _accepted, done) => done(null),
+      },
       copy(at: number, written: Uint8Array, _isRepair: boolean, landed: () => void) {
         content.set(written, at);
         landed();

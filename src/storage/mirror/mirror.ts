@@ -112,6 +112,7 @@ export class Mirror {
       closed: this.closed,
       canUnmap: this.canUnmap,
       sizeBytes: () => this.sizeBytes,
+      source: () => this.source(null),
       read: ({ offset, length }, sources, done) => this.readLocked(offset, length, sources, done),
       heal: (offset, proven) => this.healLocked(offset, proven),
       lock: ({ offset, length }, locked) => this.lockBlocks(offset, length, true, locked),

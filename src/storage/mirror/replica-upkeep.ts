@@ -2,9 +2,17 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { noPayload } from '../../peer/frame.ts';
+import { releaseBuffer } from '../../ports/buffers.ts';
 import { pause } from '../../ports/clock.ts';
 import { entriesPerPage } from '../block/entries.ts';
-import { type ComponentState, decodePieces, decodeWords } from '../block/messages.ts';
+import { GrainHashes } from '../block/grain-hashes.ts';
+import {
+  type ComponentState,
+  decodePieces,
+  decodeWords,
+  type HashQuery,
+  type MayBeRepair,
+} from '../block/messages.ts';
 import type { ReplicaLink } from './operation-queue.ts';
 import { isBlockError } from './replica-errors.ts';
 
@@ -14,10 +22,40 @@ const longTimeoutMs = 60_000;
 export class ReplicaUpkeep {
   private readonly link: ReplicaLink;
   private readonly isThick: boolean;
+  private readonly onHashed: () => void;
 
-  constructor(link: ReplicaLink, isThick: boolean) {
+  constructor(link: ReplicaLink, isThick: boolean, onHashed: () => void) {
     this.link = link;
     this.isThick = isThick;
+    this.onHashed = onHashed;
+  }
+
+  /** Changes whenever the component is opened. */
+  get token(): string {
+    return this.link.token();
+  }
+
+  /** Asks for the hashes of a range. Always calls back, with null after any error, as `pieces` does. */
+  hashes(
+    query: HashQuery & MayBeRepair,
+    accepted: GrainHashes | null,
+    done: (hashes: GrainHashes | null) => void,
+  ): void {
+    if (!this.link.isReady()) return done(null);
+    this.link.peer.request(
+      this.link.component().host,
+      'component.hash',
+      { component: this.link.component().id, token: this.link.token(), ...query },
+      accepted?.bytes ?? noPayload,
+      this.link.timings.componentTimeoutMs,
+      (error, _body, payload) => {
+        if (error !== null) return done(null);
+        const hashes = new GrainHashes(new Uint8Array(payload));
+        releaseBuffer(payload);
+        this.onHashed();
+        done(hashes.count === Math.ceil(query.length / query.grainBytes) ? hashes : null);
+      },
+    );
   }
 
   /** Asks which pieces of so many regions were written. Always calls back, with null after any error: the host may run

@@ -148,7 +148,7 @@ export class Replica {
       onFault: (error, sentAtMs) => this.fault(error, sentAtMs),
     };
     this.queue = new OperationQueue(this.durability, link);
-    this.upkeep = new ReplicaUpkeep(link, options.isThick === true);
+    this.upkeep = new ReplicaUpkeep(link, options.isThick === true, () => this.countAsWrite());
   }
 
   get state(): ReplicaState {
@@ -454,11 +454,15 @@ export class Replica {
       (error, bytes) => {
         const isCurrent = error === null && this.isReady && token === this.token;
         if (!isCurrent || !Number.isSafeInteger(bytes) || bytes <= 0) return done(0);
-        // A resync takes the answer in place of a write, and the hole may come from a discard that is not durable.
-        if (this.state === 'syncing') this.durability.acknowledgedWrites += 1;
+        this.countAsWrite();
         done(Math.min(bytes, length));
       },
     );
+  }
+
+  /** A resync takes a hole or a hash in place of a write, though what the replica has answered for may not be durable. */
+  private countAsWrite(): void {
+    if (this.state === 'syncing') this.durability.acknowledgedWrites += 1;
   }
 
   /** Like `read`, but also calls back after the disk was closed. */

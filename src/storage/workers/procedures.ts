@@ -56,6 +56,7 @@ export const servedBy = {
   'component.pieces': 'worker',
   'component.digests': 'worker',
   'component.entries': 'worker',
+  'component.hash': 'worker',
   'component.inspect': 'worker',
   'component.convert': 'worker',
 } as const satisfies Record<keyof ComponentMessages, 'control' | 'worker'>;

@@ -13,6 +13,7 @@ import {
 import { isAllZero } from '../../../storage/block/zero-runs.ts';
 import type { Receiver } from '../time.ts';
 import { addChange, apply, type Change, emptyFile, type StoredFile } from './stored-file.ts';
+import { strongHash } from './strong-hash.ts';
 
 type OperationKind =
   | 'read'
@@ -65,6 +66,7 @@ export class AttachedDisk implements LocalDisk {
   readonly incarnation: string;
   readonly suspects: SuspectComponents;
   readonly settled = Promise.resolve();
+  readonly strongHash = async (bytes: Uint8Array) => strongHash(bytes);
   readonly #device: Device;
   readonly #run: number;
   readonly #receiver: Receiver;

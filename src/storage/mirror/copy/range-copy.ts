@@ -4,7 +4,7 @@
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { MayBeRepair } from '../../block/messages.ts';
 import type { Range } from '../../block/piece-map.ts';
-import { zeroRuns } from '../../block/zero-runs.ts';
+import { copyGrainBytes, zeroRuns } from '../../block/zero-runs.ts';
 import type { BadBlock } from '../read-repair.ts';
 import type { Replica } from '../replica.ts';
 import { isBehind } from '../replica-states.ts';
@@ -35,7 +35,7 @@ export function copyRanges(
   const behind = () => targets.filter(({ state }) => isBehind(state));
   const again = () => copyRanges(stripe, ranges, targets, kind, done);
   const before = behind();
-  if (before.length === 0) return done([]);
+  if (before.length === 0 || ranges.length === 0) return done([]);
   const isRepair = kind !== 'reconciliation';
   const flags = isRepair ? kind : {};
   // Nobody has read anything of a region that is being reconciled, so blocks that a target holds are as good.
@@ -87,7 +87,7 @@ function writeTo(
   const requests: ((landed: () => void) => void)[] = [];
   const copyUpTo = (from: number, to: number) => {
     const part = bytes.subarray(from - offset, to - offset);
-    for (const { at, length, isZero } of zeroRuns(part, from)) {
+    for (const { at, length, isZero } of zeroRuns(part, from, copyGrainBytes(unmap))) {
       const run = isZero ? { length, unmap } : part.subarray(at, at + length);
       requests.push((landed) => replica.copy(from + at, run, flags, landed));
     }

@@ -1,7 +1,7 @@
 // Makes the in-sync replicas equal and durable in the regions where the last writer may have left them otherwise. The
 // regions are closed to requests at once, before the first request comes. Each is opened when all replicas durably hold
-// what the source holds. Many are copied at a time, so that their flushes share one sync of the device. Those that no
-// request waits for are copied within the host's budget for repair.
+// what the source holds. Only what differs is copied, and many regions at a time, so that their flushes share one sync of
+// the device. Those that no request waits for are handled within the host's budget for repair.
 
 import { limits } from '../../../model/limits.ts';
 import { HoleSkipper } from '../../block/hole-skipper.ts';
@@ -11,6 +11,7 @@ import { emptyOnAll } from '../empty-query.ts';
 import type { Replica } from '../replica.ts';
 import { isBehind } from '../replica-states.ts';
 import { flushAll } from '../to-all.ts';
+import { DataComparison } from './data-comparison.ts';
 import { copyRanges } from './range-copy.ts';
 import type { RepairBudget, Turn } from './repair-budget.ts';
 import type { Stripe } from './stripe.ts';
@@ -36,6 +37,7 @@ export class Reconciliation {
   readonly #left: RegionSet;
   readonly #pieces = new PieceMap();
   readonly #holes: HoleSkipper;
+  readonly #comparison: DataComparison;
   readonly #turn: Turn;
   #position = 0;
   #copies = 0;
@@ -62,6 +64,7 @@ export class Reconciliation {
     this.#replicas = replicas;
     this.#done = done;
     this.#left = regions.copy();
+    this.#comparison = new DataComparison(stripe);
     // The regions are closed, and all replicas are flushed first. So what is empty on all of them is equal and durable.
     this.#holes = new HoleSkipper((offset, length, found) =>
       emptyOnAll(stripe, this.#present(), { offset, length }, found),
@@ -176,11 +179,14 @@ export class Reconciliation {
     const ranges = this.#pieces.ranges(region, stripe.sizeBytes());
     this.#left.delete(region);
     this.#copies += 1;
-    copyRanges(stripe, ranges, this.#replicas, 'reconciliation', () => {
+    const copied = (): void => {
       this.#copies -= 1;
       stripe.closed.open(region);
       ended();
       this.#advance();
-    });
+    };
+    this.#comparison.narrow(ranges, this.#present(), 'reconciliation', (differing) =>
+      copyRanges(stripe, differing, this.#replicas, 'reconciliation', copied),
+    );
   }
 }

@@ -36,6 +36,7 @@ function replica(state: Replica['state']) {
     read: (at: number, length: number, _kind: string, done: (...all: unknown[]) => void) =>
       done(null, self.content.slice(at, at + length)),
     upkeep: {
+      hashes: (_query: object, _accepted: null, done: (hashes: null) => void) => done(null),
       pieces: (_first: number, count: number, done: (masks: Uint16Array) => void) =>
         done(new Uint16Array(count).fill(self.marked, 0, 1)),
     },

@@ -4,10 +4,11 @@
 import { limits } from '../../../model/limits.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { ProgressMeter } from '../../api/progress.ts';
-import { PieceMap, type Range, regionRange } from '../../block/piece-map.ts';
+import { lengthOf, PieceMap, type Range, regionRange } from '../../block/piece-map.ts';
 import { allRegions, RegionSet } from '../../block/region-set.ts';
 import type { Replica } from '../replica.ts';
 import { mayBeInSet } from '../replica-states.ts';
+import { DataComparison } from './data-comparison.ts';
 import { copyRanges } from './range-copy.ts';
 import type { RepairBudget } from './repair-budget.ts';
 import { ResyncPasses } from './resync-passes.ts';
@@ -99,6 +100,15 @@ function copyMissed(
       });
     });
   };
+  const comparison = new DataComparison(stripe);
+  /** Single pieces are marked because they were written. A whole region may be marked only because a host has crashed. */
+  const narrow = (ranges: readonly Range[], then: (missed: readonly Range[]) => void): void => {
+    const source = stripe.source();
+    const isWhole = lengthOf(ranges) === limits.regionBytes;
+    const isNew = target.openedVersion === 0;
+    if (!isWhole || isNew || source === undefined || !isWanted()) return then(ranges);
+    comparison.narrow(ranges, [source, target], budget.flagsOf(job), then);
+  };
   const passes: ResyncPasses = new ResyncPasses({
     ...job,
     clock,
@@ -110,10 +120,12 @@ function copyMissed(
       keepIfDue(() => stripe.emptyOnBoth(target, { offset, length }, found)),
     copy: (ranges, copied) =>
       lock(ranges, (wanted, release) =>
-        copyRanges(stripe, wanted, isWanted() ? [target] : [], budget.flagsOf(job), (unread) => {
-          release();
-          keepIfDue(() => copied(unread));
-        }),
+        narrow(wanted, (missed) =>
+          copyRanges(stripe, missed, isWanted() ? [target] : [], budget.flagsOf(job), (unread) => {
+            release();
+            keepIfDue(() => copied(unread));
+          }),
+        ),
       ),
     flush: (flushed) => target.flush(flushed),
   });

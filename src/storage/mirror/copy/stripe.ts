@@ -17,6 +17,8 @@ export interface Stripe {
   /** Zeroed space may be deallocated. */
   readonly canUnmap: boolean;
   readonly sizeBytes: () => number;
+  /** The replica that `read` would use now. */
+  readonly source: () => Replica | undefined;
   /** Reads from an in-sync replica. The caller keeps requests out of the range. */
   readonly read: (
     range: Range,

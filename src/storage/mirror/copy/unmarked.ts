@@ -4,7 +4,7 @@
 import { limits } from '../../../model/limits.ts';
 import { pause } from '../../../ports/clock.ts';
 import { knownBad } from '../../block/entries.ts';
-import type { Range } from '../../block/piece-map.ts';
+import { joined } from '../../block/piece-map.ts';
 import type { Replica } from '../replica.ts';
 import { compare, type DifferingBlock } from './comparison.ts';
 import { copyRanges } from './range-copy.ts';
@@ -50,14 +50,4 @@ export async function copyUnmarked(
     if (isOver) return wrongBytes;
   }
   return null;
-}
-
-function joined(blocks: readonly Range[]): Range[] {
-  const ranges: { offset: number; length: number }[] = [];
-  for (const { offset, length } of blocks) {
-    const last = ranges.at(-1);
-    if (last !== undefined && last.offset + last.length === offset) last.length += length;
-    else ranges.push({ offset, length });
-  }
-  return ranges;
 }

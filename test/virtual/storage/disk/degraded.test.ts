@@ -114,7 +114,7 @@ describe('a disk with a replica away', () => {
     await openOn(disk, 1);
     expect(await disk.wait(disk.read(0))).toBe(3);
     await disk.run(1000);
-    expect(written()).toBe(2 * 64 * KiB);
+    expect(written()).toBe(page.length);
     expect(await resynced(disk)).toBe((regions + 1) * 64 * KiB);
   });
 
@@ -126,13 +126,13 @@ describe('a disk with a replica away', () => {
     expect(await resynced(disk)).toBe(regions * 64 * KiB);
   });
 
-  it('copies whole regions that were being written when the power failed', async () => {
+  it('compares whole regions that were being written when the power failed', async () => {
     const disk = await degraded();
     await disk.run(1000);
     await disk.writeAndFlush(3, 0, page);
     await restart(disk, [1, 2, 4], 'power');
     await openOn(disk, 1);
-    expect(await resynced(disk)).toBe(MiB + (regions - 1) * 64 * KiB);
+    expect(await resynced(disk)).toBe(2 * page.length + (regions - 1) * 64 * KiB);
   });
 
   it('has nothing to reconcile on a replica that has joined while another is still away', async () => {
