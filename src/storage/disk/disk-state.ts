@@ -49,7 +49,7 @@ export class DiskState {
 
   constructor(options: DiskOptions) {
     this.options = options;
-    this.load = new GuestLoad(options.clock);
+    this.load = new GuestLoad(options.clock, () => this.mirrors.map(({ uses }) => uses));
   }
 
   /** One mirror for each stripe. */

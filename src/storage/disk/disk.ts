@@ -154,9 +154,9 @@ class Disk implements OpenDisk {
     const { state } = this;
     if (state.isClosed) return done(stopped(), new Uint8Array(0));
     if (this.quiesce.isActive) return this.quiesce.defer(() => this.read(offset, length, done));
-    state.load.began(length);
+    state.load.began(length, true);
     state.io.read(offset, length, (error, bytes) => {
-      state.load.ended(length);
+      state.load.ended(length, true);
       if (!state.isSuspended) done(error, bytes);
     });
   }

@@ -92,7 +92,8 @@ function wasJustCopied(state: DiskState, { replicas }: Mirror): boolean {
 /** Reads all data of the stripe within the budget for repair. That repairs or lists each bad block, as any read does. */
 async function readBack(state: DiskState, mirror: Mirror, isWanted: () => boolean): Promise<void> {
   const sizeBytes = mirror.replicas[0]?.component.sizeBytes ?? 0;
-  const turn = state.options.budget.addJob({ isWanted, inSyncReplicas: () => Infinity });
+  const uses = () => ({ ...mirror.uses, writes: [] });
+  const turn = state.options.budget.addJob({ isWanted, inSyncReplicas: () => Infinity, uses });
   const holes = new HoleSkipper((offset, length, done) =>
     mirror.emptyBytes(offset, length, 'source', done),
   );

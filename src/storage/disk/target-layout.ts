@@ -111,6 +111,10 @@ export class TargetLayout {
       // No replica is rebuilt until this copy has ended.
       isRestoring: () =>
         this.from.mirrors.some((one) => inSyncOf(one).length < one.replicas.length),
+      uses: () => ({
+        reads: this.from.mirrors.flatMap(({ uses }) => uses.reads),
+        writes: this.layout.mirrors.flatMap(({ uses }) => uses.writes),
+      }),
       regions: new RegionSet(allRegions(sizeBytes)),
       pieces: new PieceMap(),
       emptyBytes: (offset, length, found) => this.io.emptyInBoth(offset, length, found),

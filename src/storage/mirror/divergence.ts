@@ -7,6 +7,7 @@ import { knownBad } from '../block/entries.ts';
 import type { Range } from '../block/piece-map.ts';
 import { compare, type DifferingBlock } from './copy/comparison.ts';
 import type { RepairBudget } from './copy/repair-budget.ts';
+import { usesInPlace } from './copy/resources.ts';
 import type { Stripe } from './copy/stripe.ts';
 import type { Replica } from './replica.ts';
 import { flushAll, toAll } from './to-all.ts';
@@ -40,7 +41,7 @@ export async function findDivergence(
   if (!isWanted() || replicas.length < 2) return isWanted();
   // A job that is no longer wanted would never get its turn.
   const job = { isWanted: () => !isOver && options.isOpen(), inSyncReplicas: () => Infinity };
-  const turn = options.budget.addJob(job);
+  const turn = options.budget.addJob({ ...job, uses: () => usesInPlace(replicas) });
   let isAllJudged = true;
   const judge = async (blocks: readonly DifferingBlock[]): Promise<void> => {
     const [active, inFlight] = [stripe.dirty.active(), stripe.dirty.inFlight()];

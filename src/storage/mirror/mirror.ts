@@ -15,6 +15,7 @@ import { BadBlockQuery, healBlock } from './bad-blocks.ts';
 import { ClosedRegions } from './closed-regions.ts';
 import { Reconciliation, type ReconciliationOptions } from './copy/reconciliation.ts';
 import { type ResyncOptions, resync } from './copy/replica-resync.ts';
+import { type Uses, usesOf } from './copy/resources.ts';
 import type { Stripe } from './copy/stripe.ts';
 import { DirtyRegions } from './dirty-regions.ts';
 import { type DivergenceOptions, findDivergence } from './divergence.ts';
@@ -256,6 +257,11 @@ export class Mirror {
   /** Adds regions that a replica has marked. `active`: those in which the in-sync replicas may differ. */
   markDirty(regions: RegionSet, active = regions): void {
     this.dirty.add(regions, active);
+  }
+
+  /** The devices and links that its reads and writes use now. */
+  get uses(): Uses {
+    return usesOf(this.source(null), this.targets());
   }
 
   get isDirty(): boolean {

@@ -20,7 +20,7 @@ import type { DiskEvent, DiskResync, FillProgress, OpenDisk } from '../disk/open
 import type { ExportOptions, ParkedShape } from '../export/data-plane.ts';
 import type { GapSource } from '../export/disk-gaps.ts';
 import type { DetachedClients } from '../export/nbd/server.ts';
-import type { RepairDemand } from '../mirror/copy/repair-budget.ts';
+import type { RepairDemand } from '../mirror/copy/repair-demand.ts';
 
 export type Handle = number;
 

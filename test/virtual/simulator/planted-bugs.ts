@@ -313,7 +313,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/component/intent/write-intent.ts',
     find: ' || this.#log.mayHave(region)) return false;',
     replace: ') return false;',
-    ...ofDegradedDisk('copies whole regions that were being written'),
+    ...ofDegradedDisk('compares whole regions that were being written'),
   },
   {
     name: 'marks are saved without a sync',

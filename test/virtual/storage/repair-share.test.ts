@@ -8,7 +8,8 @@ import {
 } from '../../../src/storage/component/scheduling/device-queues.ts';
 import { costOf } from '../../../src/storage/component/scheduling/fair-queue.ts';
 import { GuestLoad } from '../../../src/storage/mirror/copy/guest-load.ts';
-import { RepairBudget, sumOfDemands } from '../../../src/storage/mirror/copy/repair-budget.ts';
+import { RepairBudget } from '../../../src/storage/mirror/copy/repair-budget.ts';
+import { sumOfDemands } from '../../../src/storage/mirror/copy/repair-demand.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
 
 const MiB = 2 ** 20;
@@ -122,11 +123,31 @@ describe("a writer's link", () => {
   it('keeps a move polite, also beside a repair', async () => {
     const { link, copy } = busyLink({});
     copy('move', 1);
-    expect((await link.percents()).guests).toBeGreaterThan(80);
+    expect((await link.percents()).guests).toBeGreaterThan(65);
     copy('repair', 1);
     const percents = await link.percents();
     expectShare(percents, 70);
     expect(percents.move).toBeGreaterThan(0);
+  });
+
+  it.each([{ requests: 1 }, { requests: 16 }, { bytes: MiB }, { threads: 4, requests: 80 }])(
+    'gives a move a quarter, and the guests at least half: %j',
+    async (load) => {
+      const { link, copy } = busyLink(load);
+      copy('move', 2);
+      const { move, guests } = await link.percents();
+      expect(move).toBeGreaterThan(20);
+      expect(guests).toBeGreaterThan(50);
+    },
+  );
+
+  it('gives a move less at a low priority, and more at a high one', async () => {
+    const { link, copy, setting } = busyLink({});
+    copy('move', 2);
+    setting.priority = 'low';
+    expect((await link.percents()).move).toBeLessThan(15);
+    setting.priority = 'high';
+    expect((await link.percents()).move).toBeGreaterThan(35);
   });
 
   it('builds no queue on a slow link in which requests would time out', async () => {

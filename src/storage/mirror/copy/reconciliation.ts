@@ -14,6 +14,7 @@ import { flushAll } from '../to-all.ts';
 import { DataComparison } from './data-comparison.ts';
 import { copyRanges } from './range-copy.ts';
 import type { RepairBudget, Turn } from './repair-budget.ts';
+import { type Uses, usesInPlace, usesOf } from './resources.ts';
 import type { Stripe } from './stripe.ts';
 import { askForPieces } from './written-pieces.ts';
 
@@ -58,6 +59,7 @@ export class Reconciliation {
     this.#turn = budget.addJob({
       isWanted: () => !this.#isOver && isWanted(),
       inSyncReplicas: () => 1,
+      uses: () => this.#uses(),
     });
     this.#stripe = stripe;
     this.#regions = regions;
@@ -90,6 +92,14 @@ export class Reconciliation {
 
   #present(): Replica[] {
     return this.#stripe.replicas.filter(({ state }) => state !== 'absent' && state !== 'syncing');
+  }
+
+  #uses(): Uses {
+    if (this.#comparison.isFruitful) return usesInPlace(this.#present());
+    return usesOf(
+      this.#stripe.source(),
+      this.#present().filter(({ state }) => isBehind(state)),
+    );
   }
 
   #hasTarget(): boolean {

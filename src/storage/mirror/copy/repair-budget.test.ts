@@ -5,6 +5,8 @@ import { VirtualClock } from '../../../../test/support/virtual-ports.ts';
 import { ProgressMeter, sumProgress } from '../../api/progress.ts';
 import { GuestLoad } from './guest-load.ts';
 import { RepairBudget } from './repair-budget.ts';
+import { noDemand } from './repair-demand.ts';
+import { wholeHost } from './resources.ts';
 
 const MiB = 2 ** 20;
 let clock: VirtualClock;
@@ -72,8 +74,11 @@ describe('the budget for repair', () => {
   });
 
   it('always gets on, however busy the guests are', async () => {
+    keepBusy(8);
+    const one = job();
+    expect((await rates(one))[0]).toBeCloseTo(50, -0.5);
     keepBusy(1000);
-    expect((await rates(job()))[0]).toBeCloseTo(20, -0.5);
+    expect(await rates(one)).toEqual([800]);
   });
 
   it('does not yield to a guest that waits for a replica', async () => {
@@ -96,9 +101,11 @@ describe('the budget for repair', () => {
 
   it('is shared with the other threads of the host, and yields to their guests', async () => {
     const one = job();
-    budget.others = { ...budget.others, weight: 3 * budget.demand().weight };
+    budget.others = {
+      [wholeHost]: { ...noDemand, weight: 3 * (budget.demand()[wholeHost]?.weight ?? 0) },
+    };
     expect(await rates(one)).toEqual([400]);
-    budget.others = { ...budget.others, weight: 0, guestRequests: 1 };
+    budget.others = { [wholeHost]: { ...noDemand, guestRequests: 1 } };
     expect((await rates(one))[0]).toBeCloseTo(50, -0.5);
   });
 
@@ -109,7 +116,7 @@ describe('the budget for repair', () => {
     expect(hung.begun).toBe(16);
     hung.isWanted = false;
     other.isWanted = false;
-    expect(budget.demand().weight).toBe(0);
+    expect(budget.demand()).toEqual({});
   });
 });
 

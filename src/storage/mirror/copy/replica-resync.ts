@@ -11,6 +11,7 @@ import { mayBeInSet } from '../replica-states.ts';
 import { DataComparison } from './data-comparison.ts';
 import { copyRanges } from './range-copy.ts';
 import type { RepairBudget } from './repair-budget.ts';
+import { usesOf } from './resources.ts';
 import { ResyncPasses } from './resync-passes.ts';
 import type { Stripe } from './stripe.ts';
 import { copyUnmarked } from './unmarked.ts';
@@ -77,7 +78,8 @@ function copyMissed(
   const keepIfDue = (then: () => void) =>
     isWanted() && clock.now() - keptAtMs >= keepEveryMs ? keep(then) : then();
   const inSyncReplicas = () => replicas.filter(({ state }) => mayBeInSet(state)).length;
-  const job = { isWanted, isRestoring, inSyncReplicas };
+  const uses = () => usesOf(stripe.source(), [target]);
+  const job = { isWanted, isRestoring, inSyncReplicas, uses };
   // Checksums that equal the source's say nothing of the blocks in a file that was damaged, so each region is read.
   const { isSuspect } = target;
   const visited = isSuspect

@@ -19,11 +19,13 @@ export const minEstimatedBytes = 1024 * 1024 * 1024;
 /** The target is flushed after so many bytes. A sync delays the guests on its device by as much as it has to write. */
 const flushAfterBytes = {
   idle: 32 * 1024 * 1024,
+  elsewhere: 16 * 1024 * 1024,
   reserved: 2 * 1024 * 1024,
   yielding: 1024 * 1024,
 };
 
-export interface PassesOptions extends Required<JobOptions> {
+export interface PassesOptions extends JobOptions {
+  readonly isRestoring: () => boolean;
   readonly clock: Clock;
   readonly budget: RepairBudget;
   readonly meter: ProgressMeter;
@@ -53,13 +55,12 @@ export class ResyncPasses {
   #isOver = false;
 
   constructor(options: PassesOptions) {
-    const { budget, isWanted, inSyncReplicas, isRestoring } = options;
+    const { budget, isWanted } = options;
     this.#options = options;
     this.#left = options.regions;
     this.#turn = budget.addJob({
+      ...options,
       isWanted: () => !this.#isOver && isWanted(),
-      inSyncReplicas,
-      isRestoring,
     });
     this.#holes = new HoleSkipper(options.emptyBytes);
     void this.#estimate();
@@ -150,7 +151,8 @@ export class ResyncPasses {
         );
       this.#unflushedBytes += bytes;
       const besideGuests = isRestoring() ? 'reserved' : 'yielding';
-      const most = flushAfterBytes[budget.isYielding ? besideGuests : 'idle'];
+      const neighbours = budget.neighboursOf(this.#options);
+      const most = flushAfterBytes[neighbours === 'busy' ? besideGuests : neighbours];
       if (this.#unflushedBytes < most || !isWanted()) return end();
       this.#unflushedBytes = 0;
       flush(end);

@@ -13,7 +13,7 @@ import type { DataPlane } from '../../export/data-plane.ts';
 import type { HostPresence } from '../../export/host-presence.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
 import type { LeaseHolder } from '../../lock/holder.ts';
-import { type RepairDemand, sumOfDemands } from '../../mirror/copy/repair-budget.ts';
+import { type RepairDemand, sumOfDemands } from '../../mirror/copy/repair-demand.ts';
 import { WorkerBalancer } from './balancer.ts';
 import { ComponentsInWorkers } from './components-in-workers.ts';
 import { DeviceGrants } from './device-grants.ts';
@@ -55,7 +55,7 @@ export function createWorkers(options: WorkersOptions): Workers {
   /** The workers share the host's budget for repair by what each has last asked of it. */
   const demands = new Map<Worker, RepairDemand>();
   const demandBeside = (worker: Worker) =>
-    sumOfDemands([...demands].flatMap(([one, demand]) => (one === worker ? [] : demand)));
+    sumOfDemands([...demands].flatMap(([one, demand]) => (one === worker ? [] : [demand])));
   const views = new HostsViews(options, connected);
   const pool: WorkerPool = new WorkerPool(options, {
     procedures: (worker) => ({
