@@ -3,6 +3,7 @@
 // `make planted-bugs` runs the search for all of them.
 
 import type { Patch, PlantedBug } from './patch.ts';
+import { comparisonBugs } from './planted-comparison-bugs.ts';
 import { keeperBugs } from './planted-keeper-bugs.ts';
 import { repairBugs } from './planted-repair-bugs.ts';
 import { replicaBugs } from './planted-replica-bugs.ts';
@@ -385,6 +386,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     ...ofDegradedDisk('makes a FUA write durable'),
   },
   ...replicaBugs,
+  ...comparisonBugs,
   ...repairBugs,
   ...keeperBugs,
   {

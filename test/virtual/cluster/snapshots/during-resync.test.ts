@@ -25,6 +25,7 @@ async function web() {
     Object.assign(workload, busy),
   );
   const { cluster, owner } = vm;
+  await cluster.wait(owner.manager.repairs.setPriority('low'));
   const away = cluster.machine('host-2');
   const disks = () => owner.manager.vm('web').objects.filter(({ kind }) => kind === 'disk');
   const isResyncing = () => disks().some(({ resync }) => resync !== null);

@@ -21,10 +21,16 @@ const componentOn = ({ world }: DiskInHand, host: number) =>
 const fileOn = (disk: DiskInHand, host: number) => `components/${componentOn(disk, host).id}.data`;
 
 /** Host 4 has written all of the disk just now, so all of it is marked and active. */
-async function written({ copies = 2, isFlushed = true } = {}): Promise<DiskInHand> {
+async function written({ copies = 2 } = {}): Promise<DiskInHand> {
   const disk = await DiskInHand.open({ hosts: 4, copies, sizeBytes }, 4);
-  await disk.wait(disk.write(1, 0, { length: sizeBytes }));
-  if (isFlushed) await disk.wait(disk.flush());
+  await disk.writeAndFlush(1, 0, { length: sizeBytes });
+  return disk;
+}
+
+/** The first region is written, which is too little for a component to sync by itself. */
+async function unflushed(): Promise<DiskInHand> {
+  const disk = await DiskInHand.open({ hosts: 4, sizeBytes }, 4);
+  await disk.wait(disk.write(1, 0, { length: MiB }));
   return disk;
 }
 
@@ -90,7 +96,7 @@ async function durableError(disk: DiskInHand, host: number, length = sizeBytes) 
 
 /** The daemons of all replicas die before a flush has stored the checksums of what they hold. */
 async function withStaleChecksums(): Promise<DiskInHand> {
-  const disk = await written({ isFlushed: false });
+  const disk = await unflushed();
   for (const host of [1, 2, 4]) crash(disk, host, null);
   await start(disk, 1, 2, 4);
   return disk;
@@ -123,7 +129,7 @@ describe('a reconciliation', () => {
   });
 
   it('makes equal blocks durable that were only in the page cache', async () => {
-    const disk = await written({ isFlushed: false });
+    const disk = await unflushed();
     crash(disk, 4, null);
     await start(disk, 4);
     await openOn(disk, 4);

@@ -1,9 +1,10 @@
 // Nothing in the disk waits for what the device of the last copy refuses. Otherwise a copy that comes back could never
 // be brought up to date.
 
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { HostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
+import { ReplicaUpkeep } from '../../../../src/storage/mirror/replica-upkeep.ts';
 import { DiskInHand } from '../../../support/disk-in-hand.ts';
 
 const block = 4096;
@@ -63,6 +64,10 @@ it.each([
   'which was being made equal to the one that is gone now (it says so after %i ms; the other one comes back: %s)',
   async (takesMs, isBack) => {
     const disk = await inUse(3);
+    // Without hashes, equal blocks are copied too.
+    const hashes = vi.spyOn(ReplicaUpkeep.prototype, 'hashes');
+    hashes.mockImplementation((_query, _accepted, done) => done(null));
+    onTestFinished(() => hashes.mockRestore());
     const isTried = refuses(disk, disk.host(2), { takesMs });
     disk.world.open(disk.host(3), true);
     await isTried;

@@ -79,10 +79,10 @@ describe('thin space', () => {
     seen = [];
     world.startHost(two);
     await world.clock.until(() => world.isWhole(), 60_000);
-    // The first region is stale, and one grain of the last holds data. Those between are empty on both replicas.
-    expect(ranges(two, 'write')).toEqual([[3 * MiB, 64 * KiB]]);
+    // The first region is stale, and one block of the last holds data. Those between are empty on both replicas.
+    expect(ranges(two, 'write')).toEqual([[3 * MiB, 4 * KiB]]);
     const discarded = ranges(two, 'discard').reduce((sum, [, bytes]) => sum + (bytes as number), 0);
-    expect(discarded).toBe(2 * MiB - 64 * KiB);
+    expect(discarded).toBe(2 * MiB - 4 * KiB);
     expect(world.difference()).toBeNull();
   });
 
