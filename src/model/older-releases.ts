@@ -134,6 +134,7 @@ export const features = {
   foundReplicas: { level: 6, subject: 'Giving a found replica back to its disk' },
   keeper: { level: 6, subject: 'A grace for a silent daemon' },
   lastCopyTwin: { level: 6, subject: 'A second copy on the same host' },
+  automaticStripes: { level: 6, subject: 'Giving a disk more stripes than its policy has' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
 } as const;
 

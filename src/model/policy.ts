@@ -8,7 +8,7 @@ export interface StoragePolicy {
   /** Copies of the data, up to one on each of the 2f+1 voters. Absent: f+1. More of them survive more lost devices, but
    * accessibility still needs a majority of the voters. */
   readonly replicas?: number;
-  /** Number of components over which each replica is striped (RAID 0 below RAID 1). */
+  /** Least number of components over which each replica is striped (RAID 0 below RAID 1). A large disk may get more. */
   readonly stripes: number;
   /** True: all space of the components is written, and so allocated, when they are created. Otherwise space is
    * allocated as the guest writes. */

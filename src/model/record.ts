@@ -55,7 +55,19 @@ export interface Blueprint {
   readonly thick?: true;
   /** All components are on devices of this class. */
   readonly deviceClass?: DeviceClass;
+  /** The disk's size has needed more stripes than its policy asked for. From feature level 6. */
+  readonly widened?: true;
   readonly mirrors: readonly { readonly stripes: readonly Component[] }[];
+}
+
+export function stripeCount({ mirrors }: Pick<Blueprint, 'mirrors'>): number {
+  return mirrors[0]?.stripes.length ?? 1;
+}
+
+/** Whether the layout has the stripes of the policy, or more because the disk's size needs them. */
+export function hasPolicyStripes(layout: Blueprint, { stripes }: StoragePolicy): boolean {
+  const count = stripeCount(layout);
+  return count === stripes || (layout.widened === true && count > stripes);
 }
 
 /** Drops `thick` and `deviceClass` unless `policy` still asks for them. They are true of all components only as long as

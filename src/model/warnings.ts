@@ -43,6 +43,7 @@ export const warningCodes = [
   'scrub-failing',
   'device-draining',
   'device-unencrypted',
+  'disk-too-large',
   'disk-unreadable',
   'restore-stalled',
   'restore-damaged',

@@ -36,9 +36,11 @@ export async function* statesOf<Result>(
 export async function taskResult<Result>(
   client: ApiClient,
   begun: TaskReply<Result>,
+  onWarning?: (text: string) => void,
 ): Promise<Result> {
   let last = begun;
   for await (const task of statesOf(client, begun)) last = task;
   if (last.error !== null) throw new ApiError(last.error);
+  if (last.warning !== undefined) onWarning?.(last.warning);
   return last.result as Result;
 }

@@ -30,6 +30,7 @@ export async function updateVm(
   for (const { disk, required } of disks) {
     if (required === false) await setRequired(disk, required);
   }
+  const warnings = new Set(changed?.warning === undefined ? [] : [changed.warning]);
   // Before the policies, because a disk cannot grow while it is being restriped.
   for (const { disk, sizeBytes } of disks) {
     if (sizeBytes === undefined) continue;
@@ -38,12 +39,12 @@ export async function updateVm(
       disk,
       body: { sizeBytes },
     });
-    await taskResult(client, begun);
+    await taskResult(client, begun, (text) => warnings.add(text));
   }
   for (const { disk, policy } of disks) {
     if (policy !== undefined)
       await client.call('POST /v1/vms/:vm/disks/:disk/policy', { vm: id, disk, body: { policy } });
   }
-  const warning = changed?.warning;
-  return { ...(await client.vm(id)), ...(warning !== undefined && { warning }) };
+  const warning = [...warnings].join('. ');
+  return { ...(await client.vm(id)), ...(warning !== '' && { warning }) };
 }

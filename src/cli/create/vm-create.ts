@@ -15,6 +15,7 @@ import { vmName } from '../shell/names.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
+import { warnOfLag } from '../tables/vm-devices.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import { bootArgument, each, ipArgument, nicArgument } from '../values/device-arguments.ts';
 import { diskArguments } from '../values/disk-argument.ts';
@@ -187,6 +188,7 @@ export function addCreate(vm: Command, session: Session): void {
         const state = info.spec.template === true ? 'a template' : 'powered off';
         if (!session.json)
           session.io.out(`Created VM ${info.name} (id ${info.id}). It is ${state}.\n`);
+        warnOfLag(session, info);
         await warnIfOneHost(session, info);
         return info;
       });

@@ -73,7 +73,7 @@ function addCreate(policy: Command, session: Session): void {
     )
     .option(
       '--stripes <number>',
-      'number of stripes of each replica',
+      'least number of stripes of each replica',
       wholeNumber(1, limits.maxStripes),
       1,
     )

@@ -14,6 +14,7 @@ import type { ScratchFolder } from '../images/scratch-folder.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
 import type { Interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
+import { warnOfLag } from '../tables/vm-devices.ts';
 import { assertConvertiblePlan, convertImported } from './conversion.ts';
 import type { Datastores } from './datastores.ts';
 import { kindOf } from './inputs.ts';
@@ -136,6 +137,7 @@ export async function complete(
   }
   for (const line of omissionLines(source)) session.tell(line);
   const vm = await createPlanned(session, plan);
+  warnOfLag(session, vm);
   await warnIfOneHost(session, vm);
   const conversion = converts ? await convertImported(session, vm) : undefined;
   const converted = conversion && { conversion, vm: await (await session.client()).vm(vm.id) };

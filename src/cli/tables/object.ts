@@ -29,6 +29,7 @@ export function objectTable(io: Io, objects: readonly ObjectReply[], problems: b
 
 export function objectText(io: Io, object: ObjectReply): string {
   const { policy, votes, accessible, problems } = object;
+  const stripes = new Set(object.components.map(({ stripe }) => stripe)).size;
   const overview = pairs(io, [
     ['Object', `${object.vmName}/${object.label}`],
     ['Id', object.object],
@@ -37,6 +38,10 @@ export function objectText(io: Io, object: ObjectReply): string {
     [
       'Policy',
       `tolerates ${failures(object.policy)}, ${policy.replicas === undefined ? '' : `${policy.replicas} replicas, `}${counted(policy.stripes, 'stripe')}, ${policy.thick === true ? 'thick' : 'thin'}${policy.deviceClass === undefined ? '' : `, on ${policy.deviceClass} devices`}`,
+    ],
+    [
+      'Stripes',
+      stripes > policy.stripes && object.problems.length === 0 ? `${stripes}, for its size` : null,
     ],
     ['Accessible', accessible.accessible ? 'yes' : io.style('red', `no: ${accessible.text}`)],
     ['In sync', object.inSync.join(' ') || '-'],

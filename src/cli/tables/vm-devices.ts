@@ -122,7 +122,7 @@ export function changedText(vm: VmReply): string {
   return `Changed VM ${vm.name}. ${until}\n${pending.join('')}`;
 }
 
-/** Says what the running guest has not got after a change. */
+/** Prints the warning of a reply, such as what the running guest has not got after a change. */
 export function warnOfLag(session: Session, { warning }: VmReply): void {
   if (warning !== undefined) session.tell(`warning: ${inline(warning)}`);
 }

@@ -6,8 +6,9 @@ import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { diskNamed } from '../disk-named.ts';
 import type { ManagerContext } from '../shared-context.ts';
+import { sizeWarningOf } from '../warnings/placement.ts';
 
-export function createDiskResizing({ dispatcher, runner }: ManagerContext) {
+export function createDiskResizing({ dispatcher, runner, storage }: ManagerContext) {
   const resize = dispatcher.define<{ disk: string; change: SizeChange }, DiskResized>({
     kind: 'disk.resize',
     feature: 'diskResize',
@@ -15,9 +16,12 @@ export function createDiskResizing({ dispatcher, runner }: ManagerContext) {
     whileOff: 'lockHolder',
     describe: ({ name }, { disk }) => ({ title: `Resize ${name}/${disk}` }),
     check: (view, { disk }) => assertResizable(view, disk),
-    work({ vm }, { disk, change }, task) {
+    async work({ vm }, { disk, change }, task) {
       task.progress('Growing the disk');
-      return runner.diskResizes.resize(vm, disk, change, task.control);
+      const resized = await runner.diskResizes.resize(vm, disk, change, task.control);
+      const warning = sizeWarningOf(storage, vm);
+      if (warning !== null) task.warn(warning);
+      return resized;
     },
   });
   return (nameOrId: string, disk: string, change: SizeChange, user: string | null) =>

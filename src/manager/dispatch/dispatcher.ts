@@ -10,9 +10,10 @@ import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.t
 import type { Task } from '../../schema/tasks.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmAction } from '../messages.ts';
-import { warnIfDegraded } from '../tasks/degraded-warning.ts';
+import { warnOfNewObjects } from '../tasks/degraded-warning.ts';
 import type { StartedTask, TaskControl, TaskSpec } from '../tasks/registry.ts';
 import type { VmContext } from '../vm/context.ts';
+import { sizeWarningOf } from '../warnings/placement.ts';
 import type { DefinedTask, TaskDefinition } from './definition.ts';
 import { assertMayLock, hostFor, isInTransit, workerOn } from './placement.ts';
 
@@ -128,6 +129,8 @@ export class TaskDispatcher {
         if (definition.endsWithDaemon && !task.isCommitted())
           task.control.cancel(`the daemon of ${this.#peer.self} is stopping`);
       });
+      const { storage } = this.#context;
+      const known = definition.addsObjectsTo && sizeWarningOf(storage, view.vm);
       const outcome = await this.#run(job, task)
         .catch((cause: unknown) => {
           const error = asHoldfastError(cause);
@@ -137,7 +140,7 @@ export class TaskDispatcher {
         .finally(forget);
       if ('successor' in outcome) return (await tasks.resultOf(outcome.successor)) as Result;
       const owner = definition.addsObjectsTo?.(view, outcome.result);
-      if (owner !== undefined) warnIfDegraded(this.#context.storage, owner, task);
+      if (owner !== undefined) warnOfNewObjects(storage, owner, task, known);
       return outcome.result;
     });
   }

@@ -63,6 +63,7 @@ const ofSeveralVms: Readonly<Record<string, string>> = {
   'vm-service-failing': 'fail their service checks',
   'vm-service-unknown': 'have service checks that cannot run',
   'vm-degraded': 'are degraded',
+  'disk-too-large': 'have a disk that can never be filled',
   'vm-not-redundant': 'have only one copy of their data',
   'vm-breaks-rule': 'break a placement rule',
 } satisfies Partial<Record<WarningCode, string>>;

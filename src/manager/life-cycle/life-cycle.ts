@@ -27,6 +27,8 @@ import type { ManagerContext } from '../shared-context.ts';
 import { specCheck, type VmCondition } from '../vm/condition.ts';
 import { finishedImport } from '../vm/import.ts';
 import type { VmInfo } from '../vm/info.ts';
+import { warned } from '../vm/info.ts';
+import { sizeWarningOf } from '../warnings/placement.ts';
 import { IdempotentCreation, keyReused } from './idempotency.ts';
 import { createLiveChanges } from './live-change.ts';
 import { routedRemove, routedShow, routedStop } from './routing.ts';
@@ -90,7 +92,10 @@ export function createVmRequests(context: ManagerContext) {
 function creationRequests(context: ManagerContext) {
   const { storage, views, forwarding } = context;
   const keys = new IdempotentCreation(storage);
-  const again = (vm: VmId) => views.again(vm);
+  function again(vm: VmId): VmInfo {
+    const text = sizeWarningOf(storage, vm);
+    return text === null ? views.again(vm) : warned(views.again(vm), text, []);
+  }
   /** A retry does not follow its VM into another project. */
   function replayed({ project }: VmRequest, vm: VmId): VmId {
     if (project !== undefined && project !== storage.vm(vm)?.spec.project) throw keyReused();
@@ -127,6 +132,8 @@ function creationRequests(context: ManagerContext) {
     },
     /** Begins to create a VM whose disks the caller fills, on this machine. Resolves when they can be written. */
     importVm,
+    /** The reply to an import that has ended. */
+    importedVm: again,
   };
 }
 

@@ -31,6 +31,7 @@ function named(manager: Manager, nameOrId: string): TaskVm {
 
 function created(task: TaskControl, vm: VmInfo): VmInfo {
   task.setVm({ vm: vm.id, name: vm.name });
+  if (vm.warning !== undefined) task.warn(vm.warning);
   return vm;
 }
 

@@ -1,21 +1,32 @@
-// The warning of a task that has created objects while hosts were down.
+// The warning of a task that has created objects: hosts were down, or a disk is too large for its devices.
 
 import type { VmId } from '../../model/ids.ts';
 import { hostsNeeded } from '../../model/policy.ts';
 import type { StorageInventory } from '../../storage/api/storage.ts';
+import { sizeWarningOf } from '../warnings/placement.ts';
 import type { TaskControl } from './registry.ts';
 
-export type ObjectLister = Pick<StorageInventory, 'objects'>;
+type ObjectLister = Pick<StorageInventory, 'objects' | 'misplacedDisks'>;
 
-export function warnIfDegraded(storage: ObjectLister, vm: VmId, task: TaskControl): void {
+/** `known`: the warning about sizes that the VM had before the task, which is not repeated. */
+export function warnOfNewObjects(
+  storage: ObjectLister,
+  vm: VmId,
+  task: TaskControl,
+  known: string | null = null,
+): void {
+  const ofSize = sizeWarningOf(storage, vm);
+  const texts = [degradedText(storage, vm), ofSize === known ? null : ofSize].filter(Boolean);
+  if (texts.length > 0) task.warn(texts.join(' '));
+}
+
+function degradedText(storage: ObjectLister, vm: VmId): string | null {
   const disks = storage.objects(vm).filter(({ kind }) => kind === 'disk');
   const lacksReplicas = ({ components, policy }: (typeof disks)[number]): boolean =>
     new Set(components.map(({ mirror }) => mirror)).size < (policy.replicas ?? 0);
   const effect = 'so the new data is on fewer hosts than its policy asks for';
   if (disks.some(({ voters, policy }) => voters.length < hostsNeeded(policy)))
-    task.warn(`A host is down, ${effect}. It is repaired when that host returns.`);
-  else if (disks.some(lacksReplicas))
-    task.warn(
-      `A host or device is missing, ${effect}. It is repaired when that is back or replaced.`,
-    );
+    return `A host is down, ${effect}. It is repaired when that host returns.`;
+  if (!disks.some(lacksReplicas)) return null;
+  return `A host or device is missing, ${effect}. It is repaired when that is back or replaced.`;
 }

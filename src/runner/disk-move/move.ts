@@ -68,7 +68,11 @@ export class Move {
     const onNamed = (named: SpareDisk): void => {
       this.target = named;
     };
-    await spareDisks.add(vm, epoch, spare, onNamed, { toleratesOutage: true, mayOvercommit: true });
+    await spareDisks.add(vm, epoch, spare, onNamed, {
+      toleratesOutage: true,
+      mayOvercommit: true,
+      isFilled: true,
+    });
     await backendOf(spare.disk).create?.(this.operation, spare, sizeBytes);
     if (spare.draft !== undefined) await this.#assertShared(spare.draft);
     return this.target as SpareDisk;

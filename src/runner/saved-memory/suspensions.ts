@@ -153,7 +153,7 @@ export class Suspensions implements Suspender {
     await this.#parts.diskSets.change(operation, {
       create: object,
       prepare,
-      placement: { mayOvercommit: true },
+      placement: { mayOvercommit: true, isFilled: true },
       edit: (spec) => ({ ...spec, disks: [...withoutMemoryObject(spec).disks, saved] }),
     });
   }

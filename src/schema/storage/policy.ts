@@ -16,7 +16,7 @@ export const policyKeys = {
   ),
   stripes: field(
     between(1, limits.maxStripes),
-    'Components that each replica is striped over, all on one host.',
+    'Components that each replica is striped over at least, all on one host. A disk that is larger than a device gets more.',
   ),
   thick: optional(Flag, 'Allocate all space when the object is created.', '`false`'),
   deviceClass: optional(

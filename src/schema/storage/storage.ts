@@ -32,7 +32,7 @@ export const PolicyRequestSchema = closed({
   ...policyKeys,
   stripes: optional(
     between(1, limits.maxStripes),
-    'Components that each replica is striped over.',
+    'Components that each replica is striped over at least.',
     '`1`',
   ),
 });
@@ -45,7 +45,7 @@ export const PolicyInfoSchema = closed({
   name: text('Name of the policy.'),
   failuresToTolerate: integer('Host failures that an object survives.'),
   replicas: integer('Copies of the data, each on another host.'),
-  stripes: integer('Components that each replica is striped over.'),
+  stripes: integer('Components that each replica is striped over at least.'),
   thick: boolean('Whether all space is allocated at creation.'),
   deviceClass: field(nullable(DeviceClass), 'Null: devices of either class.'),
   hostsNeeded: integer('Hosts that an object of this policy needs.'),

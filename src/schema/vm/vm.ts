@@ -240,7 +240,7 @@ export const VmInfoSchema = closed({
   ),
   warning: optional(
     Type.String(),
-    'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got. In the reply to a stop: that the guest was killed.',
+    'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got. In the reply to a stop: that the guest was killed. In the reply to a creation: that a disk can never be filled.',
   ),
   subjects,
   pending: objects('Changes that take effect at the next start.', {

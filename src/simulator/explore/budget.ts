@@ -16,6 +16,7 @@ import {
   components,
   type DiskRecord,
   groupsOf,
+  hasPolicyStripes,
   type ObjectRecord,
   votersOf,
 } from '../../model/record.ts';
@@ -319,7 +320,7 @@ function isChanging(record: ObjectRecord): boolean {
   return (
     record.next !== undefined ||
     mirrors.length !== replicaCount(policy) ||
-    mirrors[0]?.stripes.length !== policy.stripes
+    !hasPolicyStripes(record.blueprint, policy)
   );
 }
 

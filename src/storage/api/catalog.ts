@@ -62,6 +62,8 @@ export interface Creation {
   /** Writes the content of the new disks, under the lock of this epoch. The VM becomes `ready` only when this resolves,
    * and is removed if it rejects or this host fails. */
   readonly fill?: (vm: VmId, epoch: Epoch) => Promise<void>;
+  /** Data is copied to the new disks at once. By default that is so with `fill`. */
+  readonly isFilled?: boolean;
   /** For each disk, whether it may exceed the free space. By default each thin one may, so `fill` must watch the space. */
   readonly mayOvercommit?: readonly boolean[];
 }

@@ -10,6 +10,8 @@ export interface SparePlacement {
   readonly preferred?: readonly HostId[];
   /** It may be larger than the free space. Whoever fills it must watch the space. */
   readonly mayOvercommit?: boolean;
+  /** Data is copied to it at once. By default that is so with `isCopy`. */
+  readonly isFilled?: boolean;
   /** Both as in `VmPlacement`. */
   readonly isCopy?: boolean;
   readonly toleratesOutage?: boolean;

@@ -235,6 +235,15 @@ export interface MisplacedDisk {
   readonly name: string;
   /** The hosts that have a replica on their system drive, although their data devices have room. */
   readonly onSystemDriveOf: readonly HostId[];
+  /** Present if it could never be filled, and repair will not change that. */
+  readonly tooLarge?: {
+    /** The hard disk that the object is part of. */
+    readonly disk: string;
+    readonly sizeBytes: number;
+    readonly fillableBytes: number;
+    /** More stripes would hold all of it, and the cluster's feature level does not allow them yet. */
+    readonly awaitsLevel: boolean;
+  };
 }
 
 /** A disk that has fewer usable replicas than its policy says. */

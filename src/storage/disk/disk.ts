@@ -299,6 +299,7 @@ class Disk implements OpenDisk {
 
   async grow(sizeBytes: number, isOvercommitted: boolean): Promise<void> {
     if (sizeBytes <= this.sizeBytes) return;
+    await this.restriping.giveWayToGrowth();
     const growth = new DiskGrowth(this.state, this.changes, sizeBytes);
     await this.layoutChanges.alone(() => growth.run(isOvercommitted));
   }

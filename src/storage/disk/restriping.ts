@@ -14,6 +14,8 @@ import { requireTarget, swapped, withoutTarget, withTarget } from './record-step
 import type { Resyncer } from './resync.ts';
 import { TargetLayout } from './target-layout.ts';
 
+const abortPollMs = 20;
+
 export class Restriping {
   private readonly state: DiskState;
   private readonly changes: RecordChanges;
@@ -84,6 +86,17 @@ export class Restriping {
       .finally(() => {
         state.target = null;
       });
+  }
+
+  /** Ends a copy to stripes that were chosen for the disk's present size. Repair chooses them anew. */
+  async giveWayToGrowth(): Promise<void> {
+    const { state } = this;
+    const { clock, timings } = state.options;
+    const untilMs = clock.now() + timings.componentTimeoutMs;
+    while (state.target?.layout.blueprint.widened && !state.isClosed && clock.now() < untilMs) {
+      this.abort(state.target, 'the disk grows');
+      await pause(clock, abortPollMs);
+    }
   }
 
   /** Removes a target layout that nobody fills from the record. */

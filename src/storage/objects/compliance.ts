@@ -9,7 +9,7 @@ import type { ComponentView, ObjectView } from '../api/storage.ts';
 import type { Sites } from '../placement/sites.ts';
 
 /** What the layout of a disk says about all its components. */
-type Layout = Pick<Blueprint, 'thick' | 'deviceClass'>;
+type Layout = Pick<Blueprint, 'thick' | 'deviceClass' | 'widened'>;
 
 /** One sentence for each problem, the worst first; empty: the object complies. */
 export function complianceProblems(
@@ -57,7 +57,8 @@ function layoutProblem(object: Omit<ObjectView, 'problems'>, layout: Layout): st
   const stripes = 1 + Math.max(0, ...components.map((part) => part.stripe));
   const isThin = policy.thick === true && layout.thick !== true;
   const isElsewhere = !isOnClass(layout, policy);
-  if (stripes === policy.stripes && !isThin && !isElsewhere) return null;
+  const wanted = layout.widened === true ? Math.max(stripes, policy.stripes) : policy.stripes;
+  if (stripes === wanted && !isThin && !isElsewhere) return null;
   const kindOfParts = isThin ? ' of thick components' : '';
   const where = isElsewhere ? ` on ${policy.deviceClass} devices` : '';
   const asked = `${policy.stripes} ${policy.stripes === 1 ? 'stripe' : 'stripes'}${kindOfParts}${where}`;

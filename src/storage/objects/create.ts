@@ -44,6 +44,7 @@ interface VmCreatorOptions {
   readonly marksPins?: () => boolean;
   /** Whether the cluster's feature level allows format 2 of replicas. */
   readonly mayConvert?: () => boolean;
+  readonly mayAddStripes?: () => boolean;
   readonly sites: Sites;
 }
 
@@ -113,11 +114,12 @@ export class VmCreator {
       preferred = [],
       mayOvercommit = false,
       isCopy = false,
+      isFilled = isCopy,
       toleratesOutage = false,
     }: SparePlacement,
     name: (disk: DiskRecord) => Promise<void>,
   ): Promise<void> {
-    const creation = { mayOvercommit: [mayOvercommit || isCopy] };
+    const creation = { mayOvercommit: [mayOvercommit || isCopy], isFilled };
     const { disks } = this.#plan(
       vm,
       spec,
@@ -163,6 +165,7 @@ export class VmCreator {
       members: members(),
       marksPins: this.#options.marksPins?.() ?? false,
       isProven: this.#options.mayConvert?.() ?? false,
+      mayAddStripes: this.#options.mayAddStripes?.() ?? false,
       sites,
       preferred,
       pendingDisks: [...this.#disks.values(), planned]

@@ -9,6 +9,7 @@ import type { DiskSizes, SettledSize } from '../api/disk-sizes.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import type { Locks } from '../lock/locks.ts';
 import { checkGrowth } from '../placement/growth.ts';
+import { hostsForRefit } from '../placement/refit.ts';
 import { readDescriptor } from './disk-descriptor.ts';
 import type { HostViews } from './host-views.ts';
 import { changedSpec } from './spec-change.ts';
@@ -18,6 +19,7 @@ export function createDiskSizes(parts: {
   readonly directory: Directory;
   readonly locks: Locks;
   readonly hostViews: HostViews;
+  readonly mayAddStripes: () => boolean;
 }): DiskSizes {
   const { self, directory, locks, hostViews } = parts;
   return {
@@ -27,7 +29,9 @@ export function createDiskSizes(parts: {
       const record = object === undefined ? null : directory.disk(object);
       if (record === null)
         throw new HoldfastError('inaccessible', `${self} has no record of ${name}`);
-      return checkGrowth(record, sizeBytes, hostViews.workingHosts());
+      const known = parts.mayAddStripes() ? hostViews.reportedHosts() : [];
+      const refitHosts = hostsForRefit(record, namespace, known);
+      return checkGrowth(record, sizeBytes, hostViews.workingHosts(), refitHosts);
     },
     settle: (vm, epoch, size) =>
       locks.changeLocked(vm, epoch, (current) =>

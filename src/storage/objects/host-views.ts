@@ -19,6 +19,7 @@ import type { Usage } from '../directory/usage.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Exclusions } from '../placement/exclusions.ts';
 import type { PlacementDevice, PlacementHost } from '../placement/placement.ts';
+import type { SpaceOf } from '../placement/refit.ts';
 
 export interface StoreMember {
   readonly host: HostId;
@@ -93,6 +94,15 @@ export class HostViews {
       .filter(({ host }) => this.#heartbeats.isReachable(host))
       .flatMap((member) => this.#placementHost(member, () => false) ?? []);
   }
+
+  /** The space of a working device, as its host has last reported it. */
+  readonly spaceOf: SpaceOf = ({ host, store }) => {
+    const report = this.#heartbeats.lastFrom(host)?.store;
+    const device = report === undefined ? null : deviceWith(report, store);
+    if (device === null || device.problem !== null) return null;
+    const { fullAtPercent } = report?.thresholds ?? defaultThresholds;
+    return { ...spaceOn(device), fullAtPercent };
+  };
 
   #host({ host, site = null }: StoreMember): StorageHostView {
     const last = this.#heartbeats.lastFrom(host);

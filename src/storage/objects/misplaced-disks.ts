@@ -1,27 +1,41 @@
-// Finds the disks whose replicas would be better elsewhere, for the warnings of the status.
+// Finds the disks that lie on a system drive, or that are too large for their devices, for the warnings of the status.
 
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
-import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
+import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
 import type { MisplacedDisk } from '../api/inventory.ts';
-import { fullnessOf } from '../devices/fullness.ts';
 import type { Directory } from '../directory/directory.ts';
-import { devicesAt, isLastChoice, type PlacementHost, shapeOf } from '../placement/offers.ts';
-import { hasSpace } from '../placement/placement.ts';
+import { isSupported } from '../directory/needs.ts';
+import {
+  devicesAt,
+  isLastChoice,
+  isNearlyFull,
+  type PlacementHost,
+  shapeOf,
+} from '../placement/offers.ts';
+import { hasGoodSpace } from '../placement/placement.ts';
+import { bestLayout, fillableOf, guestDiskOf, hostsForRefit, isGain } from '../placement/refit.ts';
 import type { HostViews } from './host-views.ts';
 
-export function* misplacedDisks(
-  { directory, hostViews }: { readonly directory: Directory; readonly hostViews: HostViews },
-  vm?: VmId,
-): Work<MisplacedDisk[]> {
+interface Parts {
+  readonly directory: Directory;
+  readonly hostViews: HostViews;
+  readonly mayAddStripes: () => boolean;
+}
+
+export function* misplacedDisks(parts: Parts, vm?: VmId): Work<MisplacedDisk[]> {
+  const { directory, hostViews } = parts;
+  const hosts = hostViews.reportedHosts();
   const relief = reliefOf(hostViews.placementHosts());
   const ofVm = (namespace: NamespaceRecord | null): MisplacedDisk[] =>
     (namespace?.disks ?? []).flatMap((object) => {
       const record = directory.disk(object);
-      if (record === null || namespace?.lifecycle !== 'ready') return [];
+      if (record === null || namespace?.lifecycle !== 'ready' || !isSupported(record)) return [];
       const onSystemDriveOf = systemDrivesOf(record, relief);
-      if (onSystemDriveOf.length === 0) return [];
-      return { vm: record.vm, owner: namespace.name, name: record.name, onSystemDriveOf };
+      const tooLarge = excessOf(parts, record, namespace, hosts);
+      if (onSystemDriveOf.length === 0 && tooLarge === undefined) return [];
+      const names = { vm: record.vm, owner: namespace.name, name: record.name };
+      return { ...names, onSystemDriveOf, ...(tooLarge && { tooLarge }) };
     });
   const vms = vm === undefined ? directory.vmIds() : [vm];
   const disks = yield* flatMapOf(vms, (id) => ofVm(directory.namespace(id)));
@@ -34,8 +48,7 @@ function reliefOf(hosts: readonly PlacementHost[]): ReadonlyMap<StoreId, Placeme
   for (const host of hosts) {
     if (!devicesAt(host).some((device) => isLastChoice(host, device))) continue;
     const devices = devicesAt(host).filter(
-      ({ store, isAvoided, freeBytes, totalBytes = 0 }) =>
-        store !== host.store && !isAvoided && fullnessOf({ freeBytes, totalBytes }) === 'ok',
+      (device) => device.store !== host.store && !device.isAvoided && !isNearlyFull(device),
     );
     relief.set(host.store, { ...host, devices });
   }
@@ -43,10 +56,29 @@ function reliefOf(hosts: readonly PlacementHost[]): ReadonlyMap<StoreId, Placeme
 }
 
 function systemDrivesOf(record: DiskRecord, relief: ReadonlyMap<StoreId, PlacementHost>): HostId[] {
-  const hosts = components(record.blueprint).flatMap(({ store, sizeBytes }) => {
-    const host = relief.get(store);
-    const shape = { ...shapeOf(record), isCopy: false, stripes: 1 };
-    return host !== undefined && hasSpace(host, shape, sizeBytes) ? host.host : [];
+  return record.blueprint.mirrors.flatMap(({ stripes }) => {
+    const [host] = stripes.flatMap(({ store }) => relief.get(store) ?? []);
+    if (host === undefined) return [];
+    const shape = { ...shapeOf(record), isCopy: false, stripes: stripes.length };
+    return hasGoodSpace(host, shape, record.sizeBytes) ? host.host : [];
   });
-  return [...new Set(hosts)];
+}
+
+/** Judges the layout that the disk is about to get, if it is being restriped or repair has a better one. */
+function excessOf(
+  { hostViews, mayAddStripes }: Parts,
+  record: DiskRecord,
+  vm: NamespaceRecord,
+  hosts: readonly PlacementHost[],
+): MisplacedDisk['tooLarge'] {
+  const { sizeBytes, blueprint, next = blueprint } = record;
+  const presentBytes = fillableOf(next, hostViews.spaceOf);
+  const disk = presentBytes < sizeBytes ? guestDiskOf(record, vm) : null;
+  if (disk === null) return undefined;
+  const refit = bestLayout(record, hostsForRefit(record, vm, hosts));
+  const isBetter = refit !== null && isGain(record, refit, presentBytes);
+  const bestBytes = isBetter ? refit.fillableBytes : presentBytes;
+  const fillableBytes = mayAddStripes() ? bestBytes : presentBytes;
+  if (fillableBytes >= sizeBytes) return undefined;
+  return { disk, sizeBytes, fillableBytes, awaitsLevel: bestBytes >= sizeBytes };
 }

@@ -13,7 +13,7 @@ import {
 } from '../../model/ids.ts';
 import { isImageName } from '../../model/images/image.ts';
 import { needsOf } from '../../model/needs.ts';
-import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
+import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/policy.ts';
 import {
   type Blueprint,
   components,
@@ -23,17 +23,12 @@ import {
 import { isObjectDisk, isScratch, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
-import { devicesAt, type ReplicaShape } from '../placement/offers.ts';
+import { devicesAt, isNearlyFull, type ReplicaShape } from '../placement/offers.ts';
 import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
-import {
-  blueprint,
-  hasGoodSpace,
-  type Placed,
-  type PlacementHost,
-  placeObject,
-} from '../placement/placement.ts';
+import { blueprint, type Placed, type PlacementHost, placeObject } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
 import type { Sites } from '../placement/sites.ts';
+import { stripesFor } from '../placement/stripes.ts';
 import { descriptorText } from './disk-descriptor.ts';
 
 export interface VmPlan {
@@ -55,6 +50,8 @@ export interface PlanContext {
   readonly preferred?: readonly HostId[];
   /** All hosts are of a release that knows the field `pinned`. */
   readonly marksPins?: boolean;
+  /** A disk may get more stripes than its policy has. */
+  readonly mayAddStripes?: boolean;
   /** New replicas get format 2. */
   readonly isProven?: boolean;
   /** Disks that are being created and are not in the directory yet. Their space counts as used, so that VMs created at
@@ -69,6 +66,7 @@ interface Reservation {
   readonly usedBytes: number;
 }
 
+type DiskShape = StoragePolicy & ReplicaShape;
 type ObjectDisk = ReturnType<typeof objectDisks>[number];
 
 /** Throws as `placeObject` and `placePinned` do. */
@@ -77,11 +75,11 @@ export function planVm(
   vm: VmId,
   spec: VmSpec,
   placement: VmPlacement,
-  { mayOvercommit = [] }: Creation,
+  { mayOvercommit = [], fill, isFilled = fill !== undefined }: Creation,
 ): VmPlan {
   // A disk at a path is no object. Its VM still has the namespace object, and with it lock and protection.
   const wanted = objectDisks(spec.disks);
-  const planner = new Planner(context, vm, wanted, placement);
+  const planner = new Planner(context, vm, wanted, placement, isFilled);
   const disks = wanted.map((disk, index) => planner.disk(disk, mayOvercommit[index] ?? true));
   return { namespace: planner.namespace(spec, disks), disks };
 }
@@ -93,6 +91,7 @@ class Planner {
   readonly #wanted: readonly ObjectDisk[];
   readonly #pinOf: ReturnType<typeof pinsOf>;
   readonly #placement: VmPlacement;
+  readonly #isFilled: boolean;
   readonly #reserved = new Map<StoreId, Reservation>();
   /** The voters of the first disk, which all further objects prefer. */
   #preferred: readonly HostId[];
@@ -102,7 +101,9 @@ class Planner {
     vm: VmId,
     wanted: readonly ObjectDisk[],
     placement: VmPlacement,
+    isFilled: boolean,
   ) {
+    this.#isFilled = isFilled;
     this.#context = context;
     this.#vm = vm;
     this.#preferred = context.preferred ?? [];
@@ -119,8 +120,9 @@ class Planner {
       this.#reserve(disk.blueprint, disk.overcommitted === true);
   }
 
-  disk({ name, policy, sizeBytes }: ObjectDisk, mayOvercommit: boolean): DiskRecord {
-    const { placed, isOvercommitted } = this.#placeDisk(name, policy, sizeBytes, mayOvercommit);
+  disk(disk: ObjectDisk, mayOvercommit: boolean): DiskRecord {
+    const { name, policy, sizeBytes } = disk;
+    const { placed, isOvercommitted } = this.#placeDisk(disk, mayOvercommit);
     if (this.#preferred.length === 0) this.#preferred = placed.voters.map((voter) => voter.host);
     const id = objectId(this.#context.random.id());
     const layout = blueprint(id, policy, sizeBytes, placed.dataHosts);
@@ -185,47 +187,55 @@ class Planner {
     };
   }
 
-  /** Overcommits only a thin disk that fits nowhere else, or that other new disks would push onto a system drive. */
+  /** Overcommits only a thin disk that fits nowhere else, or an empty one that would go to a system drive. */
   #placeDisk(
-    name: string,
-    policy: StoragePolicy,
-    sizeBytes: number,
+    { name, policy, sizeBytes, media }: ObjectDisk,
     mayOvercommit: boolean,
   ): { placed: Placed; isOvercommitted: boolean } {
-    const shape = { ...policy, isNew: true };
+    const { isCopy = false } = this.#placement;
     const isThin = mayOvercommit && policy.thick !== true;
-    const overcommitted = (isCopy: boolean) => ({
-      placed: this.#place(name, { ...shape, mayOvercommit: true, isCopy }, sizeBytes),
-      isOvercommitted: true,
-    });
+    const isEmpty = !this.#isFilled || media === 'layer';
+    const whole = { ...policy, isNew: true };
+    const thin = { ...whole, mayOvercommit: true, isCopy };
+    const place = (shape: DiskShape, stripes = this.#stripes(name, shape, sizeBytes)) =>
+      this.#place(name, { ...shape, stripes }, sizeBytes);
     try {
-      const placed = this.#place(name, shape, sizeBytes);
-      if (isThin && this.#isCrowdedOut(placed, shape, sizeBytes)) {
-        const other = overcommitted(false);
-        if (onSystemDrives(other.placed).length < onSystemDrives(placed).length) return other;
+      // A copy gets the stripes with which it is sure to fit. An empty disk only needs devices that are large enough.
+      const placed = place(whole, this.#stripes(name, isThin && isEmpty ? thin : whole, sizeBytes));
+      if (isThin && isEmpty && onSystemDrives(placed) > 0) {
+        const other = place(thin);
+        if (this.#isOnBetterDevices(other, placed)) return { placed: other, isOvercommitted: true };
       }
       return { placed, isOvercommitted: false };
     } catch (error) {
       if (!isThin || !isError(error, 'no-capacity')) throw error;
-      return overcommitted(this.#placement.isCopy ?? false);
+      return { placed: place(thin), isOvercommitted: true };
     }
   }
 
-  /** Whether a replica is on a system drive only because of space that is reserved for other new disks. */
-  #isCrowdedOut(placed: Placed, shape: ReplicaShape, sizeBytes: number): boolean {
-    const names = onSystemDrives(placed).map(({ host }) => host);
-    return this.#context.hosts.some(
-      (host) => names.includes(host.host) && hasGoodSpace(host, shape, sizeBytes),
+  #stripes(name: string, shape: DiskShape, sizeBytes: number): number {
+    if (this.#context.mayAddStripes !== true) return shape.stripes;
+    const chosen = this.#pinOf(name)?.hosts.slice(0, replicaCount(shape));
+    const hosts = this.#hosts().filter(({ host }) => chosen?.includes(host) ?? true);
+    return stripesFor(shape, sizeBytes, hosts);
+  }
+
+  /** Whether the first placement uses fewer system drives than the second, and no device that is nearly full. */
+  #isOnBetterDevices(placed: Placed, other: Placed): boolean {
+    const stores = placed.dataHosts.flatMap((offer) => offer.stores ?? []);
+    const devices = this.#context.hosts.flatMap(devicesAt);
+    return (
+      onSystemDrives(placed) < onSystemDrives(other) &&
+      !devices.some((device) => stores.includes(device.store) && isNearlyFull(device))
     );
   }
 
-  #place(
-    name: string,
-    policy: StoragePolicy & ReplicaShape,
-    sizeBytes: number,
-    label = name,
-  ): Placed {
-    const hosts = this.#context.hosts.map((host) => withReserved(host, this.#reserved));
+  #hosts(): PlacementHost[] {
+    return this.#context.hosts.map((host) => withReserved(host, this.#reserved));
+  }
+
+  #place(name: string, policy: DiskShape, sizeBytes: number, label = name): Placed {
+    const hosts = this.#hosts();
     const { members, excluded } = this.#context;
     const pin = this.#pinOf(name);
     if (pin === null) {
@@ -274,7 +284,7 @@ class Planner {
   }
 }
 
-const onSystemDrives = ({ dataHosts }: Placed) => dataHosts.filter((it) => it.isLastChoice);
+const onSystemDrives = ({ dataHosts }: Placed) => dataHosts.filter((it) => it.isLastChoice).length;
 
 /** Whether the policy needs members that are down: as voters, or for extra replicas, which a witness cannot hold. */
 function lacksHosts(

@@ -3,17 +3,27 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { type DiskRecord, stripeSizeBytes } from '../../model/record.ts';
-import { devicesAt, type PlacementHost, roomOn, withReplicasBuilt } from './offers.ts';
+import { type DiskRecord, stripeCount, stripeSizeBytes } from '../../model/record.ts';
+import {
+  devicesAt,
+  type PlacementDevice,
+  type PlacementHost,
+  roomOn,
+  withReplicasBuilt,
+} from './offers.ts';
+import { bestLayout, fillableOf, isGain, type SpaceOf } from './refit.ts';
 import { cappedNote } from './shortage.ts';
 
 /** Throws `no-capacity`. A device that is not reachable is not judged: its replica is rebuilt if it cannot grow when it
- * returns. Only a thin disk is overcommitted, and only if it does not fit otherwise. */
+ * returns. Only a thin disk is overcommitted, and only if it does not fit otherwise. It may outgrow its devices if there
+ * is a better layout on `refitHosts`, to which repair then copies it. */
 export function checkGrowth(
-  { name, blueprint, policy, sizeBytes: presentBytes }: DiskRecord,
+  record: DiskRecord,
   sizeBytes: number,
   hosts: readonly PlacementHost[],
+  refitHosts: readonly PlacementHost[] = [],
 ): { readonly isOvercommitted: boolean } {
+  const { name, blueprint, policy, sizeBytes: presentBytes } = record;
   const needs = new Map<StoreId, { readonly host: HostId; readonly bytes: number }>();
   for (const { stripes } of blueprint.mirrors) {
     for (const [stripe, { host, store, sizeBytes: hasBytes }] of stripes.entries()) {
@@ -28,14 +38,40 @@ export function checkGrowth(
     const device = devices.find((one) => one.store === store);
     if (device === undefined || bytes <= 0 || bytes <= roomOn(device, shape)) continue;
     const room = roomOn(device, { ...shape, mayOvercommit: policy.thick !== true });
-    if (bytes > room) {
+    const mayOutgrow = policy.thick !== true && device.overcommit !== undefined;
+    if (
+      bytes > room &&
+      !(mayOutgrow && hasBetterLayout({ ...record, sizeBytes }, devices, refitHosts))
+    ) {
       const note = device.isCapped && policy.thick !== true ? cappedNote : '';
       throw new HoldfastError(
         'no-capacity',
         `${name} needs ${roundSize(bytes)} more on ${host} to grow from ${roundSize(presentBytes)} to ${roundSize(sizeBytes)}; there is room for ${roundSize(Math.max(0, Math.floor(room)))}${note}`,
+        { hint: mayOutgrow ? undefined : stripesHint(record, sizeBytes, refitHosts) },
       );
     }
     isOvercommitted = true;
   }
   return { isOvercommitted };
+}
+
+function hasBetterLayout(
+  grown: DiskRecord,
+  devices: readonly PlacementDevice[],
+  hosts: readonly PlacementHost[],
+): boolean {
+  const spaceOf: SpaceOf = ({ store }) => devices.find((one) => one.store === store) ?? null;
+  const refit = bestLayout(grown, hosts, { isNew: true, isCopy: false });
+  return refit !== null && isGain(grown, refit, fillableOf(grown.blueprint, spaceOf));
+}
+
+/** For a disk that takes its space as it grows, and so needs its new layout first. */
+function stripesHint(
+  record: DiskRecord,
+  sizeBytes: number,
+  hosts: readonly PlacementHost[],
+): string | undefined {
+  const refit = bestLayout({ ...record, sizeBytes }, hosts, { mayOvercommit: false });
+  if (refit === null || refit.stripes <= stripeCount(record.blueprint)) return undefined;
+  return `First give the disk a policy with ${refit.stripes} stripes, which spreads it over more devices.`;
 }

@@ -8,7 +8,7 @@ import type { HostId, StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { DiskRecord } from '../../model/record.ts';
-import type { Overcommit } from '../devices/fullness.ts';
+import { fullnessOf, type Overcommit } from '../devices/fullness.ts';
 
 /** A device with space for components. */
 export interface PlacementDevice {
@@ -32,7 +32,7 @@ export interface PlacementDevice {
   readonly isAvoided?: boolean;
 }
 
-type DeviceSpace = Pick<
+export type DeviceSpace = Pick<
   PlacementDevice,
   'freeBytes' | 'totalBytes' | 'fullAtPercent' | 'awaitedBytes'
 >;
@@ -60,6 +60,8 @@ export interface ReplicaShape extends Pick<StoragePolicy, 'stripes' | 'deviceCla
   readonly isNew?: boolean;
   /** Its data exists already, so nobody can choose a smaller size. With `mayOvercommit`, only a strict ratio limits it. */
   readonly isCopy?: boolean;
+  /** What the replica holds already, and so needs of the free space. */
+  readonly dataBytes?: number;
 }
 
 /** The policy of an existing disk, for placing more replicas. Only a disk that is marked as overcommitted may be
@@ -232,6 +234,7 @@ function spread(
     takenBytes: 0,
     count: 0,
   }));
+  const dataBytes = (shape.dataBytes ?? 0) / sizes.length;
   const chosen: PlacementDevice[] = [];
   for (const sizeBytes of sizes) {
     const load = (one: (typeof left)[number]) => loadOf(one.device, one.takenBytes + sizeBytes);
@@ -239,7 +242,8 @@ function spread(
       .filter(
         ({ device, takenBytes, count }) =>
           takenBytes + sizeBytes <= Math.max(0, roomOn(device, shape)) &&
-          (count + 1) * leastBytes <= capacityOf(device),
+          (count + 1) * leastBytes <= capacityOf(device) &&
+          (count + 1) * dataBytes <= Math.max(0, availableBytesOn(device)),
       )
       .sort((a, b) => a.isLast - b.isLast || a.count - b.count || load(a) - load(b));
     if (best === undefined) return null;
@@ -281,6 +285,10 @@ export function availableBytesOn({
   fullAtPercent = limits.fullAtPercent,
 }: DeviceSpace): number {
   return freeBytes - (totalBytes * (100 - fullAtPercent)) / 100;
+}
+
+export function isNearlyFull({ freeBytes, totalBytes = 0 }: DeviceSpace): boolean {
+  return fullnessOf({ freeBytes, totalBytes }) !== 'ok';
 }
 
 /** Stripe s holds chunks s, s + stripes, s + 2 * stripes, ...; a single stripe is as long as the object. */

@@ -228,7 +228,8 @@ export function placedOn(data: readonly Offer[], witnesses: readonly PlacementHo
 /**
  * Builds the layout mirror -> stripe -> component: one mirror on each data host, with all its stripes there. A mirror
  * with stripes on several hosts would fail with any of them. So f failures could take more than f mirrors, unless no
- * host had parts of two mirrors, and there are rarely enough hosts for that.
+ * host had parts of two mirrors, and there are rarely enough hosts for that. It has as many stripes as the hosts name
+ * devices, or else those of the policy.
  */
 export function blueprint(
   object: ObjectId,
@@ -237,17 +238,19 @@ export function blueprint(
   dataHosts: readonly (Pick<PlacementHost, 'host' | 'store'> & Partial<Pick<Offer, 'stores'>>)[],
 ): Blueprint {
   const chunks = Math.ceil(sizeBytes / limits.stripeBytes);
+  const stripes = dataHosts[0]?.stores?.length ?? policy.stripes;
   return {
     stripeBytes: limits.stripeBytes,
+    ...(stripes > policy.stripes ? { widened: true } : {}),
     ...(policy.thick === true ? { thick: true } : {}),
     ...(policy.deviceClass === undefined ? {} : { deviceClass: policy.deviceClass }),
     mirrors: dataHosts.map(({ host, store, stores }, mirror) => ({
-      stripes: Array.from({ length: policy.stripes }, (_, stripe) => ({
+      stripes: Array.from({ length: stripes }, (_, stripe) => ({
         id: componentId(`${object}.m${mirror}.s${stripe}`),
         host,
         store: stores?.[stripe] ?? store,
         // Stripe s holds chunks s, s + stripes, s + 2 * stripes, ...
-        sizeBytes: Math.ceil((chunks - stripe) / policy.stripes) * limits.stripeBytes,
+        sizeBytes: Math.ceil((chunks - stripe) / stripes) * limits.stripeBytes,
       })),
     })),
   };

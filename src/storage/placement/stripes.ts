@@ -48,7 +48,7 @@ export function stripesFor(
 }
 
 /** How much of the offered replica could be written. */
-function fillableOn(offer: Offer): number {
+export function fillableOn(offer: Offer): number {
   const devices = devicesAt(offer);
   return fillableBytes(
     (offer.stores ?? []).flatMap((store) => devices.find((one) => one.store === store) ?? []),

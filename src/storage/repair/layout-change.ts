@@ -12,6 +12,7 @@ import {
   type DiskRecord,
   namedComponents,
   type ObjectRecord,
+  stripeCount,
 } from '../../model/record.ts';
 import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Records } from '../directory/records.ts';
@@ -24,8 +25,10 @@ import {
   placeObject,
 } from '../placement/placement.ts';
 import { sitesFor } from '../placement/sites.ts';
+import { stripesFor } from '../placement/stripes.ts';
 import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } from './evacuation.ts';
 import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
+import type { Refits } from './refits.ts';
 import type { Relocations } from './relocation/relocations.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from './remote-components.ts';
 import {
@@ -41,6 +44,8 @@ export type LayoutAction =
   | Exclude<LayoutStep, { readonly kind: 'evacuate' }>
   | { readonly kind: 'evacuate'; readonly plan: Evacuation }
   | TwinStep
+  /** Copy a disk that has outgrown its devices to a better layout, if its data fits one. */
+  | { readonly kind: 'refit' }
   /** Remove a target layout from the record that was aborted while the record was unreachable. */
   | { readonly kind: 'dropAborted'; readonly next: Blueprint };
 
@@ -81,6 +86,8 @@ interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView, R
   readonly hostsAsTheyAre: () => PlacementHost[];
   readonly records: Records;
   readonly mayAddTwins: () => boolean;
+  readonly refits: Refits;
+  readonly mayAddStripes: () => boolean;
   readonly isAway: (component: Component) => boolean;
   readonly isLost: (component: Component) => boolean;
 }
@@ -165,8 +172,10 @@ class LayoutChanger implements LayoutChange {
         return this.restripe(
           record,
           disk,
-          this.space.place(record, (hosts) => this.placeLayout(record, hosts)),
+          this.space.place(record, (hosts) => this.placeLayout(record, hosts, true)),
         );
+      case 'refit':
+        return this.refit(record, disk);
       case 'abortTarget':
         return disk.abortLayoutChange(action.next, 'the policy has changed');
       case 'dropAborted':
@@ -300,10 +309,27 @@ class LayoutChanger implements LayoutChange {
     return this.restripe(record, disk, places);
   }
 
-  /** Places a whole layout, on the present hosts if possible. */
-  private placeLayout(record: DiskRecord, hosts: readonly PlacementHost[]) {
-    const currentHosts = new Set(components(record.blueprint).map(({ host }) => host));
-    return placeObject(shapeOf(record), record.sizeBytes, hosts, [...currentHosts]).dataHosts;
+  private async refit(record: DiskRecord, disk: OpenDisk): Promise<void> {
+    const { refits, records } = this.options;
+    const marked: DiskRecord = { ...record, overcommitted: true };
+    await this.measure(record, disk);
+    const refit = refits.plan(record, this.space.dataBytes(marked));
+    if (refit === null) return;
+    // The hosts of the new components then go by the disk's data, and not by its size.
+    if (!isOvercommitted(record))
+      await records.changeDisk(record.id, (current) => ({ ...current, overcommitted: true }));
+    await this.restripe(marked, disk, refit.places);
+  }
+
+  /** Places a whole layout, on the present hosts if possible. It has the present stripes, unless it is for a new policy. */
+  private placeLayout(record: DiskRecord, hosts: readonly PlacementHost[], isForPolicy = false) {
+    const { sizeBytes, blueprint: current } = record;
+    const currentHosts = new Set(components(current).map(({ host }) => host));
+    const shape = shapeOf(record);
+    const forPolicy = () =>
+      this.options.mayAddStripes() ? stripesFor(shape, sizeBytes, hosts) : shape.stripes;
+    const stripes = isForPolicy ? forPolicy() : stripeCount(current);
+    return placeObject({ ...shape, stripes }, sizeBytes, hosts, [...currentHosts]).dataHosts;
   }
 
   /** Places one more mirror of the same shape as the others. */

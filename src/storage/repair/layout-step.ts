@@ -8,6 +8,7 @@ import {
   type Component,
   components,
   type DiskRecord,
+  hasPolicyStripes,
   isOnClass,
 } from '../../model/record.ts';
 import type { Sites } from '../placement/sites.ts';
@@ -112,9 +113,7 @@ function hostsOf({ stripes }: Blueprint['mirrors'][number]): ReadonlySet<HostId>
 /** Whether the layout can stay, perhaps with more or fewer mirrors. Thick components do not violate a thin policy. */
 function hasShape(layout: Blueprint, policy: StoragePolicy): boolean {
   const isAsThick = policy.thick !== true || layout.thick === true;
-  return (
-    layout.mirrors[0]?.stripes.length === policy.stripes && isAsThick && isOnClass(layout, policy)
-  );
+  return hasPolicyStripes(layout, policy) && isAsThick && isOnClass(layout, policy);
 }
 
 function isWanted(next: Blueprint, policy: StoragePolicy): boolean {

@@ -42,6 +42,7 @@ const recentMs = 60_000;
 const cooldown = { minMs: 10_000, maxMs: 600_000 };
 /** A repair runs for this long before it pauses for an update of a standby VM, so that both make progress. */
 const minTurnMs = 15_000;
+const outgrownSearchMs = 60_000;
 
 interface OfflineRepairOptions extends SessionOptions, IdleVmsOptions {
   readonly self: HostId;
@@ -76,6 +77,7 @@ export class OfflineRepair {
   private readonly backoffs = new Map<VmId, Backoff>();
   readonly job: Job;
   private devicesWithCapacity = '';
+  private nextSearchMs = 0;
 
   constructor(options: OfflineRepairOptions) {
     const { directory, locks, holder } = options;
@@ -126,12 +128,13 @@ export class OfflineRepair {
 
   private onRecord({ vm, id, kind }: ObjectRecord): void {
     if (kind === 'tombstone') this.badBlocks.forget(id);
-    const { directory, relocations, audits } = this.options;
+    const { directory, relocations, audits, refits } = this.options;
     const record = directory.namespace(vm);
     const needsWork = (disk: DiskRecord) =>
       this.hasBadBlocks(disk) ||
       audits.isDue(disk) ||
       isDegraded(disk) ||
+      refits.isOutgrown(disk) ||
       relocations.hasLeavingReplica(disk);
     this.idleVms.update(vm, record);
     if (record === null) {
@@ -166,6 +169,7 @@ export class OfflineRepair {
   private *round(): Work<void> {
     const { cooldowns, pending } = this;
     const { directory, absence } = this.options;
+    yield* this.findOutgrown();
     const isAnythingGone = absence.isAnythingGone();
     if (!isAnythingGone && pending.size === 0) return;
     this.devicesWithCapacity = this.options.devicesWithCapacity().join();
@@ -176,6 +180,17 @@ export class OfflineRepair {
     // VMs that were tried before come last, so that those that cannot be repaired do not starve the others.
     yield* forEachOf([...cooldowns.keys()], (vm) => {
       if (isAnythingGone || pending.has(vm)) consider(vm);
+    });
+  }
+
+  /** A disk's record does not change when the feature level rises, or when this host learns the sizes of its devices. */
+  private *findOutgrown(): Work<void> {
+    const { clock, directory, refits } = this.options;
+    if (clock.now() < this.nextSearchMs) return;
+    this.nextSearchMs = clock.now() + outgrownSearchMs;
+    yield* forEachOf(directory.entries(), ({ record }) => {
+      if (record.kind === 'disk' && isSupported(record) && refits.isOutgrown(record))
+        this.job.contain(record.vm, () => this.onRecord(record));
     });
   }
 
@@ -290,16 +305,19 @@ export class OfflineRepair {
   /** Sums up what a repair would change, and what it depends on. */
   private fingerprintOf(vm: NamespaceRecord): string {
     const { directory, isStoreReachable, absence } = this.options;
-    const disks = disksOf(directory, vm).map(({ blueprint, inSync, policy, acceptFrom }) => [
-      acceptFrom,
-      policy,
-      inSync,
-      components(blueprint).map(({ id, host, store }) => [
-        id,
-        isStoreReachable(host, store),
-        absence.isGone(host, store),
-      ]),
-    ]);
+    const disks = disksOf(directory, vm).map(
+      ({ blueprint, inSync, policy, acceptFrom, sizeBytes }) => [
+        acceptFrom,
+        sizeBytes,
+        policy,
+        inSync,
+        components(blueprint).map(({ id, host, store }) => [
+          id,
+          isStoreReachable(host, store),
+          absence.isGone(host, store),
+        ]),
+      ],
+    );
     const moves = disksOf(directory, vm).map((disk) =>
       this.options.relocations.hasLeavingReplica(disk),
     );

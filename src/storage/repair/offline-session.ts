@@ -16,6 +16,7 @@ import type { Absence } from './absence.ts';
 import type { Audits } from './audits.ts';
 import type { BadBlocks } from './bad-blocks.ts';
 import { hasPolicyLayout } from './layout-step.ts';
+import type { Refits } from './refits.ts';
 import type { Relocations } from './relocation/relocations.ts';
 
 /** The longest time for which a resync may show no progress: a drive may need a second to fail a block, and a region
@@ -32,6 +33,7 @@ export interface SessionOptions {
   readonly absence: Absence;
   readonly audits: Audits;
   readonly relocations: Relocations;
+  readonly refits: Refits;
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
   /** Whether a repair step is running on an open disk. Such a step may show in the record only when it ends. */
   readonly isStepRunning: (disk: ObjectId) => boolean;
@@ -115,7 +117,7 @@ export class OfflineSession {
 
   /** Resolves when nothing is left to do, progress has stalled, or the session is interrupted. */
   private async waitForRepair(vm: VmId, open: readonly OpenDisk[]): Promise<void> {
-    const { clock, timings, directory, isStoreReachable, relocations } = this.options;
+    const { clock, timings, directory, isStoreReachable, relocations, refits } = this.options;
     // An unreachable replica, or a layout for which there is no host, must not keep the lock.
     const idleMs = 4 * timings.repairIntervalMs + timings.bitmapClearMs + timings.resyncRetryMs;
     // A step with an unknown outcome ends when the disk has a quorum again, which may be never.
@@ -132,7 +134,9 @@ export class OfflineSession {
       // created would stay until then, even if it is no longer needed.
       if (
         isIdle &&
-        !disks.some((disk) => isDegraded(disk) || relocations.plan(disk) !== null) &&
+        !disks.some(
+          (disk) => isDegraded(disk) || relocations.plan(disk) !== null || refits.isDue(disk),
+        ) &&
         !open.some((disk) => disk.isDirty)
       )
         return;
@@ -164,11 +168,15 @@ export function isDegraded(disk: DiskRecord): boolean {
 
 /** Whether opening the disk now could improve it. */
 export function hasWork(
-  options: Pick<SessionOptions, 'absence' | 'audits' | 'isStoreReachable' | 'relocations'>,
+  options: Pick<
+    SessionOptions,
+    'absence' | 'audits' | 'isStoreReachable' | 'relocations' | 'refits'
+  >,
   disk: DiskRecord,
 ): boolean {
   const { absence, audits, isStoreReachable, relocations } = options;
   if (audits.isDue(disk) || !hasPolicyLayout(disk) || relocations.plan(disk) !== null) return true;
+  if (options.refits.isDue(disk)) return true;
   // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.
   return components(disk.blueprint).some(
     ({ id, host, store }) =>

@@ -17,6 +17,7 @@ import { sitesFor } from '../placement/sites.ts';
 import type { LayoutAction, LayoutChange } from './layout-change.ts';
 import { hasPolicyLayout } from './layout-step.ts';
 import type { PolicyChange } from './policy-change.ts';
+import type { Refits } from './refits.ts';
 import {
   type ClusterView,
   homeOfVote,
@@ -48,6 +49,7 @@ export interface PlanView extends ClusterView {
   /** The disks that this host has open. */
   readonly openDisks: () => readonly ObjectId[];
   readonly layoutChange: Pick<LayoutChange, 'step' | 'wasRefused' | 'isCrowdedOut'>;
+  readonly refits: Pick<Refits, 'isWanted'>;
   readonly policyChange: Pick<PolicyChange, 'isFollowing' | 'isAsTolerant'>;
 }
 
@@ -96,6 +98,10 @@ export function planRepair(
   ) {
     steps.push({ kind: 'changeVoters' });
   }
+  if (steps.length === 0 && record.kind === 'disk' && isOpenHere(view, record, vm)) {
+    const action = { kind: 'refit' } as const;
+    if (view.refits.isWanted(record)) steps.push({ kind: 'changeLayout', disk: record, action });
+  }
   return steps;
 }
 
@@ -139,9 +145,13 @@ export function hasReachableQuorum(view: ClusterView, record: ObjectRecord): boo
   return isQuorum(record, ({ host, store }) => view.isStoreReachable(host, store));
 }
 
+function isOpenHere(view: PlanView, disk: DiskRecord, vm: NamespaceRecord): boolean {
+  return vm.lock.holder === view.self && view.openDisks().includes(disk.id);
+}
+
 /** The steps that move data. Only the host that has the disk open can run them. */
 function dataSteps(view: PlanView, disk: DiskRecord, vm: NamespaceRecord): RepairStep[] {
-  if (vm.lock.holder !== view.self || !view.openDisks().includes(disk.id)) return [];
+  if (!isOpenHere(view, disk, vm)) return [];
   const action = view.layoutChange.step(disk);
   const steps: RepairStep[] = action === null ? [] : [{ kind: 'changeLayout', disk, action }];
   // The other replicas have no target, and their attempts would only delay this step.

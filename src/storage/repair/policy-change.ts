@@ -9,8 +9,10 @@ import { roundSize } from '../../model/quantities.ts';
 import {
   components,
   type DiskRecord,
+  hasPolicyStripes,
   isOnClass,
   type NamespaceRecord,
+  stripeCount,
   underPolicy,
 } from '../../model/record.ts';
 import { inheritedPolicy } from '../../model/snapshots/dependence.ts';
@@ -25,6 +27,7 @@ import type { Exclusions } from '../placement/exclusions.ts';
 import { shapeOf } from '../placement/offers.ts';
 import { hasSpace, type PlacementHost } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
+import { stripesFor } from '../placement/stripes.ts';
 
 export interface PolicyChange {
   /** Rejects with `unknown-object`, with `policy-unsatisfiable` or `no-capacity` if the hosts do not allow the policy
@@ -53,6 +56,7 @@ export function createPolicyChange(options: {
   readonly stayingHosts: () => number;
   readonly hasEvacuation: () => boolean;
   readonly exclusions: Exclusions;
+  readonly mayAddStripes: () => boolean;
 }): PolicyChange {
   const { directory, records } = options;
 
@@ -70,6 +74,15 @@ export function createPolicyChange(options: {
     return isShort && yieldsToShrinking(specOf(vm), vm.policy) ? left : members;
   }
 
+  /** The stripes that the disk will have with this policy. */
+  function stripesUnder(record: DiskRecord, policy: StoragePolicy, hosts: PlacementHost[]): number {
+    const { blueprint, sizeBytes } = record;
+    if (isOnClass(blueprint, policy) && hasPolicyStripes(blueprint, policy))
+      return stripeCount(blueprint);
+    if (!options.mayAddStripes()) return policy.stripes;
+    return stripesFor(shapeOf(record, policy), sizeBytes, hosts);
+  }
+
   function assertPossible(record: DiskRecord, policy: StoragePolicy): void {
     const hosts = options.placementHosts();
     // Snapshots and new disks inherit the policy, and cannot be created with fewer hosts up.
@@ -82,11 +95,11 @@ export function createPolicyChange(options: {
     const has = new Set(
       isMoved ? [] : components(record.blueprint).map((component) => component.host),
     );
-    const able = options
-      .reportedHosts()
-      .filter(
-        (host) => has.has(host.host) || hasSpace(host, shapeOf(record, policy), record.sizeBytes),
-      );
+    const reported = options.reportedHosts();
+    const shape = { ...shapeOf(record, policy), stripes: stripesUnder(record, policy, reported) };
+    const able = reported.filter(
+      (host) => has.has(host.host) || hasSpace(host, shape, record.sizeBytes),
+    );
     const replicas = replicaCount(policy);
     if (able.length >= replicas) return;
     const where = policy.deviceClass === undefined ? '' : ` on ${policy.deviceClass} devices`;

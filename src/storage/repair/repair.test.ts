@@ -41,6 +41,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
     jobs,
     ...none,
     openDisks: () => [],
+    refits: { isWanted: () => false },
     failingReplicas: new FailingReplicas(clock),
     self: h1,
     clock,

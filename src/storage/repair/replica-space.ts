@@ -54,7 +54,7 @@ export class ReplicaSpace {
     choose: (hosts: PlacementHost[]) => Place,
     hosts = this.#options.placementHosts(),
   ): Place {
-    const bytes = this.#dataBytes(record) / (record.blueprint.mirrors[0]?.stripes.length ?? 1);
+    const bytes = this.dataBytes(record) / (record.blueprint.mirrors[0]?.stripes.length ?? 1);
     if (bytes === 0) return choose(hosts);
     const withRoom = hosts.map((one) => ({
       ...one,
@@ -74,7 +74,7 @@ export class ReplicaSpace {
     added: readonly Component[],
     begin: () => Promise<void>,
   ): Promise<void> {
-    if (this.#dataBytes(record) === 0) return begin();
+    if (this.dataBytes(record) === 0) return begin();
     const onShort = () => this.#stopAtLimit(this.#options.directory.disk(record.id), true);
     const release = this.#options.space.reserve(this.#demandOf(record, added), onShort);
     return begin().then(
@@ -97,7 +97,7 @@ export class ReplicaSpace {
   }
 
   #demandOf(record: DiskRecord, added: readonly Component[]): SpaceDemand {
-    const usedShare = this.#dataBytes(record) / record.sizeBytes;
+    const usedShare = this.dataBytes(record) / record.sizeBytes;
     const newComponents = added.map(({ host, store, sizeBytes }) => ({
       host,
       store,
@@ -150,7 +150,7 @@ export class ReplicaSpace {
   }
 
   /** 0 if it was not measured, or need not be. */
-  #dataBytes(record: DiskRecord): number {
+  dataBytes(record: DiskRecord): number {
     const disk = isOvercommitted(record) ? this.#options.openDisk(record) : null;
     return (disk && this.#estimates.get(disk)?.bytes) ?? 0;
   }

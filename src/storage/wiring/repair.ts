@@ -17,6 +17,7 @@ import { DormantMoves } from '../repair/dormant-moves.ts';
 import { createLayoutChange } from '../repair/layout-change.ts';
 import { OfflineRepair } from '../repair/offline-repair.ts';
 import { createPolicyChange } from '../repair/policy-change.ts';
+import { Refits } from '../repair/refits.ts';
 import type { RelocationMessages } from '../repair/relocation/messages.ts';
 import { Relocations } from '../repair/relocation/relocations.ts';
 import { createRelocation } from '../repair/relocation/requests.ts';
@@ -67,6 +68,7 @@ export function addRepair(parts: WithVmObjects) {
     audits,
     log: log.child('repair'),
     relocations: view.relocations,
+    refits: view.refits,
     isHostReachable: (host) => heartbeats.isReachable(host),
     isWithoutStore: (host) => heartbeats.lastFrom(host)?.store.id === null,
     isStoreReachable: parts.isReachable,
@@ -167,7 +169,8 @@ function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
     members: parts.memberHosts,
     settings: options.settings,
   });
-  return { ...view, absence, failingReplicas, relocations };
+  const refits = new Refits({ ...parts, ...view, relocations, spaceOf: hostViews.spaceOf });
+  return { ...view, refits, absence, failingReplicas, relocations };
 }
 
 function wireRepair(
@@ -197,6 +200,7 @@ function wireRepair(
     layoutChange: createLayoutChange({
       ...parts,
       relocations,
+      refits: view.refits,
       placementHosts,
       mayAddTwins: () => hasFeature(parts.options.level?.() ?? supportedLevel, 'lastCopyTwin'),
       hostsAsTheyAre: () => parts.hostViews.placementHosts(),

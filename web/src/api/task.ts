@@ -10,7 +10,10 @@ const pollMs = 700;
 const maxFailedPolls = 30;
 
 /** Resolves with the task's result, and rejects with its error. */
-export async function resultOf<Result>(begun: TaskReply<Result>): Promise<Result> {
+export async function resultOf<Result>(
+  begun: TaskReply<Result>,
+  onWarning?: (text: string) => void,
+): Promise<Result> {
   let task: TaskReply = begun;
   for (let failures = 0; task.state === 'queued' || task.state === 'running'; ) {
     await new Promise((resolve) => setTimeout(resolve, pollMs));
@@ -25,6 +28,7 @@ export async function resultOf<Result>(begun: TaskReply<Result>): Promise<Result
   }
   ownChanges.value++;
   if (task.error !== null) throw new ApiError(500, task.error);
+  if (task.warning !== undefined) onWarning?.(task.warning);
   return task.result as Result;
 }
 

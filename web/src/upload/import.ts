@@ -49,7 +49,7 @@ export function importVm(
   body: VmRequestBody,
   images: ReadonlyMap<string, Image>,
   ...rest: Following
-): Promise<void> {
+): Promise<string | undefined> {
   return runImport(requestOf('POST /v1/imports', { body }), images, ...rest);
 }
 
@@ -59,7 +59,7 @@ export function tryImport(
   onNews: (news: TrialNews) => void,
   images: ReadonlyMap<string, Image>,
   ...rest: Following
-): Promise<void> {
+): Promise<string | undefined> {
   return runImport(requestOf('POST /v1/import-trials', { body }), images, ...rest, onNews);
 }
 
@@ -67,7 +67,7 @@ export function importImage(
   wanted: { name: string; policy?: string | undefined },
   image: Image,
   ...rest: Following
-): Promise<void> {
+): Promise<string | undefined> {
   const { format, sizeBytes, fileName: source = '' } = image;
   const body = { ...wanted, kind: format === 'iso' ? 'iso' : 'disk', sizeBytes, source } as const;
   return runImport(
@@ -82,22 +82,24 @@ type Following = [onProgress: (uploaded: Uploaded) => void, cancelled: AbortSign
 async function untilEnd(
   lines: AsyncIterable<unknown>,
   onNews?: (news: TrialNews) => void,
-): Promise<void> {
+): Promise<string | undefined> {
   for await (const line of lines as AsyncIterable<ImportEnded | TrialNews | TrialEnded>) {
     if ('ended' in line) throw new ApiError(500, line.ended);
-    if ('created' in line || 'removed' in line) return;
+    if ('created' in line) return line.created.warning;
+    if ('removed' in line) return undefined;
     onNews?.(line);
   }
   throw new Error(`The connection to the host ended during the ${onNews ? 'trial' : 'upload'}.`);
 }
 
+/** Resolves with the warning of the reply, if it has one. */
 async function runImport(
   begin: ApiRequest,
   images: ReadonlyMap<string, Image>,
   onProgress: (uploaded: Uploaded) => void,
   cancelled: AbortSignal,
   onNews?: (news: TrialNews) => void,
-): Promise<void> {
+): Promise<string | undefined> {
   const ended = new AbortController();
   const signal = AbortSignal.any([cancelled, ended.signal]);
   const warn = (event: Event) => event.preventDefault();
@@ -128,7 +130,7 @@ async function runImport(
     await Promise.race([outcome, uploaded]);
     onProgress({ disk: [...images.keys()].at(-1) ?? '', fraction: 1 });
     await call('POST /v1/imports/:vm/finish', { vm: id });
-    await outcome;
+    return await outcome;
   } finally {
     removeEventListener('beforeunload', warn);
     ended.abort();

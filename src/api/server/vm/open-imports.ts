@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http';
 import type { Manager } from '../../../manager/api.ts';
 import { importCancelled, type VmImport } from '../../../manager/vm/import.ts';
 import { errorData, HoldfastError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
 import type { TrialEnded } from '../../../schema/import/trial.ts';
 import type { ImportBegun, ImportEnded } from '../../../schema/vm/vm-change.ts';
 
@@ -29,7 +30,7 @@ export class OpenImports {
   follow(
     work: Import,
     response: ServerResponse,
-    show = (id: string): object => this.#manager.vm(id),
+    show = (id: VmId): object => this.#manager.importedVm(id),
   ): Promise<void> {
     return this.followUntil(work, response, () => ({ created: show(work.vm) }));
   }

@@ -19,7 +19,7 @@ import { withoutBootImage, withoutCardPrivileges } from '../../projects/privileg
 import { refused } from '../../refused.ts';
 import { addressOf, repositoriesOf } from '../../repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
-import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
+import { warnOfNewObjects } from '../../tasks/degraded-warning.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import {
   barNotes,
@@ -229,7 +229,7 @@ export class NewVmRestores {
           losses.push(lost),
         );
     task.setVm({ vm, name });
-    warnIfDegraded(context.storage, vm, task);
+    warnOfNewObjects(context.storage, vm, task);
     const paused = schedules ? await restoreSchedules(context, { vm, name }, schedules) : [];
     notes.push(...blockedCards(context, vm), ...paused);
     const result = { vm, name, backup: backup.id, notes };

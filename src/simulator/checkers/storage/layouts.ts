@@ -3,6 +3,7 @@
 
 import { replicaCount } from '../../../model/policy.ts';
 import type { DiskRecord, NamespaceRecord } from '../../../model/record.ts';
+import { hasPolicyStripes, stripeCount } from '../../../model/record.ts';
 import type { Ledger } from '../ledger.ts';
 
 /** The problems of the named VMs. All hosts must be up, because the components of missing ones are not rebuilt soon. */
@@ -31,7 +32,8 @@ function diskProblems(vm: NamespaceRecord, disk: DiskRecord): string[] {
   const name = `${vm.name}/${disk.name}`;
   const problems = voterProblems(name, disk);
   const stripes = blueprint.mirrors.map((mirror) => mirror.stripes.length);
-  const wanted = Array.from({ length: replicaCount(policy) }, () => policy.stripes);
+  const each = hasPolicyStripes(blueprint, policy) ? stripeCount(blueprint) : policy.stripes;
+  const wanted = Array.from({ length: replicaCount(policy) }, () => each);
   if (disk.next !== undefined)
     problems.push(`${name} has a target layout that is still being filled`);
   if (stripes.join() !== wanted.join()) {

@@ -66,7 +66,9 @@ async function createPlain(work: Work): Promise<string> {
   const request = creationOf(config, await levelOf(work));
   const { tags = [] } = request;
   const marked = tags.length < maxTags ? [...tags, unfinishedTag] : tags;
-  const vm = await createOnce(client, { ...request, tags: marked });
+  const vm = await createOnce(client, { ...request, tags: marked }, (text) =>
+    work.diagnostics.warn(`Created VM ${request.name}`, text),
+  );
   // A host that has just started may not have known the VM a moment ago.
   if (marked !== tags && !isUnfinished(vm)) throw exists(vm, config);
   const labels = Object.keys(disksOf(config));
@@ -75,13 +77,17 @@ async function createPlain(work: Work): Promise<string> {
   return vm.id;
 }
 
-async function createOnce(client: ApiClient, request: VmRequestBody): Promise<VmReply> {
+async function createOnce(
+  client: ApiClient,
+  request: VmRequestBody,
+  onWarning: (text: string) => void,
+): Promise<VmReply> {
   const digest = digestOf(request);
   // A key stays with its VM, which may have been renamed or moved to another project since.
   for (let attempt = 0; ; attempt += 1) {
     const key = `terraform-${digest}-${attempt}`;
     const made = await patiently(async () =>
-      taskResult(client, await client.beginCreation(request, key)),
+      taskResult(client, await client.beginCreation(request, key), onWarning),
     ).catch(nullFor('idempotency-key-reused'));
     const vm = made && (await patiently(() => client.vm(made.vm)));
     if (vm?.name === request.name) return vm;

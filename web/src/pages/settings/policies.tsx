@@ -68,7 +68,14 @@ function PolicyDialog() {
         placeholder={`${fewest}`}
         {...bind('replicas')}
       />
-      <NumberField label="Stripes" min={1} max={limits.maxStripes} required {...bind('stripes')} />
+      <NumberField
+        label="Stripes"
+        hint="A disk that is larger than a device gets more."
+        min={1}
+        max={limits.maxStripes}
+        required
+        {...bind('stripes')}
+      />
       <SelectField label="Device class" options={classes} {...bind('deviceClass')} />
       <CheckField
         label="Thick"

@@ -45,7 +45,7 @@ function ObjectFacts({ object }: { object: ObjectReply }) {
   const { policy, accessible, problems, vmName } = object;
   const layout = object.kind === 'disk' && [
     plural(replicaCount(policy), 'replica'),
-    plural(policy.stripes, 'stripe'),
+    plural(new Set(object.components.map(({ stripe }) => stripe)).size || policy.stripes, 'stripe'),
     policy.thick ? 'thick' : 'thin',
     policy.deviceClass && `on ${policy.deviceClass} devices`,
   ];

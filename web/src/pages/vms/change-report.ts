@@ -30,10 +30,12 @@ export function reportChange(text: string, vm: VmReply): void {
   toast(text, 'good', pending && `Changes to ${pending} wait for its next start.`);
 }
 
+export const toastWarning = (text: string): void => toast('Warning', 'warning', text);
+
 /** Returns at once. The result or the error is shown when the task ends, on whichever page is open then. */
 export function reportTask<Result>(
   task: TaskReply<Result>,
   textOf: (result: Result) => string,
 ): void {
-  resultOf(task).then((result) => toast(textOf(result)), toastError);
+  resultOf(task, toastWarning).then((result) => toast(textOf(result)), toastError);
 }

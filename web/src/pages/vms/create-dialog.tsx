@@ -148,9 +148,10 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
 
   async function create(): Promise<void> {
     const { body, images } = planCreation(form, demands);
+    let warning: string | undefined;
     try {
-      if (images.size === 0) await call('POST /v1/vms', { body });
-      else await importVm(body, images, setUploaded, closed.signal);
+      if (images.size === 0) ({ warning } = await call('POST /v1/vms', { body }));
+      else warning = await importVm(body, images, setUploaded, closed.signal);
     } catch (error) {
       if (images.size > 0 && closed.signal.aborted)
         return toast('The upload was cancelled.', 'info');
@@ -158,7 +159,7 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
     } finally {
       setUploaded(null);
     }
-    toast(`Created VM ${body.name}`);
+    toast(`Created VM ${body.name}`, warning === undefined ? 'good' : 'warning', warning);
     if (form.shouldStart) call('POST /v1/vms/:vm/start', { vm: body.name }).catch(toastError);
     if (!closed.signal.aborted) route(path`/vms/${body.name}`);
   }

@@ -17,6 +17,7 @@ import { formatTime, plural } from '../../../format.ts';
 import { given } from '../../../given.ts';
 import { useFilterAddresses } from '../../firewall/card/filter-addresses.tsx';
 import { ProjectField } from '../../projects/project-field.tsx';
+import { toastWarning } from '../../vms/change-report.ts';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
 
@@ -95,7 +96,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
       ...(pools && { pools: parsePools(pools) }),
     };
     const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
-    resultOf(task).then(report, toastError);
+    resultOf(task, toastWarning).then(report, toastError);
   }
   return (
     <Dialog

@@ -17,6 +17,7 @@ import { Notice } from '../../../components/states.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { useCardContext } from '../../firewall/card/card-context.ts';
 import { staticAddressOf } from '../../firewall/card/security-values.ts';
+import { toastWarning } from '../change-report.ts';
 import { CloudInitFields } from '../settings-fields.tsx';
 import { PlacementFields } from '../storage-fields.tsx';
 import { cloneRequest, emptyCloneForm } from './clone-values.ts';
@@ -85,7 +86,7 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
   async function clone(): Promise<void> {
     const body = cloneRequest(form, vm.spec.nics?.[0]?.name);
     const task = await call('POST /v1/vms/:vm/clone', { vm: vm.id, body });
-    resultOf(task).then(report, toastError);
+    resultOf(task, toastWarning).then(report, toastError);
   }
   return (
     <Dialog title={`Clone ${vm.name}`} submitLabel="Clone" onSubmit={clone}>
