@@ -46,17 +46,21 @@ it.each([1, 40])('works on ranges of a region set as on single regions, at scale
     const end = first + random.below(40 * scale) - 3;
     const isAdded = random.chance(0.5);
     const range = Array.from({ length: end - first }, (_, at) => first + at);
-    const unaligned = Uint8Array.of(0, ...RegionSet.of(range).bytes).subarray(1);
+    const { bytes } = RegionSet.of(range);
+    const bits = random.chance(0.5) ? bytes : Uint8Array.of(0, ...bytes).subarray(1);
     if (random.chance(0.5)) set[isAdded ? 'addRange' : 'deleteRange'](first, end);
-    else if (isAdded) set.addAll(new RegionSet(unaligned));
+    else if (isAdded) set.addAll(new RegionSet(bits));
     else
-      expect([...set.deleteAll(new RegionSet(unaligned))]).toEqual(
-        range.filter((at) => plain.has(at)),
-      );
+      expect([...set.deleteAll(new RegionSet(bits))]).toEqual(range.filter((at) => plain.has(at)));
     for (let region = first; region < end; region += 1) plain[isAdded ? 'add' : 'delete'](region);
     expect([...set].join()).toBe([...plain].sort((a, b) => a - b).join());
     expect(set.size).toBe(plain.size);
     const from = random.below(100 * scale);
+    const part = new Uint8Array(random.below(10 * scale));
+    set.addTo(part, from >> 3);
+    expect([...new RegionSet(part)].map((at) => at + (from & ~7)).join()).toBe(
+      [...set.within(from & ~7, (from & ~7) + 8 * part.length)].join(),
+    );
     let run = 0;
     while (run < 20 * scale && plain.has(from + run)) run += 1;
     expect(set.runLength(from, 20 * scale)).toBe(run);

@@ -1,11 +1,13 @@
 // A bitmap of the regions of a component or stripe. The rebuild of a large disk has tens of millions of regions. A
 // `Set` takes about 40 bytes for each and cannot hold more than 16 million, and a list takes seconds to build, during
-// which the host renews no lease. Here a region takes one bit, and bulk operations work on runs of equal bytes.
+// which the host renews no lease. Here a region takes one bit, and bulk operations work on words, or on runs of
+// equal bytes.
 
 import { limits } from '../../model/limits.ts';
 import { equalWords } from './zero-runs.ts';
 
 const noBits = new Uint8Array(0);
+const noWords = new Int32Array(0);
 
 export class RegionSet {
   private bits: Uint8Array;
@@ -74,14 +76,17 @@ export class RegionSet {
   addAll({ bits, count }: RegionSet): void {
     if (count === 0) return;
     if (bits.length > this.bits.length) this.grow(bits.length);
-    for (let index = 0; index < bits.length; ) {
-      const byte = bits[index] as number;
-      const end = endOfBytes(bits, index, bits.length);
-      if (byte === 0xff) this.fill(8 * index, 8 * end, 0xff);
-      else if (byte !== 0)
-        for (; index < end; index += 1) this.put(index, (this.bits[index] as number) | byte);
-      index = end;
+    const [own, other] = [wordsOf(this.bits), wordsOf(bits)];
+    const words = Math.min(own.length, other.length);
+    for (let at = equalWords(other, 0); at < words; at += 1) {
+      const word = other[at] as number;
+      const added = word === 0 ? 0 : word & ~(own[at] as number);
+      if (added === 0) continue;
+      own[at] = (own[at] as number) | added;
+      this.count += bitsInWord(added);
     }
+    for (let at = 4 * words; at < bits.length; at += 1)
+      this.put(at, (this.bits[at] as number) | (bits[at] as number));
   }
 
   /** Returns those regions that were in the set. */
@@ -89,21 +94,32 @@ export class RegionSet {
     const before = this.count;
     if (count === 0 || before === 0) return new RegionSet();
     const both = new Uint8Array(Math.min(bits.length, this.bits.length));
-    for (let index = 0; this.count > 0 && index < both.length; ) {
-      const byte = bits[index] as number;
-      const end = endOfBytes(bits, index, both.length);
-      if (byte === 0xff) {
-        both.set(this.bits.subarray(index, end), index);
-        this.fill(8 * index, 8 * end, 0);
-      } else if (byte !== 0) {
-        for (; index < end; index += 1) {
-          both[index] = (this.bits[index] as number) & byte;
-          this.put(index, (this.bits[index] as number) & ~byte);
-        }
-      }
-      index = end;
+    const [own, other, shared] = [wordsOf(this.bits), wordsOf(bits), wordsOf(both)];
+    const words = Math.min(own.length, other.length);
+    for (let at = equalWords(other, 0); this.count > 0 && at < words; at += 1) {
+      const word = other[at] as number;
+      const deleted = word === 0 ? 0 : word & (own[at] as number);
+      if (deleted === 0) continue;
+      shared[at] = deleted;
+      own[at] = (own[at] as number) & ~deleted;
+      this.count -= bitsInWord(deleted);
+    }
+    for (let at = 4 * words; at < both.length; at += 1) {
+      both[at] = (this.bits[at] as number) & (bits[at] as number);
+      this.put(at, (this.bits[at] as number) & ~(bits[at] as number));
     }
     return new RegionSet(both, before - this.count);
+  }
+
+  /** Sets the bits of this set in `target`, which stands for the bitmap from the byte `from` on. */
+  addTo(target: Uint8Array, from: number): void {
+    if (this.count === 0) return;
+    const bits = this.bits.subarray(from, from + target.length);
+    const [own, other] = [wordsOf(target), wordsOf(bits)];
+    const words = Math.min(own.length, other.length);
+    for (let at = 0; at < words; at += 1) own[at] = (own[at] as number) | (other[at] as number);
+    for (let at = 4 * words; at < bits.length; at += 1)
+      target[at] = (target[at] as number) | (bits[at] as number);
   }
 
   without(others: RegionSet): RegionSet {
@@ -199,6 +215,18 @@ function maskOf(index: number, first: number, end: number): number {
   const from = Math.max(0, first - 8 * index);
   const to = Math.min(8, end - 8 * index);
   return to <= from ? 0 : (1 << to) - (1 << from);
+}
+
+/** The whole words of a bitmap; none if it is not aligned, or so short that a view costs more than it saves. */
+function wordsOf(bits: Uint8Array): Int32Array {
+  if (bits.length <= 64 || bits.byteOffset % 4 !== 0) return noWords;
+  return new Int32Array(bits.buffer, bits.byteOffset, bits.length >>> 2);
+}
+
+function bitsInWord(word: number): number {
+  const pairs = word - ((word >>> 1) & 0x5555_5555);
+  const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
+  return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
 }
 
 function countOf(bits: Uint8Array): number {

@@ -67,7 +67,8 @@ async function assembleFrom(files: ComponentFiles, options: AssemblyOptions): Pr
   if (hasLost || meta.incarnation !== disk.incarnation) await data.dropCached();
   const { bitmap, log, damage } = await examine(disk, files);
   if (damage !== null) throw damage;
-  const intent = await loadIntent(files, bitmap, timeout?.clock.defer.bind(timeout.clock));
+  const defer = timeout?.clock.defer.bind(timeout.clock);
+  const intent = await loadIntent(files, bitmap, defer, disk.crc32);
   const header = new ComponentHeader(disk, files.header, meta, files.sequence);
   // Record the loss durably, or the next daemon to open the component would not know of it.
   if (hasLost) {

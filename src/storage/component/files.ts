@@ -148,8 +148,10 @@ export async function loadIntent(
   { header, meta, isLogCurrent }: ComponentFiles,
   bitmap: StoredBitmap,
   defer?: (then: () => void) => void,
+  crc32?: LocalDisk['crc32'],
 ): Promise<WriteIntent> {
-  const create = (): WriteIntent => new WriteIntent(header, new BitmapFormat(meta), bitmap, defer);
+  const format = new BitmapFormat(meta, crc32);
+  const create = (): WriteIntent => new WriteIntent(header, format, bitmap, defer);
   const offset = pieceLogOffset[isProven(meta) ? 2 : 1];
   const intent = create();
   if (header.sizeBytes <= offset) return intent;

@@ -3,7 +3,7 @@
 // number and its sequence number (32, 32, 32 and 64 bits, big-endian).
 
 import { crc32 } from '../../../model/primitives/crc32.ts';
-import type { DiskFile } from '../../../ports/disk.ts';
+import type { DiskFile, LocalDisk } from '../../../ports/disk.ts';
 import { readFrom } from '../../../ports/disk-calls.ts';
 import { bitmapBytes } from '../../block/region-set.ts';
 import { bitmapOffset, ownerOf } from '../layout.ts';
@@ -25,8 +25,10 @@ export class BitmapFormat {
   readonly pageBytes: number;
   /** Null: format 1. */
   readonly owner: number | null;
+  readonly #crc32: LocalDisk['crc32'];
 
-  constructor(meta: ComponentMeta) {
+  constructor(meta: ComponentMeta, fastCrc32: LocalDisk['crc32'] = crc32) {
+    this.#crc32 = fastCrc32;
     this.owner = isProven(meta) ? ownerOf(meta.component) : null;
     this.pageBytes = blockBytes - (this.owner === null ? 0 : headerBytes);
   }
@@ -43,7 +45,7 @@ export class BitmapFormat {
     view.setUint32(4, this.owner);
     view.setUint32(8, page);
     view.setFloat64(12, sequence);
-    view.setUint32(0, crc32(bytes.subarray(4)));
+    view.setUint32(0, this.#crc32(bytes.subarray(4)));
     return { offset: bitmapOffset + (2 * page + (sequence % 2)) * blockBytes, bytes };
   }
 

@@ -47,12 +47,7 @@ export class BitmapPages {
       const length = Math.min(pageBytes, this.#lengthBytes - from);
       const words = new Int32Array(Math.ceil(length / 4));
       const bytes = new Uint8Array(words.buffer, 0, length);
-      bytes.set(marked.bytes.subarray(from, from + length));
-      for (const other of others) {
-        const more = other.bytes.subarray(from, from + length);
-        for (let at = 0; at < more.length; at += 1)
-          bytes[at] = (bytes[at] as number) | (more[at] as number);
-      }
+      for (const regions of [marked, ...others]) regions.addTo(bytes, from);
       const durable = this.#durable.subarray(from / 4, from / 4 + words.length);
       // A cleared bit may reach the device at any moment from now on.
       for (let at = 0; at < words.length; at += 1)
