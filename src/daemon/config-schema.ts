@@ -57,6 +57,8 @@ const timingMeanings: Readonly<Record<TimingName, string>> = {
   resyncRetry: 'Interval between attempts to resynchronise an absent replica.',
   repairDelay:
     'After a host or device has been away this long, its replicas and votes are rebuilt elsewhere.',
+  retreatDelay:
+    'After a host has been away this long, its votes retreat to the hosts that are left.',
   repairInterval: 'Interval between checks for objects that need repair.',
   slowDeviceAfter:
     'A device that is much slower than its peers for this long is reported and avoided. After five times as long its replicas move.',

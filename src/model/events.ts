@@ -198,6 +198,8 @@ export const eventTypes = {
   'storage.unreadable':
     'No replica has a good copy of a block. Further blocks of the same pass get no event.',
   'storage.voterReplaced': 'A voter of an object was replaced by another host.',
+  'storage.votesRetreat': "A VM's votes move away from hosts that are absent or about to stop.",
+  'storage.votesReturn': "A VM's votes move back to its own voters after a retreat.",
   'backup.created': 'A backup of a VM is complete.',
   'backup.failed':
     'A backup of a VM has failed or was cancelled, or the run of a job has ended with failures. Earlier backups are intact.',

@@ -27,6 +27,8 @@ export const timings = {
   resyncRetryMs: 1000,
   /** A host that is away for this long is replaced as a voter and as the host of a replica. */
   repairDelayMs: 3_600_000,
+  /** The votes of a host that is away for this long retreat to the hosts that are left. */
+  retreatDelayMs: 30_000,
   /** Time between two checks for what needs repair. */
   repairIntervalMs: 2000,
   /** A device that is much slower than its peers for this long is reported. After five times as long its replicas move. */

@@ -135,6 +135,7 @@ export const features = {
   keeper: { level: 6, subject: 'A grace for a silent daemon' },
   lastCopyTwin: { level: 6, subject: 'A second copy on the same host' },
   automaticStripes: { level: 6, subject: 'Giving a disk more stripes than its policy has' },
+  voteRetreat: { level: 6, subject: 'The retreat of votes' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
 } as const;
 

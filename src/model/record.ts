@@ -16,6 +16,17 @@ export interface Voter {
   readonly joined: number;
 }
 
+/** The place of a voter, whenever it has joined. */
+export type Seat = Pick<Voter, 'host' | 'store'>;
+
+/** The object's votes are on other hosts while some of its own are away (docs/internals/protocols/vote-retreat.md). */
+export interface Retreat {
+  /** The voters that it returns to. They decide nothing meanwhile, and their `joined` has no meaning. */
+  readonly home: readonly Voter[];
+  /** The votes are on the host, or at the site, that has the VM's only current data. */
+  readonly isOneSided?: true;
+}
+
 /** `joined` of the voters that an object is created with. Voters that join later have greater numbers. */
 export const joinedAtCreation = 1;
 
@@ -125,6 +136,10 @@ interface RecordBase {
   /** The object has, or once had, other voters than those it was created with. Stores that this record does not name
    * may therefore still hold states of it. */
   readonly votersChanged?: true;
+  /** All stores that have ever been its voters. Absent: its voters never changed, or some are unknown. From feature level 6. */
+  readonly everVoted?: readonly Seat[];
+  /** From feature level 6. */
+  readonly retreat?: Retreat;
   /** Its creator chose hosts at fewer sites than it could be at, so it is never spread over more of them. */
   readonly gathered?: true;
   /** Features that a host must know to lock, open, repair or remove the object. Any host may vote on it. */
@@ -312,13 +327,22 @@ export function votersOf({ voters, nextVoters }: Voting): readonly Voter[] {
 
 /** Whether the voters for which `has` is true can decide. */
 export function isQuorum(voting: Voting, has: (voter: Voter) => boolean): boolean {
-  return groupsOf(voting).every((group) => countOf(group, has) >= majority(group.length));
+  return groupsOf(voting).every((group) => isMajority(group, has));
 }
 
-function countOf(group: readonly Voter[], has: (voter: Voter) => boolean): number {
+export function isMajority<One>(group: readonly One[], has: (voter: One) => boolean): boolean {
   let count = 0;
   for (const voter of group) if (has(voter)) count += 1;
-  return count;
+  return count >= majority(group.length);
+}
+
+/** The voters that the object has unless its votes have retreated. */
+export function homeVoters({ voters, retreat }: ObjectRecord): readonly Voter[] {
+  return retreat?.home ?? voters;
+}
+
+export function sameHosts(a: readonly Seat[], b: readonly Seat[]): boolean {
+  return a.length === b.length && a.every(({ host }) => b.some((other) => other.host === host));
 }
 
 export function sameVoter(a: Voter, b: Voter): boolean {

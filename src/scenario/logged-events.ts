@@ -32,6 +32,8 @@ export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
   'storage.restriped',
   'storage.restriping',
   'storage.voterReplaced',
+  'storage.votesRetreat',
+  'storage.votesReturn',
   'storage.damaged',
   'storage.deviceSlow',
   'storage.deviceRecovered',

@@ -189,6 +189,7 @@ export function readCluster(place: Place | null): {
     balance: optional(boolean, false),
     secondPath: optional(boolean, false),
     keepers: optional(boolean, false),
+    voteRetreat: optional(boolean, true),
     master: orNull((inner) => names.fullHost(inner)),
     admission: orNull(reserve),
     pools: orNull(table(poolName, oneOf(...poolKinds))),
@@ -197,7 +198,7 @@ export function readCluster(place: Place | null): {
   const known = { names, hasCeph: read.backend === 'ceph' };
   const whole = complete(read, shape);
   if (whole === undefined) return { cluster: undefined, ...known };
-  const { balance, secondPath, keepers, admission, master, pools, ...rest } = whole;
+  const { balance, secondPath, keepers, voteRetreat, admission, master, pools, ...rest } = whole;
   if (admission !== null && admission.hostFailures >= rest.hosts.length) {
     place?.child('admission').report(`needs at least ${admission.hostFailures + 1} hosts`);
   }
@@ -206,6 +207,7 @@ export function readCluster(place: Place | null): {
     ...(balance && { balance }),
     ...(secondPath && { secondPath }),
     ...(keepers && { keepers }),
+    ...(!voteRetreat && { voteRetreat }),
     ...present({ admission, master, pools }),
   };
   return { cluster, ...known };

@@ -71,13 +71,15 @@ export function writeScenario(scenario: Scenario, comment: readonly string[] = [
 // --- cluster -------------------------------------------------------------------------------------
 
 function writeCluster(cluster: ScenarioCluster): Plain {
-  const { hosts, options, drift, loss, balance, secondPath, keepers, ...rest } = cluster;
+  const { hosts, options, drift, loss, balance, secondPath, keepers, voteRetreat, ...rest } =
+    cluster;
   return present({
     hosts: same(hosts, numberedHosts(hosts.length)) ? hosts.length : hosts.map(writeHost),
     ...changes(rest, defaultCluster),
     balance: balance && 'on',
     secondPath: secondPath && 'on',
     keepers: keepers && 'on',
+    voteRetreat: voteRetreat === false ? 'off' : undefined,
     options: unlessEmpty(
       Object.fromEntries(
         Object.entries(options).map(([name, ms]) => [optionKey(name), timeText(ms)]),

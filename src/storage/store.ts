@@ -271,6 +271,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       parts.dormantMoves.search.start();
       parts.audits.start();
       parts.retirement.start();
+      parts.retreats.job.start();
       parts.relocation.balancer.start();
       parts.resyncReports.start();
     },

@@ -1,4 +1,4 @@
-// `holdfast ha status|disarm|arm|timing|grace|second-path`.
+// `holdfast ha status|disarm|arm|timing|grace|second-path|vote-retreat`.
 
 import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
@@ -86,7 +86,24 @@ export function haCommands(session: Session): Command {
         : 'guests pause when the storage network fails';
       printSaved(session, change, `The second path is ${state}: ${effect}.`);
     });
+  addVoteRetreat(ha, session);
   return ha;
+}
+
+function addVoteRetreat(ha: Command, session: Session): void {
+  ha.command('vote-retreat')
+    .description('Let votes retreat from hosts that are absent or about to stop')
+    .addArgument(new Argument('<state>', 'whether they do').choices(['on', 'off'] as const))
+    .note('After off, votes that have retreated return once most of their own hosts are up.')
+    .examples('holdfast ha vote-retreat on', 'holdfast ha vote-retreat off')
+    .action(async (state) => {
+      const body = { enabled: state === 'on' };
+      const change = await session.call('PUT /v1/ha/vote-retreat', { body });
+      const effect = body.enabled
+        ? 'votes move from absent hosts to those that are left'
+        : 'votes stay on an absent host until the repair delay is over';
+      printSaved(session, change, `The retreat of votes is ${state}: ${effect}.`);
+    });
 }
 
 function grace(text: string): number {
@@ -118,6 +135,7 @@ function statusText(io: Io, status: HaStatusReply): string {
     ['Timing', status.timingProfile],
     ['Grace', graceText(status)],
     ['Second path', status.secondPath ? 'on' : 'off'],
+    ['Vote retreat', status.voteRetreat ? 'on' : 'off'],
     ['Master', master ?? io.style('red', 'none')],
   ]);
   return summary + waitingTable(io, waiting);

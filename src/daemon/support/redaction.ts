@@ -10,6 +10,7 @@ const publicSettings = new Set([
   'disarmed',
   'timingProfile',
   'secondPath',
+  'voteRetreat',
   'daemonGrace',
   'encryptedDevices',
   'admission',

@@ -5,7 +5,10 @@ import { majority } from '../../model/record.ts';
 import type { StopBlocker } from '../../schema/cluster/maintenance.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 
-type StoredObject = Pick<ObjectView, 'voters' | 'nextVoters' | 'votes' | 'components' | 'inSync'>;
+type StoredObject = Pick<
+  ObjectView,
+  'voters' | 'nextVoters' | 'homeVoters' | 'votes' | 'components' | 'inSync'
+>;
 
 /** The hosts that nothing can count on, each with a phrase such as "is down". */
 export type AbsentHosts = ReadonlyMap<HostId, string>;
@@ -44,7 +47,8 @@ export function stopBlocker(
 }
 
 /** Whether the object needs the host even while all its other hosts are up and in sync. */
-export function dependsOn({ voters, components }: StoredObject, host: HostId): boolean {
+export function dependsOn(object: StoredObject, host: HostId): boolean {
+  const { components, homeVoters: voters = object.voters } = object;
   const isAlone = (stripe: number): boolean =>
     components.every((it) => it.stripe !== stripe || it.host === host);
   const others = voters.filter((it) => it !== host);

@@ -1,9 +1,10 @@
-// `holdfast ha status|disarm|arm|timing|grace|second-path`: reads and writes the settings `disarmed`, `timingProfile`,
-// `daemonGrace` and `secondPath`. Each host acts on them by itself.
+// `holdfast ha status|disarm|arm|timing|grace|second-path|vote-retreat`: reads and writes the settings `disarmed`, `timingProfile`,
+// `daemonGrace`, `secondPath` and `voteRetreat`. Each host acts on them by itself.
 
 import {
   daemonGraceMs,
   hasSecondPath,
+  hasVoteRetreat,
   isDisarmed,
   type SettingWrite,
 } from '../../model/settings/settings.ts';
@@ -24,6 +25,7 @@ export function createHaControl(context: HostContext) {
       timingProfile: timingProfileOf(settings),
       secondPath: hasSecondPath(settings),
       graceMs: upgrade.has('keeper') ? daemonGraceMs(settings) : 0,
+      voteRetreat: upgrade.has('voteRetreat') && hasVoteRetreat(settings),
       master: ha.master(),
       // An agent's copy of the wait list is some seconds old.
       waiting: ha.waiting().filter(({ reason }) => disarmed !== null || reason !== 'disarmed'),
@@ -31,7 +33,7 @@ export function createHaControl(context: HostContext) {
   }
 
   async function write(
-    feature: 'disarm' | 'keeper' | 'secondPath' | 'timingProfile',
+    feature: 'disarm' | 'keeper' | 'secondPath' | 'timingProfile' | 'voteRetreat',
     store: () => Promise<SettingWrite>,
   ): Promise<HaStatusReply & SettingWrite> {
     upgrade.require(feature);
@@ -53,6 +55,8 @@ export function createHaControl(context: HostContext) {
     setGrace: (ms: number) => write('keeper', () => settings.change('daemonGrace', () => ({ ms }))),
     setSecondPath: (isOn: boolean) =>
       write('secondPath', () => settings.change('secondPath', () => ({ isOn }))),
+    setVoteRetreat: (isOn: boolean) =>
+      write('voteRetreat', () => settings.change('voteRetreat', () => ({ isOn }))),
     setTimingProfile: (name: TimingProfile) =>
       write('timingProfile', () =>
         settings.change('timingProfile', () => (name === 'default' ? null : { name })),

@@ -44,6 +44,8 @@ export interface SettingValues {
   readonly timingProfile: { readonly name: string };
   /** How long voters wait beyond its lease for a daemon whose keeper asks for that. Not set: `defaultGraceMs`. */
   readonly daemonGrace: { readonly ms: number };
+  /** Votes retreat from absent hosts. Not set: they do. */
+  readonly voteRetreat: { readonly isOn: boolean };
   /** Not set: `normal`. */
   readonly repairPriority: { readonly name: string };
   /** Storage traffic takes the HA network when its own path fails. Not set: it does not. */
@@ -280,6 +282,10 @@ export function hasSecondPath(settings: Pick<ClusterSettings, 'get'>): boolean {
 /** How long a keeper's holds may outlast a lease; 0: keepers ask for none. */
 export function daemonGraceMs(settings: Pick<ClusterSettings, 'get'> | undefined): number {
   return settings?.get('daemonGrace')?.ms ?? defaultGraceMs;
+}
+
+export function hasVoteRetreat(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {
+  return settings?.get('voteRetreat')?.isOn !== false;
 }
 
 export function requiresEncryption(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {

@@ -35,6 +35,7 @@ export async function applySettings(
   { capacity, ha }: Requests,
 ): Promise<void> {
   if (cluster.secondPath === true) await ha.setSecondPath(true);
+  if (cluster.voteRetreat === false) await ha.setVoteRetreat(false);
   if (cluster.balance === true) await capacity.balancing.setAutomatic(true);
   if (cluster.admission !== undefined) await capacity.admission.set(cluster.admission);
 }

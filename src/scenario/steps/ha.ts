@@ -98,6 +98,13 @@ export const haSteps = {
     request: async ({ on }, { ha }) =>
       `the second path is ${(await ha.setSecondPath(on)).secondPath ? 'on' : 'off'}`,
   }),
+  voteRetreat: step({
+    keys: { on: key(boolean, (on) => (on ? 'on' : 'off')), via },
+    text: ({ on, via }) =>
+      `an administrator turns the retreat of votes ${on ? 'on' : 'off'}${at(via)}`,
+    request: async ({ on }, { ha }) =>
+      `the retreat of votes is ${(await ha.setVoteRetreat(on)).voteRetreat ? 'on' : 'off'}`,
+  }),
   protect: step({
     keys: { vm, on: withDefault(key(boolean), true), via },
     text: ({ vm, on, via }) =>

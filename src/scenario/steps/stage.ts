@@ -184,6 +184,7 @@ export interface Requests {
     setTimingProfile(profile: TimingProfile): Promise<{ timingProfile: string }>;
     setGrace(graceMs: number): Promise<{ graceMs: number }>;
     setSecondPath(isOn: boolean): Promise<{ secondPath: boolean }>;
+    setVoteRetreat(isOn: boolean): Promise<{ voteRetreat: boolean }>;
   };
   readonly capacity: {
     readonly admission: { set(change: Partial<Reserve>): Promise<{ problem: string | null }> };

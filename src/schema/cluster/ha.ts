@@ -1,4 +1,5 @@
-// Schemas of disarming and arming HA, of its timing profile, of the grace for daemons, and of the second path for storage.
+// Schemas of disarming and arming HA, of its timing profile, of the grace for daemons, of the second path for storage,
+// and of the retreat of votes.
 
 import { Type } from 'typebox';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
@@ -32,6 +33,10 @@ const secondPath = boolean('Whether storage traffic takes the HA network when it
 
 export const SecondPathRequestSchema = closed({ enabled: secondPath });
 
+const voteRetreat = boolean('Whether votes retreat from hosts that are absent or about to stop.');
+
+export const VoteRetreatRequestSchema = closed({ enabled: voteRetreat });
+
 const graceMs = field(
   between(0, maxGraceMs),
   'How long the other hosts wait, beyond the lease, for a silent daemon whose guests are intact. 0: they do not wait.',
@@ -46,6 +51,7 @@ const status = {
   timingProfile,
   secondPath,
   graceMs,
+  voteRetreat,
   master: textOrNull('The HA master.'),
   waiting: ClusterStatusSchema.properties.waiting,
 };

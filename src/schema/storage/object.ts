@@ -69,6 +69,9 @@ export const ObjectViewSchema = closed({
   ),
   voters: texts('Hosts that vote on its record.'),
   nextVoters: texts('The new voters while they are being changed.'),
+  homeVoters: Type.Optional(
+    texts('The voters to which its votes return. Absent: they have not retreated.'),
+  ),
   votes: objects('The state of each voter.', {
     host: text('Name of the host.'),
     role: field(Type.Enum(['data', 'witness']), 'A `witness` votes and stores no replica.'),

@@ -60,6 +60,8 @@ export interface ObjectView {
   readonly voters: readonly HostId[];
   /** Voters that are replacing `voters`; meanwhile, decisions need majorities of both groups. Otherwise empty. */
   readonly nextVoters: readonly HostId[];
+  /** The voters to which the votes return; absent: they have not retreated. */
+  readonly homeVoters?: readonly HostId[];
   readonly votes: readonly VoteView[];
   readonly inSync: readonly ComponentId[];
   /** Progress of replicas that are being built or resynced; null: there are none, or no host reported any. */

@@ -7,10 +7,14 @@ import { HoldfastError } from '../../model/errors.ts';
 import { type HostId, type ObjectId, revision, type VmId } from '../../model/ids.ts';
 import {
   type DiskRecord,
+  homeVoters,
   type NamespaceRecord,
   type ObjectRecord,
+  type Retreat,
+  sameHosts,
   type Tombstone,
   type Voting,
+  votersOf,
   votingOf,
 } from '../../model/record.ts';
 import type { ChangeOptions, Decision, Target } from '../register/outcome.ts';
@@ -20,10 +24,14 @@ import { assertSupported, assertSupportedWithDisks } from './needs.ts';
 
 export type Prefer = (record: ObjectRecord | null) => boolean;
 
+type VotingStep = Voting & { readonly retreat?: Retreat };
+
 interface RecordsOptions {
   readonly registers: Registers;
   readonly directory: Directory;
   readonly self: HostId;
+  /** Why this host must not change the object now; null if it may. */
+  readonly refusal?: (known: ObjectRecord) => HoldfastError | null;
 }
 
 export class Records {
@@ -80,17 +88,12 @@ export class Records {
   /** Takes one step of a change of voters. `decide` throws the reason to refuse; null: there is nothing to do. */
   async changeVoting(
     object: ObjectId,
-    decide: (current: ObjectRecord) => Voting | null,
+    decide: (current: ObjectRecord) => VotingStep | null,
   ): Promise<void> {
     await this.#change(object, isLive, (current) => {
       assertSupported(current);
       const wanted = decide(current);
-      if (wanted === null) return current;
-      const { nextVoters, ...voting } = wanted;
-      const next = { ...current, ...voting, votersChanged: true as const };
-      if (nextVoters !== undefined) return { ...next, nextVoters };
-      delete next.nextVoters;
-      return next;
+      return wanted === null ? current : withVoting(current, wanted);
     });
   }
 
@@ -143,6 +146,8 @@ export class Records {
       const what = `Object ${object} is not known on ${self}`;
       return Promise.reject(new HoldfastError('unknown-vm', what));
     }
+    const refusal = this.#options.refusal?.(known) ?? null;
+    if (refusal !== null) return Promise.reject(refusal);
     this.#begun += 1;
     return new Promise((resolve, reject) =>
       registers.change(
@@ -173,6 +178,24 @@ function next<Kind extends ObjectRecord>(current: Kind, wanted: Kind): Kind {
   return wanted === current ? current : { ...wanted, revision: revision(current.revision + 1) };
 }
 
+/** A retreat ends when the voters are the home voters again. */
+function withVoting<Kind extends ObjectRecord>(current: Kind, step: VotingStep): Kind {
+  const next: Kind & { nextVoters?: unknown; retreat?: unknown } = {
+    ...current,
+    ...step,
+    votersChanged: true,
+  };
+  if (step.nextVoters === undefined) {
+    delete next.nextVoters;
+    if (sameHosts(next.voters, homeVoters(next))) delete next.retreat;
+  }
+  // Only a retreat begins the list, because older releases would not continue it.
+  const before = current.everVoted ?? (step.retreat && !current.votersChanged ? [] : null);
+  if (before === null) return next;
+  const seats = [...before, ...votersOf(next)].map(({ host, store }) => ({ host, store }));
+  return { ...next, everVoted: [...new Map(seats.map((seat) => [seat.store, seat])).values()] };
+}
+
 export function tombstoneOf(
   object: ObjectId,
   vm: VmId,
@@ -188,6 +211,7 @@ export function tombstoneOf(
     ...(current?.kind === 'namespace' ? { endsVm: true } : {}),
     ...votingOf(current ?? voting),
     ...(current?.votersChanged === true ? { votersChanged: true } : {}),
+    ...(current?.everVoted !== undefined && { everVoted: current.everVoted }),
   };
 }
 

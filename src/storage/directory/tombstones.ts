@@ -11,6 +11,7 @@ import type { Timings } from '../../model/limits.ts';
 import {
   joinedAtCreation,
   type ObjectRecord,
+  type Seat,
   type Tombstone,
   votersOf,
 } from '../../model/record.ts';
@@ -95,12 +96,11 @@ export class Tombstones {
 
   /** Whether no store that may come back has an older state of the object, as far as this host's stores go. */
   #isAlone(tombstone: Tombstone): boolean {
+    const isAtHand = ({ host, store }: Seat): boolean =>
+      host !== this.#peer.self || store === this.#options.registers.store;
+    if (tombstone.everVoted !== undefined) return tombstone.everVoted.every(isAtHand);
     if (tombstone.votersChanged === true) return false;
-    return votersOf(tombstone).every(
-      ({ host, store, joined }) =>
-        joined === joinedAtCreation &&
-        (host !== this.#peer.self || store === this.#options.registers.store),
-    );
+    return votersOf(tombstone).every((one) => one.joined === joinedAtCreation && isAtHand(one));
   }
 
   /** Returns a test for tombstones: may some host still need to know that the object, or its VM, was removed? */

@@ -11,7 +11,7 @@ import { isDeviceError } from '../mirror/replica-errors.ts';
 import type { ReplicaEvent } from '../mirror/replica-states.ts';
 import { type DiskState, idsOf } from './disk-state.ts';
 import type { RecordChanges } from './record-changes.ts';
-import { assertFence, joined, without } from './record-steps.ts';
+import { assertFence, awaitsVote, joined, without } from './record-steps.ts';
 import { withUpToDate } from './retire-steps.ts';
 
 /** Minimum time between two `full` events for the same replica. */
@@ -324,12 +324,17 @@ export class InSyncSet {
 
   /** Adds a replica that has all data, and gets every write, to the in-sync set. Retries as long as `isWanted` says so.
    * Calls `done` if the replica is still joining by then. */
-  join(replica: Replica, isWanted: () => boolean, done: (() => void) | null = null): void {
+  join(
+    replica: Replica,
+    isWanted: () => boolean,
+    done: (() => void) | null = null,
+    sinceMs = this.state.options.clock.now(),
+  ): void {
     const { state, changes } = this;
     const { clock, timings, probe, object } = state.options;
     const { id } = replica.component;
     if (state.isClosed || !isWanted()) return;
-    const again = () => this.join(replica, isWanted, done);
+    const again = () => this.join(replica, isWanted, done, sinceMs);
     replica.isMembershipUnknown = true;
     if (changes.isBusy) {
       clock.after(timings.heartbeatIntervalMs / 10, again);
@@ -338,9 +343,16 @@ export class InSyncSet {
     // From here on the replica may be in the set, so no write may complete without it.
     if (!replica.transition('join')) return;
     probe.reached({ at: 'resync.joining', object, component: id });
+    // A second copy matters more than the votes, so the replica does not wait for ever.
+    const mayWait = clock.now() - sinceMs < timings.retreatDelayMs;
+    const waits = (record: DiskRecord): boolean => mayWait && awaitsVote(record, replica.component);
     changes.attempt(
-      (current) => joined(current, state.fence, id),
+      (current) => (waits(current) ? current : joined(current, state.fence, id)),
       (record) => {
+        if (waits(record)) {
+          clock.after(timings.heartbeatIntervalMs / 2, again);
+          return this.removeFailing();
+        }
         this.traceChange(record, [], [replica]);
         replica.isMembershipUnknown = false;
         state.resyncs.delete(id);

@@ -13,6 +13,7 @@ import {
   type Fence,
   stripeSizeBytes,
   underPolicy,
+  type Voter,
 } from '../../model/record.ts';
 import { withUpToDate } from './retire-steps.ts';
 
@@ -42,6 +43,14 @@ export function joined(current: DiskRecord, fence: Fence, component: ComponentId
   const others = current.inSync.filter((id) => id !== component);
   const upToDate = (current.upToDate ?? []).filter(({ id }) => id !== component);
   return withUpToDate({ ...current, inSync: [...others, component] }, upToDate);
+}
+
+/** Whether the component's host has yet to get its vote back. In sync without it, the replica would promise a failover that
+ * the voters cannot grant (docs/internals/protocols/vote-retreat.md). */
+export function awaitsVote({ retreat, voters, inSync }: DiskRecord, one: Component): boolean {
+  if (retreat?.isOneSided !== true || inSync.includes(one.id)) return false;
+  const isHere = ({ host }: Voter): boolean => host === one.host;
+  return retreat.home.some(isHere) && !voters.some(isHere);
 }
 
 /** Puts `added` in the place of `old`. Returns `current` itself if `added` is there already. Null: `old` is in sync, or

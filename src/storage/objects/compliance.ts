@@ -42,7 +42,8 @@ export function complianceProblems(
   const needed = hostsNeeded(object.policy);
   const distinct = new Set(object.votes.map((vote) => vote.host)).size;
   if (distinct < needed) {
-    problems.push(`Its voters are on ${counted(distinct, 'host')}, and its policy needs ${needed}`);
+    const where = object.homeVoters ? 'votes have retreated to' : 'voters are on';
+    problems.push(`Its ${where} ${counted(distinct, 'host')}, and its policy needs ${needed}`);
   }
   return problems;
 }

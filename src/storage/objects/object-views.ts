@@ -110,6 +110,7 @@ export class ObjectViews {
       accessible: objectAccessibility(record, this.#options.isReachable),
       voters: record.voters.map((one) => one.host),
       nextVoters: (record.nextVoters ?? []).map((one) => one.host),
+      ...(record.retreat && { homeVoters: record.retreat.home.map((one) => one.host) }),
       ...(record.kind === 'disk' ? this.#layouts(record) : { components: [], next: [] }),
       votes: this.#votes(record),
       inSync: record.kind === 'disk' ? record.inSync : [],

@@ -207,8 +207,9 @@ function learnerOf(
   // A voter that has left the object learns the record, too: it refers those who still ask it to the new voters.
   // While this host takes its own place with another store, it is named twice, the new store last.
   const own = votersOf(record).findLast(({ host }) => host === self);
+  // A tombstone creates no state, so a voter that has missed its own return learns it under its former number.
+  if (known !== null && record.kind === 'tombstone') return known.voter;
   if (!isAbandoned(record)) return own ?? known?.voter;
-  if (known !== null) return known.voter;
   // Every store keeps the tombstone of an abandoned object, even if it has no vote for it.
   const { store } = acceptor;
   if (own?.store === store) return own;

@@ -19,6 +19,7 @@ import { hasPolicyLayout } from './layout-step.ts';
 import type { PolicyChange } from './policy-change.ts';
 import type { Refits } from './refits.ts';
 import {
+  atHome,
   type ClusterView,
   homeOfVote,
   hostsOf,
@@ -66,9 +67,10 @@ export interface RepairStatus {
 export function planRepair(
   view: PlanView,
   status: RepairStatus,
-  record: RepairableRecord,
+  stored: RepairableRecord,
   vm: NamespaceRecord,
 ): RepairStep[] {
+  const record = atHome(stored);
   if (record.nextVoters !== undefined) return [{ kind: 'finishVoterChange' }];
   if (record.kind === 'namespace' && !view.policyChange.isFollowing(record)) {
     return [{ kind: 'followDisks' }];
@@ -107,6 +109,7 @@ export function planRepair(
 
 /** Whether the record's layout and voters are as its policy says, and none of them is to move. */
 export function isCompliant(view: PlanView, record: RepairableRecord): boolean {
+  if (record.retreat !== undefined) return false;
   if (record.nextVoters !== undefined || view.relocations.hasLeavingVoter(record)) return false;
   if (record.kind === 'namespace') {
     const isVoted = hasPolicyVoters({ ...record, data: votersToJoin(view, record) });

@@ -10,6 +10,7 @@ import type { LayoutAction, LayoutChange } from './layout-change.ts';
 import type { RepairStep } from './plan.ts';
 import type { PolicyChange } from './policy-change.ts';
 import {
+  atHome,
   type ClusterView,
   hostsOf,
   type RepairableRecord,
@@ -45,9 +46,9 @@ export function runStep(
     case 'rebuild':
       return rebuild(context, step.disk, vm, step.lost);
     case 'replaceVoter':
-      return replaceVoter(context, record, vm, step.leaving);
+      return replaceVoter(context, atHome(record), vm, step.leaving);
     case 'changeVoters':
-      return changeVoters(context, record, vm);
+      return changeVoters(context, atHome(record), vm);
     case 'finishVoterChange':
       return finishVoterChange(context, record, vm);
   }
@@ -117,7 +118,7 @@ async function replaceVoter(
   leaving: Voter,
 ): Promise<void> {
   const { host, store } = voterTarget(context, record, vm, leaving);
-  await context.voterChange.begin(record, withReplaced(record, leaving, { host, store }));
+  await context.voterChange.changeHome(record, withReplaced(record, leaving, { host, store }));
   const by = host === leaving.host ? 'its new store' : host;
   context.emit(
     'storage.voterReplaced',
@@ -132,7 +133,7 @@ async function changeVoters(
   vm: NamespaceRecord,
 ): Promise<void> {
   const voters = targetVoters(context, record, vm);
-  await context.voterChange.begin(record, voters);
+  await context.voterChange.changeHome(record, voters);
   const hosts = hostsOf(voters).join(', ');
   const isExcluded = record.voters.some(({ host }) => context.exclusions.now.hosts.has(host));
   const why = context.relocations.hasLeavingVoter(record)

@@ -270,6 +270,11 @@ export function mainDeviceOf(view: ClusterView, host: HostId | undefined): Targe
   return found === undefined || view.absence.isGone(found.host, found.store) ? null : found;
 }
 
+/** The record as repair sees it: during a retreat, with the home voters. */
+export function atHome<Kind extends RepairableRecord>(record: Kind): Kind {
+  return record.retreat === undefined ? record : { ...record, voters: record.retreat.home };
+}
+
 export function isVoter(record: ObjectRecord, host: HostId): boolean {
   return record.voters.some((voter) => voter.host === host);
 }

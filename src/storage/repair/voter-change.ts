@@ -8,6 +8,8 @@ import {
   isQuorum,
   nextJoined,
   type ObjectRecord,
+  type Retreat,
+  sameVoting,
   type Voter,
   votingOf,
 } from '../../model/record.ts';
@@ -18,8 +20,10 @@ import type { LeaseHolder } from '../lock/holder.ts';
 
 export interface VoterChange {
   /** Puts `next` beside the current voters in the record. Rejects with `conflict` if the record has changed, and with
-   * `inaccessible` while the next voters could not decide anything. */
-  begin(record: ObjectRecord, next: readonly Voter[]): Promise<void>;
+   * `inaccessible` while the next voters could not decide anything. With `retreat`, the record notes that too. */
+  begin(record: ObjectRecord, next: readonly Voter[], retreat?: Retreat): Promise<void>;
+  /** Like `begin`, but during a retreat it changes only the home voters. */
+  changeHome(record: ObjectRecord, next: readonly Voter[]): Promise<void>;
   /** Makes `nextVoters` the voters. Returns false if the lease does not allow it yet. */
   end(record: ObjectRecord): Promise<boolean>;
 }
@@ -49,8 +53,25 @@ export function createVoterChange(options: {
     throw new HoldfastError('lock-held', `${other} holds the lock of VM ${current.name}`);
   }
 
+  function changeUnchanged(
+    record: ObjectRecord,
+    step: Pick<ObjectRecord, 'nextVoters' | 'retreat'>,
+  ): Promise<void> {
+    return records.changeVoting(record.id, (current) => {
+      assertMine(current);
+      if (current.nextVoters !== undefined || current.revision !== record.revision) {
+        throw new HoldfastError('conflict', `${record.id} was changed meanwhile`);
+      }
+      return { voters: current.voters, ...step };
+    });
+  }
+
   return {
-    async begin(record, next) {
+    changeHome(record, home) {
+      if (record.retreat === undefined) return this.begin(record, home);
+      return changeUnchanged(record, { retreat: { ...record.retreat, home } });
+    },
+    async begin(record, next, retreat) {
       // Once most of the current voters have accepted this change, there is no way back. Without a majority of the next
       // voters it could never be chosen, and the record could not be changed any more.
       if (!isQuorum({ voters: next }, (voter) => canVote(record, voter))) {
@@ -60,13 +81,7 @@ export function createVoterChange(options: {
           `a majority of the new voters (${hosts}) is unreachable or full`,
         );
       }
-      await records.changeVoting(record.id, (current) => {
-        assertMine(current);
-        if (current.nextVoters !== undefined || current.revision !== record.revision) {
-          throw new HoldfastError('conflict', `${record.id} was changed meanwhile`);
-        }
-        return { voters: current.voters, nextVoters: next };
-      });
+      await changeUnchanged(record, { nextVoters: next, ...(retreat && { retreat }) });
       probe.reached({ at: 'voters.joint', object: record.id });
     },
     async end(record) {
@@ -76,7 +91,9 @@ export function createVoterChange(options: {
       await records.changeVoting(record.id, (current) => {
         assertMine(current);
         const { nextVoters } = current;
-        return nextVoters === undefined ? null : { voters: nextVoters };
+        // The lease was checked for the groups of `record`, and another change may have begun since.
+        if (nextVoters === undefined || !sameVoting(current, record)) return null;
+        return { voters: nextVoters };
       });
       probe.reached({ at: 'voters.changed', object: record.id });
       return true;

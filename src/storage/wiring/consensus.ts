@@ -15,6 +15,7 @@ import { Locks } from '../lock/locks.ts';
 import { LeaseVoter } from '../lock/voter.ts';
 import { type StoreMember, storeReachability } from '../objects/host-views.ts';
 import { createRegisters } from '../register/registers.ts';
+import { loneVoteRefusal } from '../repair/retreat/lone-vote.ts';
 import type { Local } from './local-state.ts';
 
 /** A journal that commits faster than this does not report its speed. */
@@ -91,7 +92,8 @@ export function addConsensus(parts: Local) {
   });
   serveConfirmations(peer, registers, voter);
 
-  const records = new Records({ registers, directory, self });
+  const refusal = loneVoteRefusal({ ...parts, heartbeats, holder });
+  const records = new Records({ registers, directory, self, refusal });
   const locks = new Locks({
     peer,
     clock,

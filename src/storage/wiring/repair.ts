@@ -4,6 +4,7 @@ import { supportedLevel } from '../../model/feature-level.ts';
 import type { StoreId } from '../../model/ids.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import { allComponents } from '../../model/record.ts';
+import { hasVoteRetreat } from '../../model/settings/settings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { defaultThresholds } from '../devices/fullness.ts';
 import { DeviceRemover } from '../devices/removal.ts';
@@ -23,6 +24,7 @@ import { Relocations } from '../repair/relocation/relocations.ts';
 import { createRelocation } from '../repair/relocation/requests.ts';
 import { Repair } from '../repair/repair.ts';
 import { Retirement } from '../repair/retired/retirement.ts';
+import { Retreats } from '../repair/retreat/retreats.ts';
 import type { Target } from '../repair/targets.ts';
 import { createVoterChange } from '../repair/voter-change.ts';
 import type { WithVmObjects } from './vm-objects.ts';
@@ -97,12 +99,37 @@ export function addRepair(parts: WithVmObjects) {
     ...drains,
     audits,
     retirement,
+    retreats: wireRetreats(parts, view),
     policyChange,
     repair,
     relocation,
     offlineRepair,
     tombstones,
   };
+}
+
+function wireVoterChange(parts: WithVmObjects) {
+  return createVoterChange({
+    ...parts,
+    isFull: (host) => parts.heartbeats.lastFrom(host)?.store.isFull === true,
+  });
+}
+
+function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>): Retreats {
+  const { settings, level, members } = parts.options;
+  return new Retreats({
+    ...parts,
+    ...view,
+    members,
+    log: parts.log.child('repair'),
+    voterChange: wireVoterChange(parts),
+    // While the cluster shuts down, hosts leave one by one, and any majority of them may be the first to return.
+    isOn: () =>
+      hasFeature(level?.() ?? supportedLevel, 'voteRetreat') &&
+      hasVoteRetreat(settings) &&
+      settings?.get('shutdown') == null,
+    isAboutToStop: (host) => settings?.get('maintenance', host)?.evacuateData === false,
+  });
 }
 
 function wireDrains(
@@ -179,7 +206,7 @@ function wireRepair(
   policyChange: ReturnType<typeof createPolicyChange>,
 ) {
   const { self, clock, log, timings, emit, holder } = parts;
-  const { heartbeats, isReachable, disks, absence } = parts;
+  const { isReachable, disks, absence } = parts;
   const { placementHosts, relocations } = view;
   return new Repair({
     ...view,
@@ -192,10 +219,7 @@ function wireRepair(
     log: log.child('repair'),
     policyChange,
     obstacles: parts.obstacles,
-    voterChange: createVoterChange({
-      ...parts,
-      isFull: (host) => heartbeats.lastFrom(host)?.store.isFull === true,
-    }),
+    voterChange: wireVoterChange(parts),
     openDisks: () => disks.openDisks(),
     layoutChange: createLayoutChange({
       ...parts,

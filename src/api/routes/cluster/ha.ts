@@ -1,4 +1,5 @@
-// Routes for disarming and arming HA, its timing profile, the grace for daemons, and the second path for storage.
+// Routes for disarming and arming HA, its timing profile, the grace for daemons, the second path for storage,
+// and the retreat of votes.
 
 import {
   DisarmRequestSchema,
@@ -7,6 +8,7 @@ import {
   HaStatusSchema,
   SecondPathRequestSchema,
   TimingRequestSchema,
+  VoteRetreatRequestSchema,
 } from '../../../schema/cluster/ha.ts';
 import type { RouteTable } from '../route.ts';
 
@@ -44,6 +46,12 @@ export const haRoutes = {
     role: 'admin',
     summary: 'Set whether storage traffic may take the HA network.',
     body: SecondPathRequestSchema,
+    reply: HaChangeSchema,
+  },
+  'PUT /v1/ha/vote-retreat': {
+    role: 'admin',
+    summary: 'Set whether votes retreat from absent hosts.',
+    body: VoteRetreatRequestSchema,
     reply: HaChangeSchema,
   },
 } satisfies RouteTable;

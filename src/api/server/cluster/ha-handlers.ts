@@ -12,5 +12,6 @@ export function haHandlers(manager: Manager): Handlers<typeof haRoutes> {
     'PUT /v1/ha/timing': ({ body }) => manager.ha.setTimingProfile(body.profile),
     'PUT /v1/ha/grace': ({ body }) => manager.ha.setGrace(body.graceMs),
     'PUT /v1/ha/second-path': ({ body }) => manager.ha.setSecondPath(body.enabled),
+    'PUT /v1/ha/vote-retreat': ({ body }) => manager.ha.setVoteRetreat(body.enabled),
   };
 }

@@ -98,7 +98,15 @@ const settingKinds = [
   ...(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown', 'webhook'] as const),
   ...(['deviceDrain', 'encryptedDevices', 'firewallGroup', 'devicePool', 'poolMembers'] as const),
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),
-  ...(['apiToken', 'timingProfile', 'secondPath', 'email', 'project', 'projectGrant'] as const),
+  ...([
+    'apiToken',
+    'timingProfile',
+    'secondPath',
+    'voteRetreat',
+    'email',
+    'project',
+    'projectGrant',
+  ] as const),
   'privateNetwork',
   'daemonGrace',
 ];

@@ -172,6 +172,10 @@ export const races: readonly Race[] = [
     ['PUT /v1/ha/second-path', { enabled: true }],
     ['PUT /v1/ha/second-path', { enabled: false }],
   ),
+  both(
+    ['PUT /v1/ha/vote-retreat', { enabled: true }],
+    ['PUT /v1/ha/vote-retreat', { enabled: false }],
+  ),
   both(['PUT /v1/hosts/:host/devices/:device/drain', { force: true }]),
   both(['DELETE /v1/hosts/:host/devices/:device/drain']),
   one(['POST /v1/hosts/:host/devices/:device/accept']),

@@ -16,6 +16,7 @@ import { formatDuration, formatTime } from '../../format.ts';
 import { Grace } from './grace.tsx';
 import { SecondPath } from './second-path.tsx';
 import { Timing } from './timing.tsx';
+import { VoteRetreat } from './vote-retreat.tsx';
 
 const hourMs = 3_600_000;
 const expiries = [0.25, 1, 4, 12, 24, 168].map((hours) => ({
@@ -67,7 +68,16 @@ export function HighAvailability() {
   );
   return (
     <LoadedCard title="High availability" actions={ha.data && action} resource={ha}>
-      {({ armed, disarmedSince, disarmedUntil, waiting, timingProfile, graceMs, secondPath }) => (
+      {({
+        armed,
+        disarmedSince,
+        disarmedUntil,
+        waiting,
+        timingProfile,
+        graceMs,
+        secondPath,
+        voteRetreat,
+      }) => (
         <Facts
           items={[
             [
@@ -80,6 +90,7 @@ export function HighAvailability() {
             ['Timing profile', <Timing profile={timingProfile} />],
             ['Grace for a silent daemon', <Grace graceMs={graceMs} />],
             ['Second path for storage', <SecondPath isOn={secondPath} />],
+            ['Retreat of votes', <VoteRetreat isOn={voteRetreat} />],
           ]}
         />
       )}
