@@ -136,6 +136,7 @@ export const features = {
   lastCopyTwin: { level: 6, subject: 'A second copy on the same host' },
   automaticStripes: { level: 6, subject: 'Giving a disk more stripes than its policy has' },
   voteRetreat: { level: 6, subject: 'The retreat of votes' },
+  spaceBalancing: { level: 6, subject: 'Balancing disks by their used space' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
 } as const;
 

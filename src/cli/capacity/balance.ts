@@ -12,7 +12,7 @@ export function addBalance(cluster: Command, session: Session): void {
   cluster
     .command('balance')
     .description('Even out the load of the hosts, and the replicas on their devices')
-    .option('--apply', 'carry out the proposed moves, one at a time')
+    .option('--apply', 'carry out the proposed moves')
     .addOption(
       new Option('--only <what>', 'balance only VMs, or only disks')
         .choices(['vms', 'disks'] as const)
@@ -24,7 +24,7 @@ export function addBalance(cluster: Command, session: Session): void {
         .conflicts('apply'),
     )
     .addOption(
-      new Option('--auto-disks <state>', 'let the cluster balance disks by itself')
+      new Option('--auto-disks <state>', 'let the cluster balance disks by itself (on by default)')
         .choices(['on', 'off'] as const)
         .conflicts('apply'),
     )

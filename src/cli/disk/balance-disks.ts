@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { moveReasons } from '../../model/storage/move-reasons.ts';
 import type { DiskBalanceReply } from '../../schema/storage/disk-balance.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
@@ -18,11 +19,13 @@ export function diskPlanText(io: Io, plan: DiskBalanceReply): string {
     roundSize(it.sizeBytes),
     `${it.from} (${it.fromDevices.join(', ')})`,
     `${it.to} (${it.toDevices.join(', ')})`,
+    moveReasons[it.reason ?? 'balance'],
   ]);
-  const table = rows.length === 0 ? '' : `${columns(io, ['DISK', 'SIZE', 'FROM', 'TO'], rows)}\n`;
+  const table =
+    rows.length === 0 ? '' : `${columns(io, ['DISK', 'SIZE', 'FROM', 'TO', 'REASON'], rows)}\n`;
   const notes = textLines([
     rows.length === 0 && `No replica is to be moved${blocker === null ? '' : `: ${blocker}`}.`,
-    isRunning && 'These replicas are being moved.',
+    isRunning && 'These replicas are being moved; `holdfast cluster moves` shows the progress.',
     error !== null && `The last run ended early: ${error}.`,
     `Automatic balancing of disks is ${isAutomatic ? 'on' : 'off'}.`,
   ]);

@@ -69,7 +69,7 @@ export class Balancing {
   async setAutomatic(isOn: boolean): Promise<void> {
     const { settings, upgrade, emit } = this.#context;
     upgrade.require('balancing');
-    await settings.change('balancing', (before) => ({ disks: false, ...before, vms: isOn }));
+    await settings.change('balancing', (before) => ({ ...before, vms: isOn }));
     emit('balancing.changed', `Automatic balancing of VMs is ${isOn ? 'on' : 'off'}`);
   }
 

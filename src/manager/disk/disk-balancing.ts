@@ -1,5 +1,6 @@
 // The disks' part of `holdfast cluster balance`. The store plans and moves.
 
+import { balancesDisks } from '../../model/settings/settings.ts';
 import type { DiskBalance } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 
@@ -11,7 +12,7 @@ export function createDiskBalancing(context: HostContext) {
   async function balance(apply: boolean): Promise<DiskBalanceStatus> {
     upgrade.require('balancing');
     const state = await storage.balanceDisks({ apply });
-    return { ...state, isAutomatic: settings.get('balancing')?.disks === true };
+    return { ...state, isAutomatic: balancesDisks(settings, upgrade.has('spaceBalancing')) };
   }
 
   return {
@@ -19,7 +20,7 @@ export function createDiskBalancing(context: HostContext) {
     status: () => balance(false),
     /** Resolves when the moves have begun. */
     apply: () => balance(true),
-    /** The move that is under way is the last. */
+    /** The moves that are under way are the last. */
     async cancel() {
       upgrade.require('rebalancingCancel');
       await storage.balanceDisks({ apply: false, cancel: true });

@@ -161,7 +161,9 @@ function roomStep(host: string, device: string, usage: SpaceUsage, isSecond: boo
   const step = (text: string) => (isSecond ? `Otherwise ${text}` : capitalised(text));
   switch (usage.relief) {
     case 'moving':
-      return { text: step('wait: replicas are moving to other devices') };
+      return {
+        text: step('wait: replicas are moving to other devices, as `holdfast cluster moves` shows'),
+      };
     case 'balance':
       return {
         text: step('move replicas to the devices that have room'),

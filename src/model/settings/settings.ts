@@ -52,7 +52,8 @@ export interface SettingValues {
   readonly secondPath: { readonly isOn: boolean };
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
   readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
-  readonly balancing: { readonly vms: boolean; readonly disks: boolean };
+  /** Without `disks`, see `balancesDisks`. */
+  readonly balancing: { readonly vms: boolean; readonly disks?: boolean };
   /** For the migrations that have no limits of their own. */
   readonly migrationLimits: {
     readonly maxDowntimeMs?: number;
@@ -273,6 +274,14 @@ export function isDisarmed(settings: Pick<ClusterSettings, 'get'>, wallTimeMs: n
   const leftMs = disarmed.until - wallTimeMs;
   // An end that is further away than anybody can ask for was dated by a wrong clock.
   return leftMs > 0 && leftMs < 1.1 * maxDisarmMs;
+}
+
+/** Automatic balancing of disks is on by default once the cluster's feature level lets it go by used space. */
+export function balancesDisks(
+  settings: Pick<ClusterSettings, 'get'> | undefined,
+  goesByUse: boolean,
+): boolean {
+  return settings?.get('balancing')?.disks ?? goesByUse;
 }
 
 export function hasSecondPath(settings: Pick<ClusterSettings, 'get'>): boolean {

@@ -11,10 +11,13 @@ import {
   integer,
   integerOrNull,
   objects,
+  optional,
   text,
   textOrNull,
   texts,
 } from '../common.ts';
+
+const Reason = Type.Enum(Object.keys(moveReasons) as MoveReason[]);
 
 export const DiskBalanceSchema = closed({
   moves: objects('The plan, or while it is carried out, the moves that are left.', {
@@ -24,8 +27,9 @@ export const DiskBalanceSchema = closed({
     fromDevices: texts('Its devices there.'),
     to: text('The host that it moves to. It may be the same.'),
     toDevices: texts('Its devices there.'),
+    reason: optional(Reason, 'Why the replica moves.'),
   }),
-  isRunning: boolean('The first of the moves is under way.'),
+  isRunning: boolean('The first of the moves is under way, and others may be.'),
   blocker: textOrNull('Why no replica is moved now.'),
   error: textOrNull('Why the last run ended early.'),
   isAutomatic: boolean('Whether automatic balancing of disks is on.'),
@@ -43,7 +47,7 @@ export const ReplicaMovesSchema = closed({
     bytesDone: integerOrNull('What has been copied; null while nothing is being copied.'),
     bytesTotal: integerOrNull('An estimate of all that is to be copied; null if there is none.'),
     secondsLeft: integerOrNull('At the present rate; null if that is not known.'),
-    reason: field(Type.Enum(Object.keys(moveReasons) as MoveReason[]), 'Why the replica moves.'),
+    reason: field(Reason, 'Why the replica moves.'),
   }),
 });
 

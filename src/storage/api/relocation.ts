@@ -13,6 +13,8 @@ export type ReplicaRelocation = {
   readonly fromDevices: readonly string[];
   readonly to: HostId;
   readonly toDevices: readonly string[];
+  /** Absent: the plan comes from an older release. */
+  readonly reason?: MoveReason;
 };
 
 /** A replica that is being copied to another place. */
@@ -35,7 +37,7 @@ export type ReplicaMoving = {
 };
 
 export type DiskBalance = {
-  /** The plan, or while it is carried out, the relocations that are left. The first of them is then under way. */
+  /** The plan, or while it is carried out, the relocations that are left. Those under way come first. */
   readonly moves: readonly ReplicaRelocation[];
   readonly isRunning: boolean;
   /** Why no replica is relocated now. */
@@ -81,7 +83,7 @@ export interface StorageRelocation {
   exclusionText(): string | null;
   /** For any reason, by the names of the VMs. Rebuilds are not listed. */
   replicaMoves(): Promise<ReplicaMoving[]>;
-  /** Plans relocations that even out the devices. With `apply`, also begins to carry them out, one at a time. */
+  /** Plans relocations that even out the devices. With `apply`, also begins to carry them out. */
   balanceDisks(request: BalanceRequest): Promise<DiskBalance>;
 }
 
@@ -89,4 +91,6 @@ export interface BalanceRequest {
   readonly apply: boolean;
   /** Drops the relocations that have not begun. From feature level 3. */
   readonly cancel?: true;
+  /** While automatic moves run, also lists those that could follow. Older releases ignore it. */
+  readonly withPlan?: true;
 }

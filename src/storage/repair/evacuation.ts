@@ -29,13 +29,11 @@ type Place = ReturnType<typeof placeAnother>;
 /** `why` is absent for a slow device. The other reasons come from moves/relocations.ts. */
 export type Evacuation = {
   readonly why?: MoveReason;
-} /** Add a mirror, on another host unless a device is drained. The slow one is removed when that is complete. */ & (
+} /** Add a mirror, on another host unless the device is drained or balanced. The slow one is removed when that is complete. */ & (
   | { readonly by: 'mirror'; readonly from: HostId; readonly to: Place }
   /** Only the replica's own host has a faster device. Two mirrors must not share a host, so a whole layout is built on
    * these hosts and devices. */
   | { readonly by: 'layout'; readonly from: HostId; readonly hosts: readonly PlacementHost[] }
-  /** Likewise, on devices that are chosen already. */
-  | { readonly by: 'devices'; readonly from: HostId; readonly places: readonly Place[] }
 );
 
 export function isEvacuated(view: Pick<EvacuationView, 'deviceOf'>, device: Target): boolean {

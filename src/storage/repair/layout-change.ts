@@ -127,10 +127,10 @@ class LayoutChanger implements LayoutChange {
     const sites = sitesFor(record, this.options.sites);
     const isSlow = (component: Component) =>
       isEvacuated(this.options, component) || relocations.isLeaving(record, component);
-    // A drain gives up a successor whose device has filled up or fails, and looks for another place.
+    // A drain or an ordered move gives up a successor whose device has filled up or fails, and is planned again.
     const { mirrors } = record.blueprint;
     const hasSuccessor =
-      mirrors.length > replicaCount(record.policy) && relocations.hasDrainedReplica(record);
+      mirrors.length > replicaCount(record.policy) && relocations.choosesSuccessor(record);
     const isStuck = (one: Component): boolean =>
       hasSuccessor &&
       mirrors.at(-1)?.stripes.includes(one) === true &&
@@ -305,8 +305,7 @@ class LayoutChanger implements LayoutChange {
 
   private evacuate(record: DiskRecord, disk: OpenDisk, plan: Evacuation): Promise<void> {
     if (plan.by === 'mirror') return this.addMirror(record, disk, plan.to);
-    const places = plan.by === 'devices' ? plan.places : this.placeLayout(record, plan.hosts);
-    return this.restripe(record, disk, places);
+    return this.restripe(record, disk, this.placeLayout(record, plan.hosts));
   }
 
   private async refit(record: DiskRecord, disk: OpenDisk): Promise<void> {
@@ -375,9 +374,9 @@ class LayoutChanger implements LayoutChange {
     await this.space.reserve(record, disk, stripes, () =>
       this.remote.createAndCommit(record, stripes, () => disk.addMirror(stripes)),
     );
-    // A drain looks for another place by itself.
+    // A drain, or balancing, looks for another place by itself.
     const isMove = mirror >= replicaCount(record.policy);
-    if (isMove && this.options.relocations.hasDrainedReplica(record)) return;
+    if (isMove && this.options.relocations.choosesSuccessor(record)) return;
     for (const { id } of stripes) this.building.set(id, []);
   }
 

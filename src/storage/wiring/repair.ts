@@ -19,6 +19,7 @@ import { createLayoutChange } from '../repair/layout-change.ts';
 import { OfflineRepair } from '../repair/offline-repair.ts';
 import { createPolicyChange } from '../repair/policy-change.ts';
 import { Refits } from '../repair/refits.ts';
+import { measureUse } from '../repair/relocation/balance-survey.ts';
 import type { RelocationMessages } from '../repair/relocation/messages.ts';
 import { Relocations } from '../repair/relocation/relocations.ts';
 import { createRelocation } from '../repair/relocation/requests.ts';
@@ -54,6 +55,8 @@ export function addRepair(parts: WithVmObjects) {
     members: parts.memberHosts,
     deviceOf: (device) => reportOn(parts, device),
     progressOf: (disk) => parts.resyncReports.of(disk),
+    measureUse: (store) => measureUse(parts.devices, store),
+    goesByUse: () => hasFeature(options.level?.() ?? supportedLevel, 'spaceBalancing'),
     workingHosts: () => hostViews.workingHosts(),
     settings: options.settings,
   });
@@ -193,6 +196,7 @@ function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
     ...view,
     clock,
     isStepRunning,
+    records: parts.records,
     members: parts.memberHosts,
     settings: options.settings,
   });

@@ -76,7 +76,7 @@ export const capacityRoutes = {
   },
   'POST /v1/cluster/balance/disks': {
     role: 'admin',
-    summary: 'Begin to carry out these moves, one at a time.',
+    summary: 'Begin to carry out these moves.',
     operationId: 'balanceDisks',
     reply: DiskBalanceSchema,
     supports: ['task'],

@@ -3,13 +3,14 @@
 
 import type { StoreId } from '../../../model/ids.ts';
 import type { SpaceUsage } from '../../../model/monitoring/device-space.ts';
-import type { DeviceView } from '../../../storage/api/storage.ts';
+import { balancesDisks, isDisarmed } from '../../../model/settings/settings.ts';
+import type { DeviceView, ReplicaMoving } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 
 type Relief = SpaceUsage['relief'];
 type Users = Pick<SpaceUsage, 'vms'>;
 
-/** Plans are costly, so an answer is kept for this long, or until the devices or the first VM change. */
+/** Plans are costly, so an answer is kept for this long, or until the devices, the first VM or the mode of balancing change. */
 const keptMs = 60_000;
 /** One host makes the plans for all devices, and these tend to fill together. So each of many devices asks less often. */
 const pauseMsPerDevice = { afterChange: 250, otherwise: 4000 };
@@ -34,6 +35,7 @@ export class ReliefCheck {
       .flatMap(({ reachable, devices: all }) => (reachable ? all : []));
     const about = JSON.stringify([
       users.vms[0]?.vm,
+      this.#isAutomatic(),
       devices.map(({ store, problem, drain, fill }) => [store, problem === null, drain, fill]),
     ]);
     const pauseMs =
@@ -52,14 +54,25 @@ export class ReliefCheck {
     return this.#relief;
   }
 
+  #isAutomatic(): boolean {
+    const { settings, upgrade, clock } = this.#context;
+    const isOn = balancesDisks(settings, upgrade.has('spaceBalancing'));
+    return isOn && !isDisarmed(settings, clock.wallTime());
+  }
+
   async #plan({ name, components }: DeviceView, { vms }: Users): Promise<Relief> {
     const { self, storage, upgrade } = this.#context;
     if (components === 0) return 'none';
     if (upgrade.has('balancing')) {
-      const { moves, isRunning } = await storage.balanceDisks({ apply: false });
-      const leaving = moves.filter((it) => it.from === self && it.fromDevices.includes(name));
-      if (isRunning && leaving.length > 0) return 'moving';
-      // The plan goes by the disks' sizes, and may move only idle or empty ones.
+      const { moves } = await storage.balanceDisks({ apply: false, withPlan: true });
+      const isLeaving = (it: Pick<ReplicaMoving, 'from' | 'fromDevices'>) =>
+        it.from === self && it.fromDevices.includes(name);
+      const leaving = moves.filter(isLeaving);
+      if ((await storage.replicaMoves()).some(isLeaving)) return 'moving';
+      if (leaving.some(({ reason }) => reason === 'filling' || reason === 'system-drive')) {
+        return this.#isAutomatic() ? 'moving' : 'balance';
+      }
+      // The other moves may go by the disks' sizes, and take only idle or empty ones.
       if (leaving.some(({ disk }) => disk.startsWith(`${vms[0]?.name}/`))) return 'balance';
     }
     if (!upgrade.has('deviceDrain')) return 'none';

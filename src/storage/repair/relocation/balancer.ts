@@ -1,118 +1,116 @@
-// Carries out the plan of `balance-plan.ts`, one relocation at a time: once on request, or continually if
-// `balancing.disks` is set. Only the member with the lowest name does so. That takes no election, because nothing is
-// rebalanced unless all members are reachable.
+// Decides when replicas are balanced, and for which goals: continually, and once on request. One host does that for the
+// cluster, the reachable member with the lowest name. That takes no election: if two hosts balance at once, each disk's
+// writer still accepts only one order, and checks the space itself. See docs/internals/protocols/space.md, "Balancing".
 
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
-import type { HostId, ObjectId } from '../../../model/ids.ts';
+import type { HostId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
 import { components, type DiskRecord } from '../../../model/record.ts';
-import { isDisarmed } from '../../../model/settings/settings.ts';
-import { pause } from '../../../ports/clock.ts';
-import { flatMapOf, inSlices, type Work } from '../../../ports/slices.ts';
+import { balancesDisks, isDisarmed } from '../../../model/settings/settings.ts';
+import { inSlices } from '../../../ports/slices.ts';
 import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
-import { isSupported } from '../../directory/needs.ts';
-import { devicesAt } from '../../placement/offers.ts';
-import { hasPolicyLayout } from '../layout-step.ts';
-import { type PlannedRelocation, planBalance, type RelocatableDisk } from './balance-plan.ts';
+import { devicesAt, isLastChoice, type PlacementHost } from '../../placement/offers.ts';
+import { type Goal, goals, toleratedGap } from './balance-goals.ts';
+import { type PlannedRelocation, planBalance } from './balance-plan.ts';
+import { BalanceRunner } from './balance-runner.ts';
+import { BalanceSurvey } from './balance-survey.ts';
 import type { RelocationContext } from './context.ts';
-import type { RelocationOrder } from './messages.ts';
-import { isSettled, responsibleFor } from './rules.ts';
+import { MoveHistory } from './move-history.ts';
 
-/** As parts of `repairDelay`: the pause between two automatic relocations, and how long the same devices must have been
- * in use before the first. By default a minute, and six minutes. */
+/** As parts of `repairDelay`: the time between two automatic plans, and how long the same devices must have been in use
+ * before any but a critical device is relieved. By default a minute, and six minutes. */
 const pauseShare = 1 / 60;
 const settleShare = 1 / 10;
-/** How often the end of a relocation is polled for in this host's directory, after the responsible host has reported
- * it. */
-const lagPolls = 3;
 
 export class Balancer {
   readonly #context: RelocationContext;
-  /** The relocations that are left; empty while nothing is carried out. */
-  #queue: readonly PlannedRelocation[] = [];
-  #error: string | null = null;
-  /** The automatic mode leaves a disk alone for `repairDelay` after its relocation has failed. */
-  readonly #failedAtMs = new Map<ObjectId, number>();
+  readonly #survey: BalanceSurvey;
+  readonly #runner: BalanceRunner;
   #steady = { devices: '', sinceMs: 0 };
 
   constructor(context: RelocationContext) {
-    const { peer, clock, relocations } = context;
+    const { peer, relocations } = context;
+    const history = new MoveHistory();
     this.#context = context;
-    peer.serve('storage.balance', (request) => inSlices(clock, this.#answer(request)));
+    this.#survey = new BalanceSurvey(context, history);
+    this.#runner = new BalanceRunner(context, history, () => this.#blocker());
+    peer.serve('storage.balance', (request) => this.#answer(request));
     peer.on('storage.isMoving', (_from, { disk }, _payload, reply) =>
       reply.ok(relocations.isOrdered(disk)),
     );
-    peer.on('storage.moveReplica', (_from, order, _payload, reply) => {
+    peer.serve('storage.moveReplica', async (order) => {
+      await relocations.overcommitFor(order);
       relocations.order(order);
-      reply.ok(null);
+      return null;
     });
   }
 
   start(): void {
-    const { settings, jobs, timings } = this.#context;
-    const isWanted = (): boolean => {
-      const isOn = settings?.get('balancing')?.disks === true;
-      if (!isOn) this.#steady = { devices: '', sinceMs: 0 };
-      return isOn;
-    };
-    const job = jobs.start('disk-balancing', {
+    const { jobs, timings } = this.#context;
+    jobs.start('disk-balancing', {
       intervalMs: Math.max(timings.repairIntervalMs, timings.repairDelayMs * pauseShare),
       isOptional: true,
-      isWanted,
-      run: (job) => job.inSlices(this.#automaticRun()),
+      run: () => this.#automaticRun(),
     });
-    settings?.onChange(() => job.wake());
   }
 
   async request(request: BalanceRequest): Promise<DiskBalance> {
-    const { peer, clock, timings } = this.#context;
+    const { peer, timings } = this.#context;
     const coordinator = this.#coordinator();
-    if (coordinator === peer.self) return inSlices(clock, this.#answer(request));
+    if (coordinator === peer.self) return this.#answer(request);
     if (peer.isConnected(coordinator)) {
-      return peer.ask(coordinator, 'storage.balance', request, timings.componentTimeoutMs);
+      return peer.ask(coordinator, 'storage.balance', request, 3 * timings.componentTimeoutMs);
     }
     return { moves: [], isRunning: false, blocker: `${coordinator} is unreachable`, error: null };
   }
 
+  /** Older releases take the lowest name, whether its host is reachable or not. */
   #coordinator(): HostId {
-    const { members, peer } = this.#context;
-    return members().toSorted()[0] ?? peer.self;
+    const { members, peer, goesByUse } = this.#context;
+    const isAble = (host: HostId) => host === peer.self || !goesByUse() || peer.isConnected(host);
+    return members().toSorted().find(isAble) ?? peer.self;
   }
 
-  *#answer({ apply, cancel }: BalanceRequest): Work<DiskBalance> {
-    if (cancel) this.#queue = this.#queue.slice(0, 1);
-    const blocker = this.#queue.length > 0 ? null : this.#blocker();
-    const fresh = this.#queue.length === 0 && blocker === null ? yield* this.#plan() : [];
-    // Another plan may have begun between two slices.
-    const wasRunning = this.#queue.length > 0;
-    const plan = wasRunning ? this.#queue : fresh;
-    if (apply && !wasRunning) void this.#run(plan);
-    const moves = plan.map(({ relocation }) => relocation);
-    return { moves, isRunning: this.#queue.length > 0, blocker, error: this.#error };
+  async #answer({ apply, cancel, withPlan }: BalanceRequest): Promise<DiskBalance> {
+    const runner = this.#runner;
+    if (cancel) runner.waiting = [];
+    const needsPlan = () =>
+      runner.waiting.length === 0 && (apply || withPlan === true || runner.running.length === 0);
+    const blocker = this.#blocker();
+    const all = this.#context.goesByUse() ? goals.requested : goals.unmeasured;
+    const fresh = needsPlan() ? await this.#plan(blocker === null ? all : null, false) : [];
+    // Another plan may have begun meanwhile.
+    const plan = needsPlan() ? fresh.filter(({ order }) => !runner.has(order.disk)) : [];
+    if (apply) runner.add(plan);
+    const moves = [...runner.moves, ...(apply ? [] : plan)].map(({ relocation }) => relocation);
+    const isRunning = runner.running.length > 0;
+    return { moves, isRunning, blocker: moves.length > 0 ? null : blocker, error: runner.error };
   }
 
-  *#automaticRun(): Work<Promise<void>> {
-    const { settings, clock, timings, peer, placementHosts } = this.#context;
-    const nowMs = clock.now();
-    const devices = placementHosts()
+  async #automaticRun(): Promise<void> {
+    const { settings, clock, timings, peer, placementHosts, goesByUse } = this.#context;
+    const isDue = (): boolean =>
+      balancesDisks(settings, goesByUse()) &&
+      !(settings !== undefined && isDisarmed(settings, clock.wallTime())) &&
+      this.#coordinator() === peer.self &&
+      this.#runner.waiting.length === 0;
+    if (this.#coordinator() !== peer.self) return;
+    const hosts = placementHosts();
+    const devices = hosts
       .flatMap(devicesAt)
       .map(({ store }) => store)
       .join();
-    if (devices !== this.#steady.devices) this.#steady = { devices, sinceMs: nowMs };
-    for (const [disk, atMs] of this.#failedAtMs) {
-      if (nowMs - atMs >= timings.repairDelayMs) this.#failedAtMs.delete(disk);
-    }
-    const isDue = (): boolean =>
-      settings?.get('balancing')?.disks === true &&
-      !isDisarmed(settings, clock.wallTime()) &&
-      this.#coordinator() === peer.self &&
-      this.#queue.length === 0 &&
-      nowMs - this.#steady.sinceMs >= timings.repairDelayMs * settleShare;
-    const plan = isDue() && this.#blocker() === null ? yield* this.#plan(this.#failedAtMs) : [];
-    return this.#run(isDue() ? plan.slice(0, 1) : []);
+    if (devices !== this.#steady.devices) this.#steady = { devices, sinceMs: clock.now() };
+    if (!isDue() || (goesByUse() ? !hosts.some(mayNeedMoves) : this.#runner.running.length > 0))
+      return;
+    const isSteady = clock.now() - this.#steady.sinceMs >= timings.repairDelayMs * settleShare;
+    const all = goesByUse() ? goals.automatic : goals.unmeasured;
+    const plan = await this.#plan(isSteady && this.#blocker() === null ? all : null, true);
+    if (!isDue()) return;
+    const free = plan.filter(({ order }) => !this.#runner.has(order.disk));
+    this.#runner.add(goesByUse() ? free : free.slice(0, 1));
   }
 
-  /** Repair comes first, and the shares of the devices mean little while replicas are being copied. */
+  /** Why only critical devices are relieved now. Repair comes first, and a host that is away may bring space back. */
   #blocker(): string | null {
     const { members, placementHosts, settings, directory, exclusions } = this.#context;
     if (settings?.get('shutdown') != null) return 'the cluster is shutting down';
@@ -124,87 +122,45 @@ export class Balancer {
       if (host.maintenance !== undefined) return `${member} is in maintenance`;
     }
     for (const { record } of directory.entries()) {
-      if (record.kind === 'disk' && isBeingCopied(record)) {
-        return `${this.#nameOf(record)} is being repaired or moved`;
-      }
+      if (record.kind !== 'disk' || !isBeingCopied(record) || this.#runner.has(record.id)) continue;
+      const name = directory.namespace(record.vm)?.name ?? record.vm;
+      return `${name}/${record.name} is being repaired or moved`;
     }
     return null;
   }
 
-  *#plan(skipped: ReadonlyMap<ObjectId, unknown> = new Map()): Work<PlannedRelocation[]> {
-    const { directory, placementHosts, sites } = this.#context;
-    const disks = yield* flatMapOf(directory.entries(), ({ record }): RelocatableDisk[] => {
-      if (record.kind !== 'disk' || record.pinned === true || skipped.has(record.id)) return [];
-      const vm = directory.namespace(record.vm);
-      if (vm?.lifecycle !== 'ready' || ![vm, record].every(isSupported) || !isSettled(record))
-        return [];
-      const runsOn = vm.lock.use === undefined ? vm.lock.holder : null;
-      return [{ record, name: this.#nameOf(record), runsOn }];
-    });
-    return yield* planBalance(placementHosts(), disks, sites);
+  /** Without `wanted` goals, it plans only for critical devices. */
+  async #plan(wanted: readonly Goal[] | null, isAutomatic: boolean): Promise<PlannedRelocation[]> {
+    const { clock, placementHosts, sites, settings, goesByUse } = this.#context;
+    if (settings?.get('shutdown') != null || (wanted === null && !goesByUse())) return [];
+    const measured = goesByUse() ? await this.#survey.measure() : null;
+    const runner = this.#runner;
+    const disks = await inSlices(
+      clock,
+      this.#survey.disks(measured, (disk) => isAutomatic && runner.hasFailedLately(disk)),
+    );
+    return inSlices(
+      clock,
+      planBalance({
+        hosts: placementHosts(),
+        disks,
+        sites,
+        measured,
+        goals: wanted ?? goals.critical,
+        running: runner.running,
+        isImmediate: isAutomatic,
+      }),
+    );
   }
+}
 
-  #nameOf({ vm, name }: DiskRecord): string {
-    return `${this.#context.directory.namespace(vm)?.name ?? vm}/${name}`;
-  }
-
-  /** Never rejects. It ends at the first relocation that fails, because the later ones were planned on its success. */
-  async #run(plan: readonly PlannedRelocation[]): Promise<void> {
-    if (plan.length === 0) return;
-    this.#error = null;
-    for (this.#queue = plan; this.#queue[0] !== undefined; this.#queue = this.#queue.slice(1)) {
-      const { order, relocation } = this.#queue[0];
-      try {
-        const blocker = this.#blocker();
-        if (blocker !== null) throw new HoldfastError('conflict', blocker);
-        await this.#relocation(order);
-      } catch (error) {
-        this.#error = `${relocation.disk} was not moved to ${relocation.to}: ${asHoldfastError(error).message}`;
-        this.#failedAtMs.set(order.disk, this.#context.clock.now());
-        if (!this.#context.jobs.isStopped) this.#context.log.warn(this.#error);
-        break;
-      }
-    }
-    this.#queue = [];
-  }
-
-  async #relocation(order: RelocationOrder): Promise<void> {
-    const { peer, clock, timings, directory } = this.#context;
-    const { disk, from } = order;
-    const host = this.#responsibleFor(disk);
-    await peer.ask(host, 'storage.moveReplica', order, timings.componentTimeoutMs);
-    for (let endedPolls = 0; endedPolls < lagPolls; ) {
-      await pause(clock, timings.repairIntervalMs / 2);
-      if (this.#context.jobs.isStopped)
-        throw new HoldfastError('stopped', 'the daemon is stopping');
-      const record = directory.disk(disk);
-      if (record === null) return;
-      const hasLeft = components(record.blueprint).every(({ id }) => !from.includes(id));
-      if (hasLeft && hasPolicyLayout(record)) return;
-      const isMoving = await peer.ask(
-        host,
-        'storage.isMoving',
-        { disk },
-        timings.componentTimeoutMs,
-      );
-      if (!isMoving) endedPolls += 1;
-    }
-    const why =
-      this.#responsibleFor(disk) === host
-        ? `${host} has given the move up; see its log`
-        : 'its VM has changed its host meanwhile';
-    throw new HoldfastError('conflict', why);
-  }
-
-  #responsibleFor(disk: ObjectId): HostId {
-    const { directory, isStoreReachable } = this.#context;
-    const record = directory.disk(disk);
-    const vm = record === null ? null : directory.namespace(record.vm);
-    if (vm === null) throw new HoldfastError('unknown-vm', 'its VM was removed');
-    const host = responsibleFor(vm, isStoreReachable);
-    if (host === undefined) throw new HoldfastError('inaccessible', 'its VM is inaccessible');
-    return host;
-  }
+/** The devices of a cluster that is nearly empty are not measured. */
+function mayNeedMoves(host: PlacementHost): boolean {
+  return devicesAt(host).some((device) => {
+    const { components: count = 0, freeBytes, totalBytes = 0 } = device;
+    const isUsed = freeBytes < totalBytes * (1 - toleratedGap / 2);
+    return count > 0 && (isUsed || isLastChoice(host, device));
+  });
 }
 
 function isBeingCopied({ blueprint, next, inSync, policy }: DiskRecord): boolean {

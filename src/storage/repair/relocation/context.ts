@@ -1,6 +1,6 @@
 // What the parts that request relocations of replicas share.
 
-import type { HostId, ObjectId } from '../../../model/ids.ts';
+import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import type { Timings } from '../../../model/limits.ts';
 import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import type { TypedPeer } from '../../../peer/typed-peer.ts';
@@ -11,7 +11,7 @@ import type { Progress } from '../../api/progress.ts';
 import type { PlacementHost } from '../../placement/placement.ts';
 import type { EvacuationView } from '../evacuation.ts';
 import type { ClusterView } from '../targets.ts';
-import type { RelocationMessages } from './messages.ts';
+import type { DeviceUse, RelocationMessages } from './messages.ts';
 
 export interface RelocationContext extends ClusterView {
   readonly peer: TypedPeer<RelocationMessages>;
@@ -23,6 +23,10 @@ export interface RelocationContext extends ClusterView {
   readonly workingHosts: () => PlacementHost[];
   readonly deviceOf: EvacuationView['deviceOf'];
   readonly progressOf: (disk: ObjectId) => Progress | null;
+  /** For a device of this host; null if it is not in use. */
+  readonly measureUse: (store: StoreId) => Promise<DeviceUse | null>;
+  /** Whether the cluster's feature level allows balancing by used space. */
+  readonly goesByUse: () => boolean;
   readonly members: () => readonly HostId[];
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'> | undefined;
 }

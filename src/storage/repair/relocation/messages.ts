@@ -13,11 +13,23 @@ export type RelocationOrder = {
   readonly to: { readonly host: HostId; readonly stores: readonly StoreId[] };
   /** `filling` and `system-drive` are sent from feature level 6 on. */
   readonly why: 'filling' | 'system-drive' | 'balance' | 'locality';
+  /** The disk is to be marked as overcommitted, because only its data fits there. From feature level 6. */
+  readonly isOvercommitted?: true;
+};
+
+/** What takes the space of a device's file system. */
+export type DeviceUse = {
+  readonly store: StoreId;
+  /** The data files, by component. */
+  readonly components: Readonly<Record<string, number>>;
+  readonly otherBytes: number;
 };
 
 export interface RelocationMessages {
   /** To the host that coordinates the rebalancing. */
   'storage.balance': Message<BalanceRequest, DiskBalance>;
+  /** Measures those of the receiver's devices that answer in time. From feature level 6. */
+  'storage.deviceUse': Message<readonly StoreId[], readonly DeviceUse[]>;
   /** To the host that is responsible for the disk's repair. The response says only that it will try. */
   'storage.moveReplica': Message<RelocationOrder>;
   /** Why the receiver's last attempts to move replicas off drained devices have failed. */

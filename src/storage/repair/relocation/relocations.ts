@@ -8,6 +8,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import type { StoragePolicy } from '../../../model/policy.ts';
+import { sum } from '../../../model/primitives/totals.ts';
 import {
   type Component,
   components,
@@ -21,15 +22,17 @@ import type { Clock } from '../../../ports/clock.ts';
 import { forEachOf, inSlices } from '../../../ports/slices.ts';
 import type { StoreReachable } from '../../directory/accessibility.ts';
 import type { Directory } from '../../directory/directory.ts';
+import type { Records } from '../../directory/records.ts';
 import type { Excluded, Exclusions } from '../../placement/exclusions.ts';
-import { devicesAt } from '../../placement/offers.ts';
-import { hasSpace, type PlacementHost } from '../../placement/placement.ts';
+import { devicesAt, roomOn } from '../../placement/offers.ts';
+import { type PlacementHost } from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
 import type { Evacuation } from '../evacuation.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
+import { isOvercommitted } from '../replica-space.ts';
 import { drainedReplica, placeDrained } from './drain-plan.ts';
 import type { RelocationOrder } from './messages.ts';
-import { isSettled, placeEvacuated, type ReplicaAt, replicaShape, replicasOf } from './rules.ts';
+import { placeEvacuated, replicaShape, replicasOf } from './rules.ts';
 
 /** An order is dropped if its relocation has not begun within this time. */
 const beginWithinMs = 60_000;
@@ -39,6 +42,7 @@ const failureKeptMs = 660_000;
 interface RelocationOptions {
   readonly clock: Clock;
   readonly directory: Directory;
+  readonly records: Pick<Records, 'changeDisk'>;
   readonly sites: Sites;
   readonly exclusions: Exclusions;
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'> | undefined;
@@ -115,6 +119,11 @@ export class Relocations {
     );
   }
 
+  /** Whether a drain or an order has chosen the place of the disk's new replica, so that repair is not to choose another. */
+  choosesSuccessor(record: DiskRecord): boolean {
+    return this.hasDrainedReplica(record) || this.isOrdered(record.id);
+  }
+
   /** Keeps the reason why a step for a disk on a drained device has failed, until its layout changes. A conflict passes
    * by itself. */
   noteFailure(record: DiskRecord, { code, message }: HoldfastError): void {
@@ -152,13 +161,36 @@ export class Relocations {
     return this.#orderFor(disk) !== null;
   }
 
+  /** Marks the disk as overcommitted if the order needs that, so that the copy reserves space for its data, and stops
+   * before it fills its device. Rejects as `order` would throw. */
+  async overcommitFor(order: RelocationOrder): Promise<void> {
+    const record = this.#movable(order);
+    const marked: DiskRecord = { ...record, overcommitted: true };
+    if (!order.isOvercommitted || isOvercommitted(record) || !isOvercommitted(marked)) return;
+    this.#planOrdered(marked, order);
+    await this.#options.records.changeDisk(record.id, (current) => ({
+      ...current,
+      overcommitted: true,
+    }));
+  }
+
+  /** Only the leaving replica may be out of sync. */
+  #movable({ disk, from }: RelocationOrder): DiskRecord {
+    const record = this.#options.directory.disk(disk);
+    const isSettled =
+      record !== null &&
+      hasPolicyLayout(record) &&
+      components(record.blueprint).every(
+        ({ id }) => record.inSync.includes(id) || from.includes(id),
+      );
+    if (isSettled && !this.hasLeavingReplica(record)) return record;
+    throw new HoldfastError('conflict', 'the disk is being repaired or moved');
+  }
+
   /** Throws `conflict` or `no-capacity` if the relocation is not possible now. */
   order(order: RelocationOrder): void {
-    const { directory, clock } = this.#options;
-    const record = directory.disk(order.disk);
-    if (record === null || !isSettled(record) || this.hasLeavingReplica(record)) {
-      throw new HoldfastError('conflict', 'the disk is being repaired or moved');
-    }
+    const { clock } = this.#options;
+    const record = this.#movable(order);
     this.#planOrdered(record, order);
     this.#orders.set(order.disk, { order, untilMs: clock.now() + beginWithinMs, hasBegun: false });
     for (const listener of this.#listeners) listener(record);
@@ -209,32 +241,16 @@ export class Relocations {
     if (target === undefined || target.maintenance !== undefined) {
       throw new HoldfastError('conflict', `${to.host} is unreachable or in maintenance`);
     }
-    const placeOf = (one: ReplicaAt) =>
-      one === leaving ? to : { host: one.host, stores: one.stripes.map(({ store }) => store) };
-    // An ordered relocation within a host builds a whole layout beside the present one.
-    const built = (leaving.host === to.host ? replicas : [leaving]).map((one) => {
-      const { host, stores } = placeOf(one);
-      this.#assertSpace(record, host, stores, one.sizeBytes);
-      return { host, store: stores[0] ?? target.store, stores };
-    });
-    const [only] = built;
-    return leaving.host === to.host || only === undefined
-      ? { by: 'devices', from: leaving.host, places: built, why }
-      : { by: 'mirror', from: leaving.host, to: only, why };
-  }
-
-  #assertSpace(
-    record: DiskRecord,
-    name: HostId,
-    stores: RelocationOrder['to']['stores'],
-    bytes: number,
-  ) {
-    const host = this.#options.placementHosts().find((one) => one.host === name);
-    const usable = host === undefined ? [] : devicesAt(host);
-    const devices = usable.filter(({ store }) => stores.includes(store));
-    const hasAll = host !== undefined && devices.length === new Set(stores).size;
-    if (hasAll && hasSpace({ ...host, devices }, replicaShape(record), bytes)) return;
-    throw new HoldfastError('no-capacity', `${name} has no space for another replica`);
+    const shape = { ...replicaShape(record), isCopy: why === 'filling' || why === 'system-drive' };
+    for (const store of new Set(to.stores)) {
+      const device = devicesAt(target).find((one) => one.store === store);
+      const sizes = leaving.stripes.map((one, at) => (to.stores[at] === store ? one.sizeBytes : 0));
+      if (device === undefined || sum(sizes) > roomOn(device, shape)) {
+        throw new HoldfastError('no-capacity', `${to.host} has no space for another replica`);
+      }
+    }
+    const place = { ...to, store: to.stores[0] ?? target.store };
+    return { by: 'mirror', from: leaving.host, to: place, why };
   }
 
   #orderFor(disk: ObjectId): RelocationOrder | null {

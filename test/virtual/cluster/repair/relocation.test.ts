@@ -122,7 +122,7 @@ it('ends a rebalancing that is cancelled after the move that is under way', asyn
   expect(names.filter((name) => replicaHosts(cluster, name).includes('host-4'))).toHaveLength(1);
 });
 
-it('fills a new device by itself if that is turned on, but not while HA is disarmed', async () => {
+it('fills a new device by itself, but not while HA is disarmed', async () => {
   const devices = [{ name: 'new', class: 'large', diskBytes: 64 * 1024 * MiB }] as const;
   const cluster = await QuietCluster.started({
     hosts: 3,
@@ -140,15 +140,12 @@ it('fills a new device by itself if that is turned on, but not while HA is disar
   for (const name of ['a', 'b']) await create(cluster, name);
   await cluster.wait(manager.startVm('a', {}));
   await cluster.wait(manager.ha.disarm({}));
-  await cluster.wait(manager.diskBalancing.setAutomatic(true));
   virtual.device('new').disk.isPulled = false;
   await cluster.run(8000);
   expect(replicasByDevice()).toEqual([2, 0]);
   await cluster.wait(manager.ha.arm());
-  await cluster.until(() => replicasByDevice()?.join() === '1,1', 20_000);
+  await cluster.until(() => replicasByDevice()?.join() === '0,2', 20_000);
   await cluster.run(5000);
-  // The second host had both replicas on one device too.
-  expect(manager.hosts()[1]?.devices.map(({ components }) => components)).toEqual([1, 1]);
   expect(cluster.vmsOf('storage.moving')).toHaveLength(2);
   expect(manager.objects({ problems: true })).toEqual([]);
 });

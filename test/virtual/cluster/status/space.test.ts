@@ -92,23 +92,24 @@ it('names the largest VMs of a full device, and asks for a device if no other ha
   expect(status().capacity?.storage.fullest).toMatchObject({ host: 'host-2', isFull: true });
 });
 
-it('suggests a rebalance if that moves the largest VM to a new host', async () => {
-  const cluster = await Cluster.started({ hosts: 4, diskBytes: 100 * GiB });
+it('says that replicas move to a new host, and suggests a rebalance if that is turned off', async () => {
+  const cluster = await Cluster.started({ hosts: 3, diskBytes: 100 * GiB });
   const { manager } = cluster.machine('host-1');
-  cluster.machine('host-4').crash();
+  cluster.machine('host-3').crash();
   await cluster.run(10_000);
-  const disks = [{ sizeBytes: 20 * GiB }];
-  for (const name of ['a', 'b', 'c'])
-    await cluster.wait(manager.createVm({ name, memoryBytes: 96 * MiB, disks }));
-  await cluster.machine('host-4').boot();
+  const request = { memoryBytes: 96 * MiB, disks: [{ sizeBytes: 45 * GiB }], allowDegraded: true };
+  for (const name of ['a', 'b']) await cluster.wait(manager.createVm({ name, ...request }));
+  await cluster.machine('host-3').boot();
   await cluster.run(5000);
-  const { moves } = await cluster.wait(manager.diskBalancing.status());
-  const { disk = '', from = '' } = moves[0] ?? {};
-  takeSpace(cluster, from, { vm: disk.replace('/disk0', ''), bytes: 90 * GiB });
+  for (const vm of ['a', 'b']) takeSpace(cluster, 'host-2', { vm, bytes: 44 * GiB });
+  const fix = () => manager.status().warnings.find(({ code }) => code === 'device-full')?.fix;
   await cluster.run(25_000);
-  expect(manager.status().warnings.filter(({ code }) => code === 'device-full')).toMatchObject([
-    {
-      fix: 'Move replicas to the devices that have room: `holdfast cluster balance --only disks --apply`.',
-    },
-  ]);
+  expect(fix()).toBe(
+    'Wait: replicas are moving to other devices, as `holdfast cluster moves` shows.',
+  );
+  await cluster.wait(manager.diskBalancing.setAutomatic(false));
+  await cluster.run(21_000);
+  expect(fix()).toBe(
+    'Move replicas to the devices that have room: `holdfast cluster balance --only disks --apply`.',
+  );
 });

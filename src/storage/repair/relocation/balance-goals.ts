@@ -1,0 +1,67 @@
+// What balancing aims at, the most urgent goal first. Levels are parts of a device's capacity.
+// See docs/internals/protocols/space.md, "Balancing".
+
+import type { DeviceLoad, Measure } from './balance-loads.ts';
+import type { RelocationOrder } from './messages.ts';
+
+/** How far below `fullAtPercent` a device counts as filling, and as critical. By default at 80% and 90%. */
+const fillingBelowFull = 0.15;
+const criticalBelowFull = 0.05;
+/** A target stays this far below the level that a filling source had. */
+const fillingMargin = 0.03;
+/** Devices that are not filling may differ by this much. */
+export const toleratedGap = 0.2;
+/** By provisioned space, a target stays below this part of the level that the source had. */
+const provisionedRatio = 0.9;
+
+export interface Goal {
+  readonly why: RelocationOrder['why'];
+  readonly measure: Measure;
+  /** The highest level that a target may reach with a replica of the device; 0: the device is to keep its replicas. */
+  readonly limit: (source: DeviceLoad) => number;
+  /** The highest level that a target may have before. Absent: any. */
+  readonly targetBelow?: (source: DeviceLoad) => number;
+}
+
+export const fillingAt = ({ fullAt }: DeviceLoad): number => fullAt - fillingBelowFull;
+export const criticalAt = ({ fullAt }: DeviceLoad): number => fullAt - criticalBelowFull;
+
+function relief(measure: Measure, from: (device: DeviceLoad) => number): Goal {
+  const limit = (source: DeviceLoad): number =>
+    source.level(measure) >= from(source) ? source.level(measure) - fillingMargin : 0;
+  return { why: 'filling', measure, limit };
+}
+
+/** A device that is nearly full now is relieved even if its targets are expected to fill up later. */
+const critical = [relief('expected', criticalAt), relief('used', criticalAt)];
+
+const systemDrive: Goal = {
+  why: 'system-drive',
+  measure: 'expected',
+  limit: (source) => (source.isSystemDrive ? fillingAt(source) - toleratedGap / 2 : 0),
+};
+
+const even: Goal = {
+  why: 'balance',
+  measure: 'expected',
+  limit: (source) => source.level('expected') - toleratedGap / 2,
+  targetBelow: (source) => source.level('expected') - toleratedGap,
+};
+
+const provisioned: Goal = {
+  why: 'balance',
+  measure: 'provisioned',
+  limit: (source) => source.level('provisioned') * provisionedRatio,
+};
+
+const automatic = [...critical, relief('expected', fillingAt), systemDrive, even];
+
+export const goals = {
+  /** While repair has work, or a host is away. */
+  critical,
+  automatic,
+  /** A user also gets disks spread that hold little yet. */
+  requested: [...automatic, provisioned],
+  /** Below feature level 6 nothing is measured. */
+  unmeasured: [provisioned],
+} satisfies Record<string, readonly Goal[]>;

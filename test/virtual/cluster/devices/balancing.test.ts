@@ -1,0 +1,225 @@
+// Replicas leave devices that fill up, with default settings. The data is really written, to devices of a few dozen MiB.
+
+import { expect, it } from 'vitest';
+import type { VmRequest } from '../../../../src/manager/api.ts';
+import { hostId } from '../../../../src/model/ids.ts';
+import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
+import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
+import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
+
+const drive = (name: string) => ({ name, class: 'fast', diskBytes: 32 * MiB }) as const;
+const single = { failuresToTolerate: 0, stripes: 1, deviceClass: 'fast' } as const;
+const double = { ...single, failuresToTolerate: 1 };
+/** The balancer plans every second, and repair leaves a replica on a full device alone for a minute. */
+const timings = { repairIntervalMs: 500, repairDelayMs: 60_000 };
+
+async function site(options: Partial<ClusterOptions> = {}) {
+  const devices = ['d1', 'd2', 'd3'].map(drive);
+  const cluster = new Cluster({ hosts: 1, devices, timings, writeIntervalMs: 5000, ...options });
+  const overcommit = { ratio: 2, isStrict: false };
+  for (const { virtual } of cluster.machines)
+    virtual.hostOptions = { thresholds: { ...defaultThresholds, overcommit } };
+  await cluster.start();
+  await cluster.run(1000);
+  const asked = () =>
+    (cluster.machines[Math.min(2, cluster.machines.length - 1)] as Machine).manager;
+  const holders = () => cluster.machines.filter(({ host }) => host !== null).slice(0, 2);
+
+  /** Creates the VMs while the other data devices are drained. */
+  async function crowd(names: string[], sizeMiB: number, more: Partial<VmRequest> = {}) {
+    const { deviceDrains } = asked();
+    const others = cluster.machines.flatMap(({ name }) =>
+      (options.devices ?? devices).slice(1).map((device) => [name, device.name] as const),
+    );
+    for (const other of others) await cluster.wait(deviceDrains.start(...other, { force: true }));
+    const request = {
+      memoryBytes: 96 * MiB,
+      disks: [{ sizeBytes: sizeMiB * MiB }],
+      policy: single,
+    };
+    for (const name of names) await cluster.wait(asked().createVm({ name, ...request, ...more }));
+    for (const other of others) await cluster.wait(deviceDrains.cancel(...other));
+  }
+
+  async function open(vm: string) {
+    const { manager, virtual } = holders().at(-1) as Machine;
+    const socket = `/s/${vm}.sock`;
+    const request = { disk: 'disk0', socket, readOnly: false, onEnded() {} };
+    const served = await cluster.wait(manager.serveDisk(vm, request));
+    const receiver = { receive: (call: () => void) => call() };
+    const client = new NbdClient(cluster.world.time, virtual.streams, socket, receiver);
+    const disk = {
+      writtenMiB: 0,
+      close: () => cluster.wait(served.close()),
+      async fillTo(mebibytes: number): Promise<void> {
+        for (; disk.writtenMiB < mebibytes; disk.writtenMiB += 1) {
+          const data = new Uint8Array(MiB).fill(7);
+          const error = await new Promise((done) =>
+            client.write(disk.writtenMiB * MiB, data, true, done),
+          );
+          expect(error).toBe(0);
+        }
+      },
+    };
+    return disk;
+  }
+
+  const places = (vm: string) =>
+    asked()
+      .object(`${vm}/disk0`)
+      .components.map(({ host, device }) => `${host} ${device}`)
+      .sort();
+  const moves = () =>
+    cluster.machines
+      .flatMap(({ events }) => events)
+      .flatMap(({ type, text }) => (type === 'storage.moving' ? text : []));
+  const isSettled = () => asked().objects({ problems: true }).length === 0;
+  return { cluster, asked, crowd, open, places, moves, isSettled };
+}
+
+type Machine = Cluster['machines'][number];
+
+it('relieves a drive at 90% beside empty ones on request, so that both of its disks can be filled', async () => {
+  const { cluster, asked, crowd, open, places } = await site();
+  const { diskBalancing } = asked();
+  expect(await cluster.wait(diskBalancing.status())).toMatchObject({ isAutomatic: true });
+  await cluster.wait(diskBalancing.setAutomatic(false));
+  await crowd(['a', 'b'], 20);
+  const disks = [await open('a'), await open('b')];
+  for (const disk of disks) await cluster.wait(disk.fillTo(14));
+  await cluster.run(25_000);
+  expect([...places('a'), ...places('b')]).toEqual(['host-1 d1', 'host-1 d1']);
+  expect(
+    asked()
+      .status()
+      .warnings.find(({ code }) => code === 'device-full')?.fix,
+  ).toContain('holdfast cluster balance --only disks --apply');
+  const { moves } = await cluster.wait(diskBalancing.apply());
+  expect(moves).toMatchObject([{ fromDevices: ['d1'], reason: 'filling' }]);
+  await cluster.run(5000);
+  for (const disk of disks) await cluster.wait(disk.fillTo(20));
+});
+
+it('lets a guest go on that waits for space on its only replica', async () => {
+  const { cluster, asked, crowd, open, places, moves } = await site();
+  await cluster.wait(asked().diskBalancing.setAutomatic(false));
+  await crowd(['a', 'b'], 20);
+  const [a, b] = [await open('a'), await open('b')];
+  await cluster.wait(a.fillTo(16));
+  const filled = b.fillTo(20);
+  await cluster.run(20_000);
+  expect(b.writtenMiB).toBeLessThan(17);
+  await cluster.wait(asked().diskBalancing.setAutomatic(true));
+  await cluster.until(() => b.writtenMiB === 20, 20_000);
+  await filled;
+  await cluster.wait(a.fillTo(20));
+  await cluster.run(10_000);
+  expect(places('a')).not.toEqual(places('b'));
+  expect(moves()).toEqual([expect.stringContaining('off a device that fills up')]);
+});
+
+it('relieves the full drives of both replicas, although the first host is down', async () => {
+  const { cluster, asked, crowd, open } = await site({ hosts: 4 });
+  await cluster.wait(asked().diskBalancing.setAutomatic(false));
+  await crowd(['a', 'b'], 20, {
+    policy: double,
+    hosts: ['host-2', 'host-3', 'host-4'].map(hostId),
+  });
+  cluster.machine('host-1').crash();
+  await cluster.run(6000);
+  const [a, b] = [await open('a'), await open('b')];
+  await cluster.wait(a.fillTo(16));
+  const filled = b.fillTo(20);
+  await cluster.run(10_000);
+  expect(b.writtenMiB).toBeLessThan(17);
+  await cluster.wait(asked().diskBalancing.setAutomatic(true));
+  await cluster.until(() => b.writtenMiB === 20, 15_000, 500);
+  await filled;
+});
+
+it('moves replicas of several hosts at once, shows them, and keeps two copies throughout', async () => {
+  const { cluster, asked, crowd, open, places, moves, isSettled } = await site({ hosts: 4 });
+  await cluster.wait(asked().diskBalancing.setAutomatic(false));
+  const on = (...numbers: number[]) => numbers.map((number) => hostId(`host-${number}`));
+  await crowd(['a', 'b'], 16, { policy: double, hosts: on(1, 2, 3) });
+  await crowd(['c', 'd'], 16, { policy: { ...double, stripes: 2 }, hosts: on(3, 4, 1) });
+  const names = ['a', 'b', 'c', 'd'];
+  for (const name of names) {
+    const disk = await open(name);
+    await cluster.wait(disk.fillTo(13));
+    await disk.close();
+  }
+  await cluster.wait(asked().diskBalancing.setAutomatic(true));
+  let most: Awaited<ReturnType<ReturnType<typeof asked>['diskBalancing']['moves']>> = [];
+  for (const endMs = cluster.now() + 20_000; cluster.now() < endMs; await cluster.run(200)) {
+    const now = await cluster.wait(asked().diskBalancing.moves());
+    if (now.length > most.length) most = now;
+    for (const { redundancy } of asked().vms()) expect(redundancy.tolerates).toBe(1);
+  }
+  expect(new Set(most.map(({ to }) => to)).size).toBeGreaterThan(1);
+  for (const move of most) expect(move).toMatchObject({ fromDevices: ['d1'], reason: 'filling' });
+  expect(isSettled()).toBe(true);
+  for (const { devices } of asked().hosts())
+    for (const { freeBytes } of devices) expect(freeBytes).toBeGreaterThan(8 * MiB);
+  const [count, before] = [moves().length, names.map(places)];
+  await cluster.run(6000);
+  expect([moves().length, names.map(places)]).toEqual([count, before]);
+});
+
+it('moves a disk whose data fits on another drive although its size does not', async () => {
+  const { cluster, crowd, open, places } = await site({ devices: ['d1', 'd2'].map(drive) });
+  const names = ['a', 'b', 'c', 'd'];
+  await crowd(names, 26);
+  for (const name of names) await cluster.wait((await open(name)).fillTo(7));
+  const moved = () => names.filter((name) => places(name).join() === 'host-1 d2');
+  await cluster.until(() => moved().length === 2, 20_000, 500);
+});
+
+it('moves a replica that has fallen out of sync on a full drive, without the repair delay', async () => {
+  const { cluster, crowd, open, places, moves, isSettled } = await site({ hosts: 3 });
+  await crowd(['a'], 8, { policy: double, hosts: ['host-1', 'host-2', 'host-3'].map(hostId) });
+  const disk = await open('a');
+  cluster.machine('host-1').virtual.device('d1').disk.isFull = true;
+  await cluster.wait(disk.fillTo(4));
+  expect(isSettled()).toBe(false);
+  await cluster.until(isSettled, 10_000, 500);
+  expect(places('a')).toEqual([expect.stringMatching(/^host-1 d[23]$/), 'host-2 d1']);
+  expect(moves()).toHaveLength(1);
+});
+
+it('gives a move up whose target fails, and takes another drive', async () => {
+  const { cluster, asked, crowd, open, places, isSettled } = await site();
+  await cluster.wait(asked().diskBalancing.setAutomatic(false));
+  await crowd(['a', 'b'], 20);
+  for (const name of ['a', 'b']) await cluster.wait((await open(name)).fillTo(14));
+  await cluster.wait(asked().diskBalancing.setAutomatic(true));
+  const all = () => [...places('a'), ...places('b')].sort();
+  await cluster.until(() => all().length === 3, 20_000, 1);
+  const target = (all()[2] as string).slice(-2);
+  cluster.machine('host-1').virtual.device(target).disk.pull();
+  const other = target === 'd2' ? 'd3' : 'd2';
+  await cluster.until(() => all().join() === `host-1 d1,host-1 ${other}` && isSettled(), 60_000);
+});
+
+it('empties the system drive, with the layers and the saved memory of snapshots', async () => {
+  const { cluster, asked, moves, isSettled } = await site({
+    hosts: 3,
+    devices: [{ ...drive('d1'), diskBytes: 4096 * MiB }],
+  });
+  const { deviceDrains } = asked();
+  for (const { name } of cluster.machines) await cluster.wait(deviceDrains.start(name, 'd1', {}));
+  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+  await cluster.makeWeb({ name: 'stopped', disks: [{ sizeBytes: 4 * MiB }] });
+  await cluster.wait(asked().snapshots.create('web', { name: 'one', memory: true }, null));
+  await cluster.until(() => asked().objects({}).length === 6, 20_000);
+  await cluster.run(5000);
+  const onMain = () =>
+    asked()
+      .hosts()
+      .map(({ devices }) => devices[0]?.components);
+  expect(onMain()).toEqual([4, 4, 0]);
+  for (const { name } of cluster.machines) await cluster.wait(deviceDrains.cancel(name, 'd1'));
+  await cluster.until(() => onMain().join() === '0,0,0' && isSettled(), 120_000, 500);
+  expect(moves()).toEqual(Array(8).fill(expect.stringContaining('off the system drive')));
+  expect(cluster.boots('web')).toBe(1);
+});
