@@ -233,6 +233,17 @@ groups:
             `holdfast object list --problems` names the missing hosts and devices. Bring them back. If they are lost,
             see `holdfast vm recover`.
 
+      - alert: HoldfastDataAtRisk
+        expr: max by (job) (holdfast_vms_at_risk{cost="lost"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: One more failure would lose data of {{ $value }} VMs
+          runbook: >-
+            `holdfast cluster status` names the hosts and devices that have the last copies, and says what their repair
+            waits for. Do not stop or service those.
+
       - alert: HoldfastVmsDegraded
         expr: |
           max by (job) (holdfast_vms_by_redundancy{redundancy="degraded"}) > 0
@@ -265,8 +276,8 @@ groups:
         annotations:
           summary: Device {{ $labels.device }} of {{ $labels.host }} has failed
           runbook: >-
-            `holdfast host show {{ $labels.host }}` gives the error. Repair or replace the device; its replicas are
-            rebuilt elsewhere after `repairDelay`.
+            `holdfast host show {{ $labels.host }}` gives the error. Repair or replace the device; `holdfast cluster status`
+            says when its replicas are rebuilt.
 
       - alert: HoldfastDeviceFull
         expr: max by (job, host, device) (holdfast_device_full) == 1

@@ -56,7 +56,7 @@ const timingMeanings: Readonly<Record<TimingName, string>> = {
   directorySync: 'Interval at which two hosts compare their object directories.',
   resyncRetry: 'Interval between attempts to resynchronise an absent replica.',
   repairDelay:
-    'After a host or device has been away this long, its replicas and votes are rebuilt elsewhere.',
+    'After a host or device has been away this long, its replicas and votes are rebuilt elsewhere. A dead drive does not wait for it.',
   retreatDelay:
     'After a host has been away this long, its votes retreat to the hosts that are left.',
   repairInterval: 'Interval between checks for objects that need repair.',

@@ -27,7 +27,7 @@ export interface HostInfo
   readonly devices: readonly DeviceView[];
 }
 
-export interface ClusterStatus extends Omit<ClusterReply, 'problems' | 'tolerance'> {
+export interface ClusterStatus extends Omit<ClusterReply, 'problems' | 'tolerance' | 'readiness'> {
   readonly answeredBy: HostId;
   readonly master: HostId | null;
   readonly hosts: readonly HostInfo[];

@@ -1,6 +1,6 @@
 // A VM's redundancy: how many more host failures its objects survive now, compared with what their policies ask for.
 
-import type { HostId } from './ids.ts';
+import type { HostId, StoreId } from './ids.ts';
 
 export const redundancyStates = ['redundant', 'degraded', 'none', 'inaccessible'] as const;
 
@@ -30,12 +30,28 @@ export interface Quorum {
   readonly spare: number;
 }
 
+/** The worst first. `lost`: no copy of the latest writes is left. `unavailable`: one is left, but out of reach.
+ * `stopped`: an object that the VM requires has no majority of its voters. */
+export const failureCosts = ['lost', 'unavailable', 'stopped'] as const;
+export type FailureCost = (typeof failureCosts)[number];
+
+/** What one more failure would cost a VM. */
+export interface Exposure {
+  readonly host: HostId;
+  /** The device that fails; null: the whole host does. */
+  readonly store: StoreId | null;
+  readonly cost: FailureCost;
+  /** For `unavailable`: the hosts that would have to return. */
+  readonly awaited: readonly HostId[];
+}
+
 /** What the repair of a disk can wait for. Those that need an operator come first. */
 export const repairWaitReasons = [
   'inaccessible',
   'host',
   'space',
   'fault',
+  'lock',
   'delay',
   'turn',
 ] as const;

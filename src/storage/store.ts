@@ -30,7 +30,7 @@ import { misplacedDisks } from './objects/misplaced-disks.ts';
 import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { acceptBlocks } from './repair/accept.ts';
-import { repairOutlook } from './repair/outlook.ts';
+import { repairOutlook, vmOutlooks } from './repair/outlook.ts';
 import { unpin } from './repair/unpin.ts';
 import { createSalvage } from './salvage/salvage.ts';
 import { serveSalvage } from './salvage/server.ts';
@@ -244,6 +244,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     misplacedDisks: (vm) => misplacedDisks(parts, vm),
     conversion: () => objectViews.conversion(),
     repairs: () => repairOutlook(parts),
+    vmOutlooks: () => vmOutlooks(parts),
   };
 }
 

@@ -45,7 +45,10 @@ function addStatus(cluster: Command, session: Session): void {
   cluster
     .command('status')
     .description('Show what needs attention, the master and the hosts')
-    .option('--details', 'also list the warnings of each problem, the waiting VMs and all hosts')
+    .option(
+      '--details',
+      'also list the warnings of each problem, the waiting VMs, all risks and all hosts',
+    )
     .option('--check', 'exit with status 1 if there is a warning')
     .option(
       '--ignore <codes>',

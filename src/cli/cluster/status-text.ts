@@ -16,6 +16,7 @@ import { warningsText } from '../tables/warnings.ts';
 
 /** Of more hosts than this, only those with a problem are listed. */
 const maxListedHosts = 12;
+const maxListedRisks = 3;
 
 export function clusterText(io: Io, cluster: ClusterReply, hasDetails = false): string {
   // An older daemon sends none of these.
@@ -24,7 +25,7 @@ export function clusterText(io: Io, cluster: ClusterReply, hasDetails = false): 
   return [
     ...(problems?.map((one) => problemText(io, one, hasDetails)) ?? [warningsText(io, warnings)]),
     problems?.length === 0 ? `${io.style('green', 'Nothing needs attention.')}\n` : '',
-    summary(io, { ...cluster, warnings }),
+    summary(io, { ...cluster, warnings }, hasDetails),
     hostsText(io, cluster.hosts, isWhole ? null : problems) +
       (isWhole ? waitingTable(io, cluster.waiting) : ''),
     migrations.length === 0 ? '' : migrationTable(io, migrations, 'MIGRATING'),
@@ -33,7 +34,7 @@ export function clusterText(io: Io, cluster: ClusterReply, hasDetails = false): 
     .join('\n');
 }
 
-function summary(io: Io, cluster: ClusterReply): string {
+function summary(io: Io, cluster: ClusterReply, hasDetails: boolean): string {
   const { vms, clusterAddress: address, warnings } = cluster;
   const isDisarmed = warnings.some(({ code }) => code === 'ha-disarmed');
   const elsewhere = cluster.waiting.filter(({ runsOn }) => runsOn !== undefined).length;
@@ -58,7 +59,21 @@ function summary(io: Io, cluster: ClusterReply): string {
     ...capacityRows(io, cluster),
     ['Storages', storagesText(io, cluster)],
     ['Tolerates', toleranceText(io, cluster)],
+    ['Readiness', readinessLines(io, cluster, hasDetails)],
   ]);
+}
+
+function readinessLines(io: Io, { readiness }: ClusterReply, hasDetails: boolean): string[] {
+  if (readiness === undefined) return [];
+  const { isReady, text, risks, moreRisks } = readiness;
+  const shown = hasDetails ? risks : risks.slice(0, maxListedRisks);
+  const more = risks.length - shown.length + moreRisks;
+  const hint = hasDetails ? '' : '; see --details';
+  return [
+    isReady ? text : io.style('yellow', text),
+    ...shown.map((risk) => risk.text),
+    ...(more > 0 ? [`and ${more} more${hint}`] : []),
+  ];
 }
 
 function problemText(io: Io, problem: ProblemReply, hasDetails: boolean): string {

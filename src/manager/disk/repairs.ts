@@ -61,13 +61,13 @@ export function outlookOf(repairs: readonly DiskRepair[]): RepairOutlook {
     lastCopies: repairs.filter(({ copies }) => copies === 1).length,
     bytesLeft: sum(running.map(({ bytesLeft }) => bytesLeft)),
     bytesPerSecond: sum(running.map(({ bytesPerSecond }) => bytesPerSecond)),
-    secondsLeft: waits.length > 0 ? null : secondsLeftOf(repairs),
+    secondsLeft: waits.length > 0 ? null : copyingSeconds(repairs),
     waits,
   };
 }
 
 /** The disks of one writer share its budget, so each that ends leaves its rate to the others. */
-function secondsLeftOf(repairs: readonly DiskRepair[]): number | null {
+export function copyingSeconds(repairs: readonly DiskRepair[]): number | null {
   const byWriter = new Map<string | null, Progress[]>();
   for (const { writer, progress } of repairs) {
     if (progress?.secondsLeft == null) return null;

@@ -6,6 +6,8 @@ import { counted } from '../../model/text/counted.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import type { WarningCode } from '../../model/warnings.ts';
 import type { ClusterReply, WarningReply } from '../../schema/cluster/cluster.ts';
+import type { VmOutlook } from '../../storage/api/inventory.ts';
+import { remedySentences } from '../readiness/remedies.ts';
 import type { VmInfo } from '../vm/info.ts';
 
 export type Wait = ClusterReply['waiting'][number];
@@ -20,6 +22,8 @@ export interface ClusterFacts {
   /** By id. */
   readonly vms: ReadonlyMap<string, VmInfo>;
   readonly waits: ReadonlyMap<string, Wait>;
+  /** Of the degraded VMs, by id. */
+  readonly outlooks: ReadonlyMap<string, VmOutlook>;
   /** The hosts whose heartbeats have just stopped on the HA network, or are missing there. */
   readonly silentOnHa: ReadonlySet<string>;
   /** The ids of VMs that were restarted while their former guests are still paused. */
@@ -146,6 +150,12 @@ export function stoppedVms(now: ClusterFacts, all: readonly WarningReply[]) {
       ? advise``
       : advise` ${action('GET /v1/vms/:vm/why', { vm: first.name })} says what would help ${first.name} meanwhile.`;
   return { effects, step, elsewhere: [...elsewhere] };
+}
+
+/** What the cluster does for the degraded VMs of these warnings, and when. */
+export function remedies(now: ClusterFacts, warnings: readonly WarningReply[]): string[] {
+  const degraded = vmsWith(now, warnings, 'vm-degraded');
+  return remedySentences(degraded.flatMap(({ id }) => now.outlooks.get(id) ?? []));
 }
 
 /** What one more failure would do to the degraded VMs of these warnings; null if there are none. */

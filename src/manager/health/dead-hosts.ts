@@ -5,7 +5,6 @@ import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
 import { isDown } from '../../model/monitoring/split.ts';
 import { counted } from '../../model/text/counted.ts';
 import { namesText } from '../../model/text/names-text.ts';
-import { roughDuration } from '../../model/text/rough-duration.ts';
 import { silentDaemonText } from '../../model/text/silent-daemon-text.ts';
 import type { HostReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import type { VmFate } from '../../schema/cluster/outage.ts';
@@ -18,14 +17,13 @@ import {
   isAbout,
   maxNamed,
   type ProblemText,
+  remedies,
   stoppedVms,
   vmOf,
   vmsSentence,
 } from './cause.ts';
 
 const togetherMs = 10_000;
-/** A mirror needs so many hosts for its replicas and votes. */
-const hostsForRepair = 3;
 
 const sinceOf = ({ outage }: HostReply): number | null => outage?.since ?? null;
 const isAwaited = ({ outage }: HostReply): boolean => outage?.awaitsDaemon === true;
@@ -132,7 +130,7 @@ function accountOf(
   // Without a majority, the silent hosts may be saying the same about this one.
   const isCertain = 2 * now.hosts.filter(isDown).length < now.hosts.length;
   const forMs = since === null ? null : now.wallTimeMs - since;
-  const risks = [exposure(now, warnings), isPlanned ? null : repairOutlook(now, names, forMs)];
+  const risks = [exposure(now, warnings), ...(isPlanned ? [] : remedies(now, warnings))];
   const reserve = warnings.some((it) => hasCode(it, 'reserve-broken'))
     ? ['The memory that is reserved for a host failure is used up.']
     : [];
@@ -171,19 +169,6 @@ function isAnyVmDown({ waits, warnings }: ClusterFacts): boolean {
     [...waits.values()].some(({ runsOn }) => runsOn === undefined) ||
     warnings.some((one) => hasCode(one, 'vm-error', 'vm-stuck'))
   );
-}
-
-function repairOutlook(now: ClusterFacts, names: readonly string[], forMs: number | null): string {
-  const { hosts, repairDelayMs } = now;
-  if (hosts.filter((it) => !isDown(it)).length < hostsForRepair)
-    return 'Too few hosts are left to rebuild what is missing.';
-  if (forMs !== null && forMs >= repairDelayMs)
-    return 'What is missing is being rebuilt, where there are enough hosts and space.';
-  const when =
-    forMs === null
-      ? `within ${roughDuration(repairDelayMs)}`
-      : `in ${roughDuration(repairDelayMs - forMs)}`;
-  return `Unless ${namesText(names)} ${names.length === 1 ? 'is' : 'are'} back ${when}, what is missing is rebuilt on the other hosts.`;
 }
 
 function finishMaintenance([host]: readonly string[]): Hint {

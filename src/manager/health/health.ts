@@ -2,10 +2,13 @@
 // problems.
 
 import { getOrInsert } from '../../model/primitives/multimap.ts';
-import { collect, inSlices } from '../../ports/slices.ts';
+import { collect, flatMapOf, inSlices } from '../../ports/slices.ts';
 import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
+import type { Readiness } from '../../schema/cluster/readiness.ts';
+import type { VmOutlook } from '../../storage/api/inventory.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import type { ClusterHistory } from '../history/history.ts';
+import { type ReadinessOptions, readinessOf } from '../readiness/readiness.ts';
 import type { HostInfo } from '../replies.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { clusterStatus } from '../status.ts';
@@ -41,7 +44,12 @@ export class ClusterHealth {
     const status = await inSlices(this.#context.clock, clusterStatus(this.#context, vms));
     const hosts = this.#outages.addTo(status.hosts, () => vms);
     const whole = { ...status, hosts, tolerance, warnings: [...status.warnings, ...warnings] };
-    return { ...whole, problems: await this.problemsOf(whole, vms) };
+    const readiness = await this.readinessOf(vms, { tolerance });
+    return { ...whole, readiness, problems: await this.problemsOf(whole, vms) };
+  }
+
+  readinessOf(vms: readonly VmInfo[], options: ReadinessOptions): Promise<Readiness> {
+    return inSlices(this.#context.clock, readinessOf(this.#context, vms, options));
   }
 
   /** While a host is down, with what another failure would do to each. That is too costly for each poll of a large cluster. */
@@ -57,7 +65,7 @@ export class ClusterHealth {
   }
 
   /** Names only VMs of `vms`, if the status does. */
-  problemsOf(
+  async problemsOf(
     status: Pick<
       ClusterReply,
       'answeredBy' | 'hosts' | 'waiting' | 'warnings' | 'tolerance' | 'migrations'
@@ -69,6 +77,7 @@ export class ClusterHealth {
     const problems = problemsOf({
       ...status,
       warnings: unabridged(status.warnings),
+      outlooks: await this.#outlooksOf(vms),
       vms: new Map(vms.map((vm) => [vm.id, vm])),
       waits: new Map(status.waiting.map((wait) => [wait.vm, wait])),
       silentOnHa: new Set(
@@ -92,5 +101,17 @@ export class ClusterHealth {
       repairDelayMs: timings.repairDelayMs,
     });
     return inSlices(clock, problems);
+  }
+
+  async #outlooksOf(vms: readonly VmInfo[]): Promise<Map<string, VmOutlook>> {
+    const { storage, clock } = this.#context;
+    const degraded = vms.filter(({ redundancy }) => redundancy.state === 'degraded');
+    if (degraded.length === 0) return new Map();
+    const outlookOf = storage.vmOutlooks();
+    const all = flatMapOf(degraded, ({ id }) => {
+      const outlook = outlookOf(id);
+      return outlook === null ? [] : [[id, outlook] as const];
+    });
+    return new Map(await inSlices(clock, all));
   }
 }

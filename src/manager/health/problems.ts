@@ -19,6 +19,7 @@ import {
   hasCode,
   maxNamed,
   type ProblemText,
+  remedies,
   runsElsewhere,
   stoppedVms,
   vmOf,
@@ -205,6 +206,7 @@ function causeAt(now: ClusterFacts, root: WarningReply): Cause[] {
   function account(warnings: readonly WarningReply[]): ProblemText {
     const own = ofWarning(root);
     if (root.code === 'cluster-shutdown') return own;
+    const exposed = exposure(now, warnings);
     const cutOff = warnings.filter((it) => hasCode(it, 'vm-service-failing')).length;
     return {
       ...own,
@@ -216,7 +218,7 @@ function causeAt(now: ClusterFacts, root: WarningReply): Cause[] {
       risk:
         root.code === 'network-faulty'
           ? `If another host fails and room is short, VMs are restarted on ${own.subjects[0]?.name} all the same, and are cut off there.`
-          : exposure(now, warnings),
+          : exposed && [exposed, ...remedies(now, warnings)].join(' '),
       isCritical: root.code === 'network-faulty' && own.subjects.some(({ kind }) => kind === 'vm'),
     };
   }

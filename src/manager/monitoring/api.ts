@@ -6,6 +6,7 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import type { ServiceStatus } from '../../model/vm/service-checks.ts';
 import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
+import type { Readiness } from '../../schema/cluster/readiness.ts';
 import type { ClusterStatus } from '../replies.ts';
 import type { HostFault } from '../warnings/networks.ts';
 
@@ -46,6 +47,7 @@ export interface Snapshot {
   readonly onHaNetwork: ReadonlySet<HostId>;
   /** Null: the forecast was not finished in time. */
   readonly toleratedHostFailures: number | null;
+  readonly readiness: Readiness;
   readonly vmsByPower: Counts<string>;
   readonly vmsByProtection: Counts<string>;
   readonly vmsByRedundancy: Counts<string>;

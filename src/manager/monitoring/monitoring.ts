@@ -7,6 +7,7 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { within } from '../../ports/clock.ts';
 import { forEachOf, inSlices, type Work } from '../../ports/slices.ts';
 import type { Capacity } from '../capacity/capacity.ts';
+import { readinessOf } from '../readiness/readiness.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { clusterStatus } from '../status.ts';
 import type { VmInfo } from '../vm/info.ts';
@@ -73,6 +74,8 @@ export class HostMonitoring {
     const vms: VmInfo[] = [];
     const objects = await inSlices(clock, this.#visitVms(vms));
     const status = await inSlices(this.#context.clock, clusterStatus(this.#context, vms));
+    const judged = readinessOf(this.#context, vms, { tolerance: forecast?.tolerance });
+    const readiness = await inSlices(clock, judged);
     const reached = ha.hosts().filter((host) => isOnHaNetwork(host, timings));
     return {
       status: { ...status, warnings: [...status.warnings, ...(forecast?.warnings ?? [])] },
@@ -81,6 +84,7 @@ export class HostMonitoring {
       featureLevel: this.#context.upgrade.level,
       onHaNetwork: new Set(reached.map(({ host }) => host)),
       toleratedHostFailures: forecast?.tolerance.hostFailures ?? null,
+      readiness,
       vmsByPower: tally(vms.map(({ power }) => power)),
       vmsByProtection: tally(
         vms.map(({ protection }) => ('error' in protection ? 'error' : protection.status)),

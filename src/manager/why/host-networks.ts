@@ -3,7 +3,6 @@
 import { vmSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { byFate } from '../../model/text/fate-text.ts';
-import { roughDuration } from '../../model/text/rough-duration.ts';
 import { silentDaemonText } from '../../model/text/silent-daemon-text.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { Contacts } from '../../schema/monitoring/why.ts';
@@ -75,20 +74,11 @@ export function absence(facts: HostFacts): Condition | null {
 }
 
 /** Waiting is safe and a removal is final, so the removal comes last, and is a request only after a long absence. */
-function down(
-  { host: { name }, outage, maintenance, timings, at }: HostFacts,
-  since: number | null,
-) {
+function down({ host: { name }, outage, timings, at }: HostFacts, since: number | null) {
   const vms = outage?.vms ?? [];
   const left = vms.filter(({ fate }) => fate !== 'restarted');
   const helped = left.filter(({ fate }) => fate !== 'restarting').slice(0, maxAdvised);
   const isLong = since !== null && at - since >= timings.repairDelayMs;
-  const when =
-    maintenance !== null
-      ? 'after a long absence'
-      : isLong
-        ? 'now'
-        : `after ${roughDuration(timings.repairDelayMs)} of absence`;
   const removal = run('Only if it will never come back, remove it', 'DELETE /v1/hosts/:host', {
     host: name,
   });
@@ -102,7 +92,7 @@ function down(
     details: byFate(vms).map(
       ([fate, some]) => `${capitalised(fate)}: ${named(some.map((vm) => vm.name))}.`,
     ),
-    next: `When it is back, it rejoins and catches up by itself. Otherwise its replicas are rebuilt on other hosts ${when}, if there are enough hosts.`,
+    next: "When it is back, it rejoins and catches up by itself. The cluster's status says whether and when its replicas are rebuilt on other hosts.",
     vms: left.map((vm) => vm.name),
     subjects: vms.map(vmSubject),
     actions: [

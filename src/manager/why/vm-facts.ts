@@ -14,6 +14,7 @@ import type { MemberFault } from '../../model/passthrough/pool.ts';
 import { isDisarmed, type SettingValues } from '../../model/settings/settings.ts';
 import { nextStartSpec } from '../../model/snapshots/saved-memory.ts';
 import { countHosts, type HostCount } from '../../model/storage/shrinking.ts';
+import type { VmOutlook } from '../../storage/api/inventory.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { AdmissionPreview } from '../capacity/admission.ts';
 import type { Survivals } from '../capacity/survival.ts';
@@ -47,6 +48,7 @@ export interface VmFacts {
   readonly place: { readonly host: HostId; readonly guest: RunningVm } | null;
   readonly stuck: StuckGuest | null;
   readonly objects: readonly ObjectView[];
+  readonly outlook: VmOutlook | null;
   /** Some reachable host has found replicas, of whichever VM. */
   readonly hasFoundReplicas: boolean;
   /** What the requirement of encryption excludes, and those of these hosts that have a part of the VM on such a device. */
@@ -125,6 +127,7 @@ export async function vmFacts(
     ref: namesakes.length > 1 ? view.vm : view.name,
     stuck: ha.stuckGuestOf(view),
     objects: storage.objects(view.vm),
+    outlook: storage.vmOutlooks()(view.vm),
     hasFoundReplicas: storage.hosts().some((it) => it.reachable && it.foundReplicas !== undefined),
     exclusion: exclusionOf(context, view),
     servedBy: views.servedBy(view),

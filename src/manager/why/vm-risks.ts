@@ -19,6 +19,7 @@ import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.
 import { settingValue } from '../../model/vm/settings/values.ts';
 import { hardDisks, isObjectDisk } from '../../model/vm/vm.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
+import { remedySentences } from '../readiness/remedies.ts';
 import { becauseOf } from './absence.ts';
 import { byHand, finding, inspectHosts, named, run } from './finding.ts';
 import { networkRisk } from './guest-networks.ts';
@@ -243,7 +244,7 @@ function tooFewHosts({ view: { spec }, objects, ref, hostCount }: VmFacts): Advi
 }
 
 function redundancy(facts: VmFacts): Risk[] {
-  const { view, info, objects, ref, hosts: all, hostCount, timings, at } = facts;
+  const { view, info, objects, ref, hosts: all, hostCount, outlook, at } = facts;
   const { state, text, shortfall = 'it lacks a copy' } = info.redundancy;
   if (state === 'none') {
     const single = objects.filter((it) => it.kind === 'disk' && it.policy.failuresToTolerate === 0);
@@ -277,11 +278,11 @@ function redundancy(facts: VmFacts): Risk[] {
   const resync = objects.find((it) => it.resync !== null)?.resync ?? null;
   const left =
     resync?.secondsLeft == null ? '' : ` in about ${roughDuration(1000 * resync.secondsLeft)}`;
-  const repair = `After ${roughDuration(timings.repairDelayMs)} (longer during maintenance), they are rebuilt on other hosts, if there are enough.`;
+  const repair = remedySentences(outlook === null ? [] : [outlook]);
   const remedies = tooFewHosts(facts);
   const next =
     resync === null && all.some(({ host }) => hosts.includes(host))
-      ? `The copies on ${named(hosts)} catch up when they are back. ${repair}`
+      ? [`The copies on ${named(hosts)} catch up when they are back.`, ...repair].join(' ')
       : `The missing copy is rebuilt${left}, if hosts and space suffice.`;
   const limit = facts.exclusion === null ? '' : ` Note that ${facts.exclusion.text}.`;
   const label = (it: (typeof objects)[number]) => (it.kind === 'disk' ? it.name : 'namespace');

@@ -12,6 +12,7 @@ interface Outlook {
   readonly secondsLeft: number | null;
   readonly waits: readonly {
     readonly reason: RepairWaitReason;
+    readonly disks: number;
     readonly secondsToRebuild: number | null;
   }[];
 }
@@ -21,6 +22,7 @@ export const awaitedByRepair: Readonly<Record<RepairWaitReason, string>> = {
   host: 'another host',
   space: 'free space',
   fault: 'a working device',
+  lock: 'the lock of a VM whose host is down',
   delay: 'the repair delay',
   turn: 'its turn',
 };
@@ -31,7 +33,13 @@ export function repairText(outlook: Outlook): string {
   return `${counted(disks, 'disk')} ${disks === 1 ? 'lacks' : 'lack'} a replica; ${timeText(outlook)}`;
 }
 
-function timeText({ secondsLeft, bytesLeft, bytesPerSecond, waits: [wait] }: Outlook): string {
+function timeText({ secondsLeft, bytesLeft, bytesPerSecond, waits }: Outlook): string {
+  const [wait] = waits;
+  const delay = waits.find(({ reason }) => reason === 'delay');
+  if (wait !== undefined && delay?.secondsToRebuild != null && delay !== wait) {
+    const begins = `rebuilding of ${delay.disks} begins in ${roughDuration(1000 * delay.secondsToRebuild)}`;
+    return `${begins}, and repair of ${wait.disks} waits for ${awaitedByRepair[wait.reason] ?? wait.reason}`;
+  }
   if (wait?.secondsToRebuild != null)
     return `rebuilding begins in ${roughDuration(1000 * wait.secondsToRebuild)}`;
   if (wait !== undefined)

@@ -40,6 +40,7 @@ import {
   HostSystemSchema,
 } from './host-system.ts';
 import { HostOutageSchema } from './outage.ts';
+import { ReadinessSchema } from './readiness.ts';
 import { ClusterCapacitySchema, SpaceForecastSchema, SpaceUsageSchema } from './space.ts';
 
 export const HostParamsSchema = closed({
@@ -279,6 +280,10 @@ export const ClusterStatusSchema = closed({
   repair: optional(
     RepairOutlookSchema,
     'When every disk will be redundant again; absent if no disk lacks a replica, and for the members of projects.',
+  ),
+  readiness: optional(
+    ReadinessSchema,
+    'What the next failure would cost; for the member of a project, what it would cost their VMs. Releases before 0.7.0 do not send it.',
   ),
   tolerance: optional(
     ToleranceSchema,

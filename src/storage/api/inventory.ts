@@ -10,7 +10,7 @@ import type {
 } from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
-import type { RepairWaitReason } from '../../model/redundancy.ts';
+import type { Exposure, RepairWaitReason } from '../../model/redundancy.ts';
 import type { GuestPlaces, UnreadableDisk } from '../../model/text/unreadable-text.ts';
 import type { Work } from '../../ports/slices.ts';
 import type { Accessibility } from './access.ts';
@@ -224,6 +224,9 @@ export interface StorageInventory {
   misplacedDisks(vm?: VmId): Work<MisplacedDisk[]>;
   conversion(): ConversionView;
   repairs(): Work<DiskRepair[]>;
+  /** Returns a function for one pass over many VMs, which share its view of the hosts. Null: the VM is unknown, or is being
+   * created or removed. */
+  vmOutlooks(): (vm: VmId) => VmOutlook | null;
   hosts(): StorageHostView[];
   objects(vm: VmId): ObjectView[];
   object(object: ObjectId): ObjectView | null;
@@ -257,6 +260,18 @@ export interface DiskRepair {
   readonly progress: Progress | null;
   /** Null: all that it lacks is being copied. */
   readonly wait: RepairWait | null;
+}
+
+/** What the next failure would cost a VM, and how it regains what it lacks. */
+export interface VmOutlook {
+  readonly isAccessible: boolean;
+  /** The policy of one of its objects tolerates no failure. */
+  readonly isUnmirrored: boolean;
+  /** Empty if it is inaccessible. */
+  readonly exposures: readonly Exposure[];
+  readonly disks: readonly DiskRepair[];
+  /** One for each of its objects that lacks a vote. */
+  readonly votes: readonly RepairWait[];
 }
 
 export interface RepairWait {

@@ -94,6 +94,11 @@ export function firstReachableVoter(
   return votersOf(vm).find(({ host, store }) => isStoreReachable(host, store))?.host ?? null;
 }
 
+/** Whether the lock stays with its holder however long that is away, because an unprotected guest may resume there. */
+export function mayResume(vm: NamespaceRecord): boolean {
+  return vm.lock.use === undefined && !isProtected(vm) && !isPoweredOff(vm);
+}
+
 /** The host that runs the VM, as last known. */
 function runnerOf({ lock: { holder, use } }: NamespaceRecord): HostId | null {
   return use === 'repair' ? null : holder;

@@ -1,8 +1,8 @@
-// The disks that lack a replica, each with the progress of its repair or with what that waits for. Any host can tell,
-// from the records, the heartbeats and the reports of the disks' writers. This is for status output only.
+// The objects that lack a replica or a vote, each with the progress of its repair or with what that waits for. Any host
+// can tell, from the records, the heartbeats and the reports of the disks' writers. This is for status output only.
 
-import type { HostId, ObjectId } from '../../model/ids.ts';
-import { replicaCount } from '../../model/policy.ts';
+import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
+import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import {
   type Component,
@@ -13,16 +13,27 @@ import {
 import { namesText } from '../../model/text/names-text.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
-import type { DiskRepair, RepairWait } from '../api/inventory.ts';
-import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
+import type { DiskRepair, RepairWait, VmOutlook } from '../api/inventory.ts';
+import {
+  objectAccessibility,
+  type StoreReachable,
+  vmAccessibility,
+} from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
+import { exposuresOf } from '../directory/exposure.ts';
 import { stripeMargins } from '../directory/redundancy.ts';
 import type { HostViews } from '../objects/host-views.ts';
 import type { RepairObstacles } from '../objects/repair-obstacles.ts';
 import type { ResyncReports } from '../objects/resync-progress.ts';
-import { availableBytesOn, devicesAt, type PlacementHost } from '../placement/offers.ts';
+import {
+  availableBytesOn,
+  devicesAt,
+  type PlacementDevice,
+  type PlacementHost,
+} from '../placement/offers.ts';
 import type { Absence } from './absence.ts';
-import { firstReachableVoter, isProtected } from './idle-vms.ts';
+import { firstReachableVoter, isProtected, mayResume } from './idle-vms.ts';
+import { canRebuild, type RepairableRecord } from './targets.ts';
 
 interface Sources {
   readonly directory: Directory;
@@ -31,26 +42,83 @@ interface Sources {
   readonly absence: Absence;
   readonly resyncReports: ResyncReports;
   readonly obstacles: RepairObstacles;
+  readonly heartbeats: { isReachable(host: HostId): boolean };
+  readonly isMember: (host: HostId) => boolean;
 }
 
 interface View extends Sources {
   /** Those that could take a replica. */
   readonly hosts: readonly PlacementHost[];
+  readonly devices: ReadonlyMap<StoreId, PlacementDevice>;
+  /** Those that could take a vote. */
+  readonly voters: readonly PlacementHost[];
   /** The names of the stopped VMs that each host is repairing. */
   readonly inRepair: ReadonlyMap<HostId | null, readonly string[]>;
 }
 
-export function repairOutlook(sources: Sources): Work<DiskRepair[]> {
-  const hosts = sources.hostViews
-    .placementHosts()
-    .filter((one) => one.kind === 'full' && devicesAt(one).length > 0);
-  const vms = [...sources.directory.namespaces()];
+function viewOf(sources: Sources): View {
+  const voters = sources.hostViews.placementHosts();
+  const hosts = voters.filter((one) => one.kind === 'full' && devicesAt(one).length > 0);
+  const devices = new Map(hosts.flatMap(devicesAt).map((one) => [one.store, one]));
   const inRepair = new Map<HostId | null, string[]>();
-  for (const { lock, name } of vms) if (lock.use === 'repair') append(inRepair, lock.holder, name);
-  const view = { ...sources, hosts, inRepair };
-  return flatMapOf(vms, (vm) =>
-    vm.lifecycle === 'ready' ? vm.disks.flatMap((object) => repairOf(view, vm, object) ?? []) : [],
+  for (const { lock, name } of sources.directory.namespaces())
+    if (lock.use === 'repair') append(inRepair, lock.holder, name);
+  return { ...sources, hosts, devices, voters, inRepair };
+}
+
+export function repairOutlook(sources: Sources): Work<DiskRepair[]> {
+  const view = viewOf(sources);
+  return flatMapOf([...sources.directory.namespaces()], (vm) =>
+    vm.lifecycle === 'ready' ? repairsOf(view, vm) : [],
   );
+}
+
+export function vmOutlooks(sources: Sources): (vm: VmId) => VmOutlook | null {
+  const view = viewOf(sources);
+  const { directory, isReachable, absence, heartbeats, isMember } = sources;
+  // A silent host may return with all its data, however long it has been away.
+  const isDead = (host: HostId, store: StoreId): boolean =>
+    !isMember(host) || (heartbeats.isReachable(host) && absence.isGone(host, store));
+  return (id) => {
+    const vm = directory.namespace(id);
+    if (vm?.lifecycle !== 'ready') return null;
+    const disks = vm.disks.flatMap((object) => directory.disk(object) ?? []);
+    const isAccessible = vmAccessibility(directory, vm, isReachable).accessible;
+    const records = [vm, ...disks];
+    return {
+      isAccessible,
+      isUnmirrored: records.some(({ policy }) => policy.failuresToTolerate === 0),
+      exposures: isAccessible ? exposuresOf(vm, disks, { isReachable, isDead }) : [],
+      disks: repairsOf(view, vm),
+      votes: records.flatMap((record) => voteWaitOf(view, vm, record) ?? []),
+    };
+  };
+}
+
+/** Null: the object has the votes of its policy. */
+function voteWaitOf(view: View, vm: NamespaceRecord, record: RepairableRecord): RepairWait | null {
+  const { isReachable, absence } = view;
+  const present = record.voters.filter(({ host, store }) => isReachable(host, store));
+  if (present.length >= hostsNeeded(record.policy)) return null;
+  if (!objectAccessibility(record, isReachable).accessible) return { reason: 'inaccessible' };
+  const home = record.voters;
+  const away = home.filter(({ host, store }) => !isReachable(host, store));
+  const staying = [...present, ...home.filter((one) => !away.includes(one))];
+  const hasSpare = view.voters.some(({ host }) => staying.every((one) => one.host !== host));
+  if (!hasSpare && (away.length > 0 || home.length < hostsNeeded(record.policy)))
+    return { reason: 'host' };
+  if (isLockedByAbsent(view, vm)) return { reason: 'lock' };
+  const delayMs = Math.max(0, ...away.map(({ host, store }) => absence.goneInMs(host, store)));
+  return delayMs > 0 ? { reason: 'delay', delayMs } : { reason: 'turn' };
+}
+
+function isLockedByAbsent({ heartbeats, isMember }: View, vm: NamespaceRecord): boolean {
+  const { holder } = vm.lock;
+  return holder !== null && !heartbeats.isReachable(holder) && isMember(holder) && mayResume(vm);
+}
+
+function repairsOf(view: View, vm: NamespaceRecord): DiskRepair[] {
+  return vm.disks.flatMap((object) => repairOf(view, vm, object) ?? []);
 }
 
 function repairOf(view: View, vm: NamespaceRecord, object: ObjectId): DiskRepair | null {
@@ -60,7 +128,10 @@ function repairOf(view: View, vm: NamespaceRecord, object: ObjectId): DiskRepair
   const holders = stripes.sort((a, b) => a.spare - b.spare)[0]?.hosts ?? [];
   if (record === null ? directory.isDeleted(object) : holders.length >= replicaCount(record.policy))
     return null;
-  const isUsable = record !== null && objectAccessibility(record, isReachable).accessible;
+  // A repair needs the VM's lock too.
+  const isUsable =
+    record !== null &&
+    [record, vm].every((one) => objectAccessibility(one, isReachable).accessible);
   return {
     disk: `${vm.name}/${record?.name ?? diskName(vm, object)}`,
     copies: holders.length,
@@ -83,24 +154,33 @@ function waitOf(
   const isAway = ({ host, store }: Component): boolean => !isReachable(host, store);
   const isCovered = (one: Component): boolean =>
     !isAway(one) && (record.inSync.includes(one.id) || filled.includes(one.id));
-  const covered = [record.blueprint, record.next].map(
-    (layout) => layout?.mirrors.filter(({ stripes }) => stripes.every(isCovered)).length ?? 0,
-  );
+  // Twins count as one replica.
+  const covered = [record.blueprint, record.next].map((layout) => {
+    const whole = layout?.mirrors.filter(({ stripes }) => stripes.every(isCovered)) ?? [];
+    return new Set(whole.map(({ stripes }) => stripes.map(({ host }) => host).join())).size;
+  });
   if (filled.length > 0 && Math.max(...covered) >= wanted) return null;
 
   const all = components(record.blueprint);
   const able = [...hosts, ...all.filter((one) => !isAway(one))].map(({ host }) => host);
   if (new Set([...holders, ...able]).size < wanted) return { reason: 'host' };
   const lacking = all.filter((one) => !isCovered(one));
-  const devices = hosts.flatMap(devicesAt);
+  const homeless = lacking.filter((one) => isAway(one) && !canRebuild(hosts, record, one));
+  if (homeless.some((one) => !canRebuild(hosts, record, one, -Infinity))) return { reason: 'host' };
   for (const { host, store } of lacking) {
-    const device = devices.find((one) => one.store === store);
+    const device = view.devices.get(store);
     if (device !== undefined && availableBytesOn(device) <= 0)
       return { reason: 'space', detail: `the device ${device.name} of ${host} is full` };
   }
   const obstacle = view.obstacles.of(record.id);
   if (obstacle !== null)
     return { reason: obstacle.isSpace ? 'space' : 'fault', detail: obstacle.text };
+  if (homeless.length > 0) return { reason: 'space', detail: 'no device has room for it' };
+  if (isLockedByAbsent(view, vm))
+    return {
+      reason: 'lock',
+      detail: `start VM ${vm.name}, or bring ${vm.lock.holder} back`,
+    };
   const delayMs = Math.max(
     0,
     ...lacking.filter(isAway).map(({ host, store }) => absence.goneInMs(host, store)),

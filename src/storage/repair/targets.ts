@@ -78,13 +78,14 @@ export function canRebuild(
   hosts: readonly PlacementHost[],
   { blueprint }: DiskRecord,
   lost: Component,
+  sizeBytes = lost.sizeBytes,
 ): boolean {
   const { mirrors, deviceClass, thick } = blueprint;
   const others = mirrors.filter(({ stripes }) => !stripes.includes(lost));
   const taken = hostsOf(others.flatMap(({ stripes }) => stripes));
   const needs = { stripes: 1, mayOvercommit: thick !== true, isCopy: true };
   const hasRoom = (device: PlacementDevice): boolean =>
-    (deviceClass ?? device.class) === device.class && roomOn(device, needs) >= lost.sizeBytes;
+    (deviceClass ?? device.class) === device.class && roomOn(device, needs) >= sizeBytes;
   return hosts.some(
     (one) => one.kind === 'full' && !taken.includes(one.host) && devicesAt(one).some(hasRoom),
   );

@@ -341,10 +341,12 @@ tests:
           series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="degraded"}',
           values: "1x70",
         }
+      - { series: 'holdfast_vms_at_risk{job="holdfast",instance="h1",cost="lost"}', values: "1x70" }
     promql_expr_test:
       - expr: *firing
         eval_time: 31m
         exp_samples:
+          - { labels: '{alertname="HoldfastDataAtRisk"}', value: 1 }
           - { labels: '{alertname="HoldfastVmsWaiting",reason="capacity"}', value: 1 }
           - { labels: '{alertname="HoldfastVmsInError"}', value: 1 }
           - { labels: '{alertname="HoldfastVmsPaused"}', value: 1 }

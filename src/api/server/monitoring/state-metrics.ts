@@ -10,7 +10,7 @@ import type { ScheduleInfo, VmAges } from '../../../manager/records/schedule-inf
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { tally } from '../../../model/primitives/totals.ts';
-import { redundancyStates, repairWaitReasons } from '../../../model/redundancy.ts';
+import { failureCosts, redundancyStates, repairWaitReasons } from '../../../model/redundancy.ts';
 import { type WarningCode, warningCodes } from '../../../model/warnings.ts';
 import { loopDelay } from '../../../platform/loop-delay.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
@@ -127,6 +127,17 @@ const clusterMetrics: readonly StateMetric[] = [
     'tolerated_host_failures',
     'How many host failures all running protected VMs survive.',
     (it) => it.toleratedHostFailures,
+  ),
+  single(
+    'ready_for_next_failure',
+    'Whether all mirrored VMs would survive the loss of any one host or device.',
+    (it) => it.readiness.isReady,
+  ),
+  counted(
+    'vms_at_risk',
+    'VMs by the worst that the loss of one more host or device would cost them.',
+    ['cost', failureCosts],
+    (it) => new Map(failureCosts.map((cost) => [cost, it.readiness.vms[cost]])),
   ),
   {
     name: 'holdfast_warning_active',

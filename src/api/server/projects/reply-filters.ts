@@ -259,7 +259,9 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
     const outage = whole.hosts.find(({ name }) => name === host.name)?.outage ?? null;
     return { ...host, outage: outage && { ...outage, vms: ofOwnVms(outage.vms, scope) } };
   });
-  return { ...own, problems: await scope.manager.health.problemsOf({ ...own, hosts }, vms) };
+  const { health } = scope.manager;
+  const readiness = await health.readinessOf(vms, { hidesDevices: true });
+  return { ...own, readiness, problems: await health.problemsOf({ ...own, hosts }, vms) };
 }
 
 const asFullHosts = ({ length }: readonly unknown[]) => ({ all: length, full: length });

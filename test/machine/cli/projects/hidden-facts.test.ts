@@ -12,7 +12,7 @@ const keyOf = (item: Record<string, unknown>) =>
 
 /** These count or list the VMs that the caller sees, or what they may use. */
 const ownView =
-  /\.(vms(\.(total|running|protected|degraded))?|waiting|exclude(dNames)?|(warnings|problems)\.\*\..*)$/;
+  /\.(vms(\.(total|running|protected|degraded))?|waiting|exclude(dNames)?|readiness\..*|(warnings|problems)\.\*\..*)$/;
 
 /** The places at which the member is told something else than the admin. */
 function differences(seen: unknown, whole: unknown, path: string): string[] {
@@ -83,6 +83,21 @@ it('tells a member nothing that differs from what an admin is told', async () =>
   const io = { style: (_: string, text: string) => text } as never;
   expect(hostTable(io, hosts) + hostText(io, hosts[0])).not.toMatch(/DISK|\b0 B|devices/);
   expect(JSON.stringify(hosts)).not.toMatch(/"(addresses|system|drives)"/);
+});
+
+it('tells a member what the next failure would cost their own VMs only', async () => {
+  const { ann, send, runVm, crash, cluster } = await twoProjects();
+  await runVm('web', 'host-1', { project: 'shop' });
+  await runVm('secret', 'host-1', {});
+  await crash('host-3');
+  await cluster.run(10_000);
+  expect(JSON.stringify(JSON.parse((await send('GET /v1/cluster')).body).readiness)).toMatch(
+    'secret',
+  );
+  const { readiness } = (await ann('GET /v1/cluster')).body;
+  expect(readiness.risks.length).toBeGreaterThan(0);
+  for (const risk of readiness.risks)
+    expect(risk).toMatchObject({ device: null, vms: 1, names: ['web'] });
 });
 
 it('names the roles in projects when it refuses a request', async () => {

@@ -119,7 +119,11 @@ it('offers the removal only once repair has given the host up', async () => {
   cluster.machine('host-3').crash();
   await cluster.run(10_000);
   expect(await problems()).toMatchObject([
-    { severity: 'warning', actions: [], risk: expect.stringContaining('Too few hosts') },
+    {
+      severity: 'warning',
+      actions: [],
+      risk: expect.stringContaining('No other host can take the missing votes'),
+    },
   ]);
   await cluster.run(25_000);
   expect(await problems()).toMatchObject([{ actions: [{ route: 'DELETE /v1/hosts/:host' }] }]);

@@ -71,7 +71,7 @@ function DataSteps({ host, old, now }: Props) {
       >
         <p>
           {hasFailed
-            ? 'A drain rebuilds them at once, from the other replicas. If they fit nowhere else, go on to the next step and give them up there: they are then rebuilt on the new drive.'
+            ? 'Those of a dead drive are rebuilt by themselves, and a drain begins that at once. If they fit nowhere else, go on to the next step and give them up there: they are then rebuilt on the new drive.'
             : 'The VMs keep running, and no disk has fewer replicas meanwhile. If the replicas fit nowhere else, add the new drive first, with Add device below.'}
         </p>
         {present?.store === null && (

@@ -13,6 +13,7 @@ import { EventList } from '../history/event-list.tsx';
 import { Capacity } from './capacity.tsx';
 import { Tiles } from './health.tsx';
 import { Problems } from './problems.tsx';
+import { Readiness } from './readiness.tsx';
 import { Repair } from './repair.tsx';
 import './overview.css';
 
@@ -40,6 +41,7 @@ function Overview({ status }: { status: ClusterReply }) {
         <Problems status={status} />
         <Capacity status={status} />
       </div>
+      {status.readiness && <Readiness readiness={status.readiness} />}
       {status.repair && <Repair outlook={status.repair} />}
       <Card
         flush

@@ -1,0 +1,62 @@
+// The schema of what the next failure would cost, and of when the cluster is ready for it.
+
+import { Type } from 'typebox';
+import { failureCosts, repairWaitReasons } from '../../model/redundancy.ts';
+import {
+  boolean,
+  closed,
+  field,
+  type Infer,
+  integer,
+  integerOrNull,
+  nullable,
+  objects,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+
+export const ReadinessSchema = closed({
+  isReady: boolean(
+    'No loss of one host, witness or device would stop a mirrored VM or take its data, and HA could restart the protected VMs.',
+  ),
+  text: text('The same in words, with the remedies. The wording may change between releases.'),
+  secondsLeft: integerOrNull(
+    'Estimated time until the remedies are done; 0 if the cluster is ready. Null if that is unknown, as before a rebuild has begun.',
+  ),
+  vms: field(
+    closed({
+      lost: integer('VMs of which a failure could lose data.'),
+      unavailable: integer(
+        'Other VMs, whose data it could put out of reach until an absent host returns.',
+      ),
+      stopped: integer('Other VMs, which it could stop by taking the majority of their votes.'),
+      inaccessible: integer('VMs that are inaccessible already.'),
+      unmirrored: integer(
+        'VMs with an object whose policy tolerates no failure. Such objects are not judged.',
+      ),
+    }),
+    'Numbers of VMs.',
+  ),
+  risks: objects('The first 100 failures that would cost something, the worst first.', {
+    kind: field(Type.Enum(['host', 'witness', 'device']), 'What would fail.'),
+    host: text('The host, or the host of the device.'),
+    device: textOrNull('The device. The members of projects get no risks of devices.'),
+    cost: field(Type.Enum([...failureCosts]), 'What it would do to the VMs, as in `vms`.'),
+    vms: integer('Their number.'),
+    names: texts('The first 20 of them.'),
+    awaited: texts('For `unavailable`: the hosts that would have to return.'),
+    text: text('The same as a clause.'),
+  }),
+  moreRisks: integer('The number of risks that are not listed.'),
+  remedies: objects('What the cluster does for the VMs at risk.', {
+    of: field(Type.Enum(['copies', 'votes']), 'What they lack.'),
+    waitsFor: field(nullable(Type.Enum([...repairWaitReasons])), 'Null: the copy is running.'),
+    vms: integer('Their number.'),
+    seconds: integerOrNull(
+      'For `delay`, the time until it is over. For a running copy, its estimated time left.',
+    ),
+    text: text('The same as a clause.'),
+  }),
+});
+export type Readiness = Infer<typeof ReadinessSchema>;

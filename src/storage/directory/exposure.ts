@@ -1,0 +1,99 @@
+// What the loss of one more host or device would cost a VM. It reads only the records' actual voters and replicas, so
+// it does not matter which mechanism has put them there.
+
+import type { HostId, StoreId } from '../../model/ids.ts';
+import {
+  type Component,
+  type DiskRecord,
+  groupsOf,
+  majority,
+  mergeablePair,
+  type NamespaceRecord,
+  placedComponents,
+} from '../../model/record.ts';
+import { type Exposure, failureCosts } from '../../model/redundancy.ts';
+import type { StoreReachable } from './accessibility.ts';
+
+export interface ExposureView {
+  readonly isReachable: StoreReachable;
+  /** The store is out of reach, and known not to return. */
+  readonly isDead: (host: HostId, store: StoreId) => boolean;
+}
+
+type Failure = Pick<Exposure, 'host' | 'store'>;
+
+/** One entry for each failure that costs anything, with its worst cost. Objects whose policy tolerates no failure are left out. */
+export function exposuresOf(
+  vm: NamespaceRecord,
+  disks: readonly DiskRecord[],
+  view: ExposureView,
+): Exposure[] {
+  const all: Exposure[] = [];
+  for (const record of [vm, ...disks]) {
+    if (record.policy.failuresToTolerate === 0) continue;
+    if (vm.optional?.includes(record.id) !== true) all.push(...ofVotes(record, view));
+    if (record.kind !== 'disk') continue;
+    const stripes = record.blueprint.mirrors[0]?.stripes.length ?? 0;
+    for (let stripe = 0; stripe < stripes; stripe += 1) all.push(...ofStripe(record, stripe, view));
+  }
+  return all.length === 0 ? all : worstOf(all);
+}
+
+/** A host keeps its votes on its main device, so the loss of either takes them. */
+function ofVotes(record: NamespaceRecord | DiskRecord, { isReachable }: ExposureView): Exposure[] {
+  return groupsOf(record).flatMap((group) => {
+    const present = group.filter(({ host, store }) => isReachable(host, store));
+    if (present.length !== majority(group.length)) return [];
+    return present.flatMap(({ host, store }) =>
+      [null, store].map((one): Exposure => ({ host, store: one, cost: 'stopped', awaited: [] })),
+    );
+  });
+}
+
+function ofStripe(record: DiskRecord, stripe: number, view: ExposureView): Exposure[] {
+  const isHere = ({ host, store }: Component): boolean => view.isReachable(host, store);
+  const serving = record.blueprint.mirrors
+    .map(({ stripes }) => stripes[stripe] as Component)
+    .filter((one) => record.inSync.includes(one.id) && isHere(one));
+  const [first] = serving;
+  if (first === undefined || serving.some(({ host }) => host !== first.host)) return [];
+  const sources = sourcesOf(record, stripe).filter((parts) =>
+    parts.every(({ host, store }) => !view.isDead(host, store)),
+  );
+  return [null, first.store].flatMap((store): Exposure[] => {
+    const failure = { host: first.host, store };
+    const left = sources.filter((parts) => !parts.some((one) => takes(failure, one)));
+    if (left.some((parts) => parts.every(isHere))) return [];
+    const awaited = left.flatMap((parts) => parts.flatMap((one) => (isHere(one) ? [] : one.host)));
+    return [{ ...failure, cost: left.length > 0 ? 'unavailable' : 'lost', awaited }];
+  });
+}
+
+/** Each source has every flushed write of the stripe: a current replica, or a partial replica with its base. */
+function sourcesOf(record: DiskRecord, stripe: number): (readonly Component[])[] {
+  const { blueprint, inSync, retired = [], upToDate = [] } = record;
+  const isCurrent = ({ id }: Component): boolean =>
+    inSync.includes(id) || upToDate.some((one) => one.id === id);
+  const whole = [...placedComponents(blueprint), ...retired]
+    .filter((one) => one.stripe === stripe && isCurrent(one))
+    .map((one) => [one]);
+  const pair = mergeablePair(record, stripe);
+  return pair === null ? whole : [...whole, pair];
+}
+
+function takes(failure: Failure, { host, store }: Component): boolean {
+  return failure.host === host && (failure.store ?? store) === store;
+}
+
+function worstOf(all: readonly Exposure[]): Exposure[] {
+  const worst = new Map<string, Exposure>();
+  const rank = ({ cost }: Exposure): number => failureCosts.indexOf(cost);
+  for (const one of all) {
+    const key = `${one.host} ${one.store}`;
+    const known = worst.get(key);
+    if (known !== undefined && rank(known) < rank(one)) continue;
+    const earlier = known?.cost === one.cost ? known.awaited : [];
+    worst.set(key, { ...one, awaited: [...new Set([...earlier, ...one.awaited])] });
+  }
+  return [...worst.values()];
+}

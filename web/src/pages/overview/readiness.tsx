@@ -1,0 +1,39 @@
+// Whether the cluster is ready for the next failure, and otherwise what that would cost.
+
+import { useState } from 'preact/hooks';
+import { capitalised } from '../../../../src/model/text/state-words.ts';
+import type { Readiness as Reply } from '../../../../src/schema/cluster/readiness.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+
+const foldedRisks = 3;
+
+export function Readiness({ readiness }: { readiness: Reply }) {
+  const [isUnfolded, unfold] = useState(false);
+  const { isReady, text, vms, risks, moreRisks } = readiness;
+  const tone = isReady ? 'good' : vms.lost > 0 ? 'danger' : 'warning';
+  return (
+    <Card
+      title="Next failure"
+      actions={<Badge tone={tone}>{isReady ? 'Ready' : 'Not ready'}</Badge>}
+    >
+      <div class="stack">
+        <p>{capitalised(text)}.</p>
+        {(isUnfolded ? risks : risks.slice(0, foldedRisks)).map((risk) => (
+          <p key={risk.text} class="muted">
+            {capitalised(risk.text)}.
+          </p>
+        ))}
+        {isUnfolded && moreRisks > 0 && <p class="muted">{moreRisks} more are not listed.</p>}
+        {risks.length > foldedRisks && (
+          <div>
+            <Button onClick={() => unfold(!isUnfolded)}>
+              {isUnfolded ? 'Show fewer' : `Show ${risks.length - foldedRisks} more`}
+            </Button>
+          </div>
+        )}
+      </div>
+    </Card>
+  );
+}
