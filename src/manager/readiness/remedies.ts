@@ -6,7 +6,7 @@ import { awaitedByRepair } from '../../model/text/repair-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { Readiness } from '../../schema/cluster/readiness.ts';
-import type { RepairWait, VmOutlook } from '../../storage/api/inventory.ts';
+import type { DiskRepair, RepairWait, VmOutlook } from '../../storage/api/inventory.ts';
 import { copyingSeconds } from '../disk/repairs.ts';
 
 type Remedy = Readiness['remedies'][number];
@@ -38,9 +38,15 @@ export function remediesOf(outlooks: readonly VmOutlook[]): Remedy[] {
   return [
     ...remedy('copies', null, copying.length, copyingSeconds(copying.flat())),
     ...waiting('copies', ({ disks }) => disks.flatMap(({ wait }) => wait ?? [])),
-    ...waiting('votes', ({ votes }) => votes),
+    ...waiting('twins', ({ disks }) => disks.flatMap(twinWaitOf)),
+    ...waiting('votes', ({ votes, disks }) => (disks.some(waitsForLock) ? [] : votes)),
   ];
 }
+
+const waitsForLock = ({ wait }: DiskRepair): boolean => wait?.reason === 'lock';
+
+const twinWaitOf = ({ wait }: DiskRepair): RepairWait[] =>
+  wait?.twinInMs === undefined ? [] : [{ reason: 'delay', delayMs: wait.twinInMs }];
 
 export function remedySentences(outlooks: readonly VmOutlook[]): string[] {
   return remediesOf(outlooks).map(({ text }) => `${capitalised(text)}.`);
@@ -64,9 +70,12 @@ function remedyText(
     case null:
       return seconds === null ? 'copying is under way' : `copying ends in about ${time}`;
     case 'delay':
+      if (of === 'twins') return `copying to a second device begins in ${time}`;
       return of === 'copies' ? `rebuilding begins in ${time}` : `votes move in ${time}`;
     case 'host':
       return `no other host can take the missing ${of}`;
+    case 'lock':
+      return 'repair waits for a start on another host';
     case 'turn':
       return of === 'copies' ? 'rebuilding waits for its turn' : 'votes are about to move';
     default:

@@ -279,4 +279,6 @@ export interface RepairWait {
   readonly detail?: string;
   /** Until its rebuild is due. */
   readonly delayMs?: number;
+  /** No other host can take a replica, but the last copy gets a twin after this time. */
+  readonly twinInMs?: number;
 }

@@ -34,6 +34,7 @@ import {
 import type { Absence } from './absence.ts';
 import { firstReachableVoter, isProtected, mayResume } from './idle-vms.ts';
 import { canRebuild, type RepairableRecord } from './targets.ts';
+import { twinStep } from './twins.ts';
 
 interface Sources {
   readonly directory: Directory;
@@ -43,6 +44,7 @@ interface Sources {
   readonly resyncReports: ResyncReports;
   readonly obstacles: RepairObstacles;
   readonly heartbeats: { isReachable(host: HostId): boolean };
+  readonly mayAddTwins: () => boolean;
   readonly isMember: (host: HostId) => boolean;
 }
 
@@ -137,8 +139,26 @@ function repairOf(view: View, vm: NamespaceRecord, object: ObjectId): DiskRepair
     copies: holders.length,
     writer: vm.lock.holder,
     progress: view.resyncReports.of(object),
-    wait: isUsable ? waitOf(view, vm, record, holders) : { reason: 'inaccessible' },
+    wait: isUsable ? withTwin(view, vm, record, waitOf(view, vm, record, holders)) : { reason: 'inaccessible' },
   };
+}
+
+function withTwin(
+  view: View,
+  vm: NamespaceRecord,
+  record: DiskRecord,
+  wait: RepairWait | null,
+): RepairWait | null {
+  const { isReachable, absence, hosts, mayAddTwins } = view;
+  if (wait?.reason !== 'host' && wait?.reason !== 'space') return wait;
+  if (!mayAddTwins() || isLockedByAbsent(view, vm)) return wait;
+  const isAway = ({ host, store }: Component): boolean => !isReachable(host, store);
+  const away = components(record.blueprint).filter(isAway);
+  const inSync = record.inSync.filter((id) => away.every((one) => one.id !== id));
+  const later = { isAway, isLost: isAway, isSlow: () => false };
+  if (twinStep({ ...record, inSync }, later, () => hosts) === null) return wait;
+  const twinInMs = Math.max(...away.map(({ host, store }) => absence.goneInMs(host, store)));
+  return { ...wait, twinInMs };
 }
 
 /** Null: all that the disk lacks is being copied. */

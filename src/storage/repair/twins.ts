@@ -22,7 +22,7 @@ export type TwinStep =
 /** Null: the disk needs no twin, or no device has room for one. */
 export function twinStep(
   record: DiskRecord,
-  view: LayoutView,
+  view: Pick<LayoutView, 'isAway' | 'isLost' | 'isSlow'>,
   hostsNow: () => readonly PlacementHost[],
 ): TwinStep | null {
   const { blueprint, inSync, policy, next } = record;

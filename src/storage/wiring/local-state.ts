@@ -123,6 +123,8 @@ export async function openLocalState(options: StoreOptions) {
     isMember,
     mayConvert: (): boolean =>
       (options.level?.() ?? supportedLevel) >= features.replicaFormat.level,
+    mayAddTwins: (): boolean =>
+      (options.level?.() ?? supportedLevel) >= features.lastCopyTwin.level,
     mayAddStripes: (): boolean =>
       (options.level?.() ?? supportedLevel) >= features.automaticStripes.level,
     mayRetire: (): boolean =>

@@ -55,6 +55,9 @@ it.each([true, false])(
     const { cluster, one, two, disk, twinned, complies } = await setUp({ isRunning });
     const ids = disk().components.map(({ id }) => id);
     await cluster.run(repairDelayMs - 5000);
+    expect((await cluster.wait(one.manager.health.status())).readiness.text).toMatch(
+      /no other host can take the missing copies; copying to a second device begins in \d s/,
+    );
     expect(disk().components).toHaveLength(2);
     await twinned();
     expect(one.manager.vm('web').redundancy).toMatchObject({ state: 'degraded', tolerates: 0 });

@@ -54,7 +54,7 @@ it('tells of a dead host once, with the fate of each of its VMs', async () => {
           '7 VMs were restarted on other hosts: c1, c2, c3, c4, c5 and 2 more.',
         ],
         risk: expect.stringMatching(
-          /^\d+ VMs are degraded.* back in 59 min.* might find no other host/,
+          /^\d+ VMs are degraded.* Rebuilding begins in 59 min.* might find no other host/,
         ),
         actions: [{ route: 'GET /v1/vms/:vm/why' }, { route: 'POST /v1/vms/:vm/start' }],
       },
