@@ -50,7 +50,10 @@ export const ReadinessSchema = closed({
   }),
   moreRisks: integer('The number of risks that are not listed.'),
   remedies: objects('What the cluster does for the VMs at risk.', {
-    of: field(Type.Enum(['copies', 'twins', 'votes']), 'What they lack. A twin is a second copy on the same host.'),
+    of: field(
+      Type.Enum(['copies', 'twins', 'votes']),
+      'What they lack. A twin is a second copy on the same host.',
+    ),
     waitsFor: field(nullable(Type.Enum([...repairWaitReasons])), 'Null: the copy is running.'),
     vms: integer('Their number.'),
     seconds: integerOrNull(

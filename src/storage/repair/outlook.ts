@@ -8,7 +8,9 @@ import {
   type Component,
   components,
   type DiskRecord,
+  homeVoters,
   type NamespaceRecord,
+  type Seat,
 } from '../../model/record.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { diskName } from '../../model/vm/vm.ts';
@@ -44,6 +46,7 @@ interface Sources {
   readonly resyncReports: ResyncReports;
   readonly obstacles: RepairObstacles;
   readonly heartbeats: { isReachable(host: HostId): boolean };
+  readonly retreats: { dueInMs(host: HostId): number };
   readonly mayAddTwins: () => boolean;
   readonly isMember: (host: HostId) => boolean;
 }
@@ -103,14 +106,19 @@ function voteWaitOf(view: View, vm: NamespaceRecord, record: RepairableRecord): 
   const present = record.voters.filter(({ host, store }) => isReachable(host, store));
   if (present.length >= hostsNeeded(record.policy)) return null;
   if (!objectAccessibility(record, isReachable).accessible) return { reason: 'inaccessible' };
-  const home = record.voters;
+  const home = homeVoters(record);
   const away = home.filter(({ host, store }) => !isReachable(host, store));
   const staying = [...present, ...home.filter((one) => !away.includes(one))];
   const hasSpare = view.voters.some(({ host }) => staying.every((one) => one.host !== host));
   if (!hasSpare && (away.length > 0 || home.length < hostsNeeded(record.policy)))
     return { reason: 'host' };
   if (isLockedByAbsent(view, vm)) return { reason: 'lock' };
-  const delayMs = Math.max(0, ...away.map(({ host, store }) => absence.goneInMs(host, store)));
+  const movesInMs = ({ host, store }: Seat): number =>
+    Math.min(
+      absence.goneInMs(host, store),
+      record.retreat ? Infinity : view.retreats.dueInMs(host),
+    );
+  const delayMs = Math.max(0, ...away.map(movesInMs));
   return delayMs > 0 ? { reason: 'delay', delayMs } : { reason: 'turn' };
 }
 
@@ -139,7 +147,9 @@ function repairOf(view: View, vm: NamespaceRecord, object: ObjectId): DiskRepair
     copies: holders.length,
     writer: vm.lock.holder,
     progress: view.resyncReports.of(object),
-    wait: isUsable ? withTwin(view, vm, record, waitOf(view, vm, record, holders)) : { reason: 'inaccessible' },
+    wait: isUsable
+      ? withTwin(view, vm, record, waitOf(view, vm, record, holders))
+      : { reason: 'inaccessible' },
   };
 }
 

@@ -1,6 +1,8 @@
 // Wires background work: repair of running and powered-off VMs, and garbage collection of components and tombstones.
 
+import { supportedLevel } from '../../model/feature-level.ts';
 import type { StoreId } from '../../model/ids.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import { allComponents } from '../../model/record.ts';
 import { hasVoteRetreat } from '../../model/settings/settings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';

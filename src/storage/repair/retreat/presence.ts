@@ -36,6 +36,12 @@ export class Presence {
     return this.#states.get(host) ?? 'away';
   }
 
+  /** For a host that cannot vote: the time until it is away. Negative if it has been away for so long. */
+  awayInMs(host: HostId): number {
+    const { clock, timings } = this.#options;
+    return timings.retreatDelayMs - (clock.now() - (this.#missedSinceMs.get(host) ?? clock.now()));
+  }
+
   isAnyAway(): boolean {
     return [...this.#states.values()].includes('away');
   }

@@ -67,6 +67,13 @@ export class Retreats {
     this.job = jobs.add('vote-retreat', { ...pace, run: () => this.#round() });
   }
 
+  /** For the status: the time until the votes of an absent host retreat. Infinity: they do not, or their time has passed. */
+  dueInMs(host: HostId): number {
+    const { isOn, timings } = this.#options;
+    const ms = this.#presence.awayInMs(host);
+    return isOn() && ms > -timings.retreatDelayMs ? Math.max(0, ms) : Infinity;
+  }
+
   #track(record: ObjectRecord): void {
     if (record.retreat === undefined) this.#retreated.delete(record.id);
     else this.#retreated.set(record.id, record.vm);

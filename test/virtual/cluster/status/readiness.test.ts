@@ -67,6 +67,23 @@ it('leaves out what a policy does not protect, but is not ready while a protecte
   );
 });
 
+it('counts down to the retreat of votes, and then no longer names the witness for a running VM', async () => {
+  const four = await setUp({ hosts: 4 });
+  four.cluster.machine('host-2').crash();
+  await four.cluster.run(10_000);
+  expect((await four.readiness()).text).toMatch(/votes move in 2\d s/);
+  await four.cluster.run(30_000);
+  expect((await four.risks()).join()).not.toMatch(/stop/);
+
+  const two = await setUp(twoNodes);
+  two.cluster.machine('host-2').crash();
+  await two.cluster.run(10_000);
+  expect(await two.risks()).toContain('losing the witness host-3 would stop 2 VMs: idle, web');
+  await two.cluster.run(30_000);
+  expect(await two.risks()).toContain('losing the witness host-3 would stop VM idle');
+  expect((await two.readiness()).text).toMatch(/no other host can take the missing votes$/);
+});
+
 describe('a countdown to a rebuild', () => {
   it('is shown with one of three hosts down, and the rebuild then happens', async () => {
     const { cluster, status } = await setUp({ hosts: 3, timings: { repairDelayMs: 20_000 } });
@@ -94,7 +111,7 @@ describe('a countdown to a rebuild', () => {
     await cluster.run(10_000);
     const found = await status();
     expect(found.repair.waits).toMatchObject([{ reason, disks: 2, secondsToRebuild: null }]);
-    expect(JSON.stringify(found)).not.toMatch(/begins in/);
+    expect(JSON.stringify(found)).not.toMatch(/rebuilding.{0,10} begins in/i);
   });
 
   it("is not shown while a dead host keeps an unprotected VM's lock", async () => {
