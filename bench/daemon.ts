@@ -1,18 +1,20 @@
 // What a fault of a daemon costs its guests, beside an earlier release in the same cluster: three real daemons on loopback.
 //
-//   make bench-daemon ARGS="[start] [faults] [death] [keeper] [--defined 2000] [--running 100] [--repetitions 5]"
+//   make bench-daemon ARGS="[start] [faults] [death] [failover] [keeper] [--defined 2000] [--running 100] [--repetitions 5]"
 //
 // start: the CPU time until a new daemon has renewed the leases. faults: the guests that each fault reboots. death: the time
-// until a dead host's guests run. keeper: the cost of an idle keeper. The earlier release forms the cluster, and runs its
-// parts first, because the upgrade cannot be undone.
+// until a dead host's guests run. failover: the CPU time of that. keeper: the cost of an idle keeper. The earlier
+// release forms the cluster, and runs its parts first, because the upgrade cannot be undone.
 
 import { cpus, loadavg } from 'node:os';
+import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { timings } from '../src/model/limits.ts';
 import { maxPageEvents } from '../src/model/monitoring/history.ts';
 import { buildRelease } from '../test/e2e/support/releases.ts';
 import { Cluster, type Launch } from './daemon/cluster.ts';
+import { type Failover, measureFailover } from './daemon/failover.ts';
 import { faults, plantFaults, rebootsBy } from './daemon/faults.ts';
 import { measureStart, type Start } from './daemon/start.ts';
 import { hostNames } from './harness/daemons.ts';
@@ -24,6 +26,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     release: { type: 'string', default: 'd83886bd' },
+    checkout: { type: 'string' },
     defined: { type: 'string', default: '2000' },
     running: { type: 'string', default: '100' },
     repetitions: { type: 'string', default: '5' },
@@ -38,11 +41,12 @@ if (!(running >= 3 && defined >= running && repetitions >= 1))
   throw new Error('--running must be from 3 to --defined, and --repetitions at least 1');
 
 const wanted = new Set<string>();
-const parts = ['start', 'faults', 'death', 'keeper'].map((name) => [
+const parts = ['start', 'faults', 'death', 'failover', 'keeper'].map((name) => [
   name,
   async () => void wanted.add(name),
 ]);
-await runParts(Object.fromEntries(parts), positionals);
+await runParts(Object.fromEntries(parts), positionals, ['start', 'faults', 'death', 'keeper']);
+if (wanted.has('failover') && wanted.size > 1) throw new Error('the part failover runs alone');
 
 /** By what was measured: the results of the release, and of this checkout. */
 const results = new Map<string, string[]>();
@@ -51,6 +55,15 @@ const [ofRelease, ofCheckout] = [0, 1];
 function note(what: string, build: number, result: string): void {
   results.set(what, (results.get(what) ?? ['', '']).with(build, result));
   console.error(`${build === ofRelease ? values.release : 'this checkout'}: ${what}: ${result}`);
+}
+
+/** `taken`: by build, then by repetition. */
+function noteRatios<One>(taken: One[][], figures: Record<string, (one: One) => number>): void {
+  for (const [what, figure] of Object.entries(figures)) {
+    const [old = [], own = []] = taken.map((all) => all.map(figure));
+    note(what, ofRelease, spread(old));
+    note(what, ofCheckout, `${spread(own)}; ${round(median(own) / median(old))} times`);
+  }
 }
 
 /** The builds take turns on one host, with the same data. */
@@ -68,11 +81,7 @@ async function starts(cluster: Cluster, programs: readonly string[]): Promise<vo
     'CPU time until the guests are resumed, ms': (it: Start) => it.resumed.cpuMs,
     'real time until the guests are resumed, ms': (it: Start) => it.resumed.ms,
   };
-  for (const [what, figure] of Object.entries(figures)) {
-    const [old = [], own = []] = taken.map((all) => all.map(figure));
-    note(what, ofRelease, spread(old));
-    note(what, ofCheckout, `${spread(own)}; ${round(median(own) / median(old))} times`);
-  }
+  noteRatios(taken, figures);
   await cluster.client().call('POST /v1/ha/arm');
 }
 
@@ -122,6 +131,25 @@ async function deaths(cluster: Cluster, build: number, launch: Launch): Promise<
   note("a host's death until its last guest runs, s", build, spread(last));
 }
 
+async function failovers(programs: readonly string[]): Promise<void> {
+  const clusters: Cluster[] = [];
+  for (const [build, program] of programs.entries()) {
+    const network = values.network.replace(/\d+$/, (last) => String(Number(last) + build));
+    const cluster = await Cluster.form(makeFolder()(), { program, network, defined, running });
+    await cluster.install({ program });
+    clusters.push(cluster);
+  }
+  const taken: Failover[][] = programs.map(() => []);
+  for (let turn = 0; turn < repetitions; turn += 1) {
+    for (const [build, program] of programs.entries())
+      taken[build]?.push(await measureFailover(clusters[build] as Cluster, { program }));
+  }
+  noteRatios(taken, {
+    "CPU time of the surviving daemons until the dead host's guests run, ms": (it) => it.cpuMs,
+    "the control threads' share of that, ms": (it) => it.controlMs,
+  });
+}
+
 async function idleKeepers(cluster: Cluster): Promise<void> {
   await restore(cluster);
   const keepers = cluster.processes('', /\/keeper\.cjs$/).map((pid) => ({ pid }));
@@ -134,21 +162,26 @@ async function idleKeepers(cluster: Cluster): Promise<void> {
   note('its memory, MiB', ofCheckout, spread(keepers.map((one) => memoryMiB(one, 'VmRSS'))));
 }
 
-const release = await buildRelease(values.release);
-const programs = [release, program];
-const { network } = values;
-const cluster = await Cluster.form(makeFolder()(), { program: release, network, defined, running });
-if (wanted.has('start')) await starts(cluster, programs);
-for (const [build, program] of programs.entries()) {
-  const hasKeepers = build === ofCheckout && wanted.has('keeper');
-  if (!wanted.has('faults') && !wanted.has('death') && !hasKeepers) continue;
-  const launch = { program, nodeOptions: plantFaults };
-  await cluster.install(launch);
-  if (build === ofCheckout) await cluster.finishUpgrade();
-  if (hasKeepers) await idleKeepers(cluster);
-  if (wanted.has('death')) await deaths(cluster, build, launch);
-  if (wanted.has('faults')) await reboots(cluster, build);
+async function inOneCluster(programs: readonly string[]): Promise<void> {
+  const options = { program: programs[ofRelease] as string, network: values.network };
+  const cluster = await Cluster.form(makeFolder()(), { ...options, defined, running });
+  if (wanted.has('start')) await starts(cluster, programs);
+  for (const [build, program] of programs.entries()) {
+    const hasKeepers = build === ofCheckout && wanted.has('keeper');
+    if (!wanted.has('faults') && !wanted.has('death') && !hasKeepers) continue;
+    const launch = { program, nodeOptions: plantFaults };
+    await cluster.install(launch);
+    if (build === ofCheckout) await cluster.finishUpgrade();
+    if (hasKeepers) await idleKeepers(cluster);
+    if (wanted.has('death')) await deaths(cluster, build, launch);
+    if (wanted.has('faults')) await reboots(cluster, build);
+  }
 }
+
+const release = values.checkout
+  ? resolve(values.checkout, 'bin/holdfast')
+  : await buildRelease(values.release);
+await (wanted.has('failover') ? failovers : inOneCluster)([release, program]);
 const load = loadavg()[2]?.toFixed(1);
 console.log(`${cpus().length} processors, Node ${process.version}, load average ${load}`);
 heading(`${defined} VMs defined, ${running} running`, values.release, 'this checkout');

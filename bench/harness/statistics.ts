@@ -13,7 +13,7 @@ export interface Figures {
 }
 
 export class Samples {
-  #values = new Float64Array(1 << 16);
+  #values = new Float64Array(64);
   count = 0;
 
   add(ms: number): void {

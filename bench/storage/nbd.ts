@@ -27,6 +27,8 @@ export interface Load {
   readonly fua?: boolean;
   /** With this, or without a limit, a run ends when it has been at each block once. */
   readonly once?: boolean;
+  /** A run ends after so many writes. */
+  readonly writes?: number;
 }
 
 interface Link {
@@ -94,7 +96,7 @@ function run(link: Link, load: Load): Promise<Figures> {
   const { socket } = link;
   const samples = new Samples();
   const blocks = flush ? 1 : Math.floor(link.sizeBytes / stepBytes);
-  const most = once || ms === null ? blocks : Infinity;
+  const most = load.writes ?? (once || ms === null ? blocks : Infinity);
   const askedAt = new Float64Array(depth);
   const whole = headBytes + (write ? blockBytes : 0);
   const requests = requestsFor(load, whole);

@@ -3,6 +3,7 @@
 import { printRatios } from './ratios.ts';
 import { benchReopen } from './reopen.ts';
 import { benchBusyResync, benchRebuild, benchResync } from './repairs.ts';
+import { benchSteady } from './steady.ts';
 import { removeStores } from './stores.ts';
 import { benchDegraded, benchFull, benchThin } from './writes.ts';
 
@@ -14,6 +15,7 @@ export const realSizeParts = {
   degraded: benchDegraded,
   thin: benchThin,
   reopen: benchReopen,
+  steady: benchSteady,
 };
 
 export async function endRealSizes(): Promise<void> {

@@ -1,0 +1,62 @@
+// Commits as a database makes them: 16 scattered writes of 4 KiB at once, and a flush when all are acknowledged. fio cannot
+// do that: its flushes overtake its writes, and it times the two apart. The NBD client and librbd get the same requests.
+
+import { randomFillSync, randomInt } from 'node:crypto';
+import koffi from 'koffi';
+import { openNbd } from '../nbd.ts';
+
+export const writesPerCommit = 16;
+const blockBytes = 4096;
+
+/** Resolves when blocks at so many random offsets are durable. */
+export type Commit = (writes?: number) => Promise<void>;
+
+export async function commitsOnSocket(socket: string): Promise<Commit> {
+  const nbd = await openNbd(socket);
+  return async (writes = writesPerCommit) => {
+    await nbd.run({ write: true, blockBytes, depth: Math.min(writes, 64), ms: Infinity, writes });
+    await nbd.flush();
+  };
+}
+
+/** The image `bench` of `startCephImage`. A commit blocks this thread. */
+export function commitsOnImage(conf: string, sizeBytes: number): Commit {
+  const [rados, rbd] = [koffi.load('librados.so.2'), koffi.load('librbd.so.1')];
+  const checked = (library: typeof rbd, prototype: string) => {
+    const call = library.func(prototype);
+    return (...args: unknown[]): void => {
+      const result = Number(call(...args));
+      if (result < 0) throw new Error(`${prototype}: error ${-result}`);
+    };
+  };
+  const [cluster, pool, image] = [[null], [null], [null]];
+  checked(rados, 'int rados_create(_Out_ void **, const char *)')(cluster, 'admin');
+  checked(rados, 'int rados_conf_read_file(void *, const char *)')(cluster[0], conf);
+  checked(rados, 'int rados_connect(void *)')(cluster[0]);
+  const openPool = checked(rados, 'int rados_ioctx_create(void *, const char *, _Out_ void **)');
+  openPool(cluster[0], 'rbd', pool);
+  const open = checked(rbd, 'int rbd_open(void *, const char *, _Out_ void **, const char *)');
+  open(pool[0], 'bench', image, null);
+  const prepare = checked(rbd, 'int rbd_aio_create_completion(void *, void *, _Out_ void **)');
+  const write = checked(rbd, 'int rbd_aio_write(void *, uint64_t, size_t, const void *, void *)');
+  const wait = checked(rbd, 'int rbd_aio_wait_for_complete(void *)');
+  const check = checked(rbd, 'int64_t rbd_aio_get_return_value(void *)');
+  const flush = checked(rbd, 'int rbd_flush(void *)');
+  const release = rbd.func('void rbd_aio_release(void *)');
+  const data = randomFillSync(Buffer.allocUnsafeSlow(blockBytes));
+  return async (writes = writesPerCommit) => {
+    const completions = Array.from({ length: writes }, () => {
+      const completion = [null];
+      prepare(null, null, completion);
+      const offset = randomInt(sizeBytes / blockBytes) * blockBytes;
+      write(image[0], offset, blockBytes, data, completion[0]);
+      return completion[0];
+    });
+    for (const completion of completions) {
+      wait(completion);
+      check(completion);
+      release(completion);
+    }
+    flush(image[0]);
+  };
+}
