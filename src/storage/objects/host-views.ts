@@ -169,7 +169,7 @@ export class HostViews {
       const { id, problem } = device;
       if (id === null || problem !== null || isLeftOut(id, device)) return [];
       const what = { store: id, name: nameOf(device), class: classOf(device), fullAtPercent };
-      const avoided = device.slow === undefined ? {} : { isAvoided: true };
+      const avoided = device.slow === undefined ? {} : { isAvoided: true, isSlow: true };
       return [
         {
           ...what,

@@ -30,6 +30,8 @@ export interface PlacementDevice {
   readonly awaitedBytes?: number;
   /** A placement on it failed recently, so others are preferred to it. */
   readonly isAvoided?: boolean;
+  /** It is avoided because it is much slower than its peers. */
+  readonly isSlow?: boolean;
 }
 
 export type DeviceSpace = Pick<
@@ -38,7 +40,8 @@ export type DeviceSpace = Pick<
 >;
 
 /** A host; the space is that of its main device. */
-export interface PlacementHost extends Omit<PlacementDevice, 'class' | 'name' | 'isAvoided'> {
+export interface PlacementHost
+  extends Omit<PlacementDevice, 'class' | 'name' | 'isAvoided' | 'isSlow'> {
   readonly host: HostId;
   /** `witness` hosts vote and hold no data. */
   readonly kind: HostKind;

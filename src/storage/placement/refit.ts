@@ -14,6 +14,7 @@ import {
 } from '../../model/record.ts';
 import { isScratch, objectDisks, specOf } from '../../model/vm/vm.ts';
 import {
+  availableBytesOn,
   type DeviceSpace,
   fillableBytes,
   nearlyAll,
@@ -21,7 +22,7 @@ import {
   type PlacementHost,
   type ReplicaShape,
 } from './offers.ts';
-import { placeObject } from './placement.ts';
+import { hasGoodSpace, placeObject } from './placement.ts';
 import { fillableOn, stripesFor } from './stripes.ts';
 
 /** The space of a component's device; null: it is unknown. */
@@ -99,15 +100,41 @@ export function isWider({ blueprint }: DiskRecord, refit: Refit, presentBytes: n
   return refit.stripes > stripeCount(blueprint) && holdsAsMuch;
 }
 
+/** Whether a replica is on a full device, and could go nowhere else with its present stripes and this much data. */
+export function isCramped(
+  record: DiskRecord,
+  hosts: readonly PlacementHost[],
+  spaceOf: SpaceOf,
+  dataBytes: number,
+): boolean {
+  const { blueprint, policy, sizeBytes } = record;
+  const stripes = stripeCount(blueprint);
+  const shape = { ...policy, stripes, mayOvercommit: true, isCopy: true, dataBytes };
+  const canMove = (from: Component) =>
+    hosts.some(
+      (to) =>
+        (to.host === from.host || !isOn(record, to.host)) && hasGoodSpace(to, shape, sizeBytes),
+    );
+  return onFullDevices(blueprint, spaceOf).some((component) => !canMove(component));
+}
+
+export function onFullDevices(blueprint: Blueprint, spaceOf: SpaceOf): Component[] {
+  return components(blueprint).filter((component) => {
+    const space = spaceOf(component);
+    return space !== null && availableBytesOn(space) <= 0;
+  });
+}
+
 function layoutOn(
   record: DiskRecord,
   hosts: readonly PlacementHost[],
   needs: Partial<ReplicaShape>,
 ): Refit | null {
   const { policy, sizeBytes } = record;
+  // Repair would move the replica off a slow device again.
   const sound = hosts.map((host) => ({
     ...host,
-    ...(host.devices && { devices: host.devices.filter(({ isAvoided }) => isAvoided !== true) }),
+    ...(host.devices && { devices: host.devices.filter(({ isSlow }) => isSlow !== true) }),
   }));
   const shape = { ...policy, mayOvercommit: true, isCopy: true, ...needs };
   const stripes = stripesFor(shape, sizeBytes, sound);

@@ -100,9 +100,11 @@ export function planRepair(
   ) {
     steps.push({ kind: 'changeVoters' });
   }
-  if (steps.length === 0 && record.kind === 'disk' && isOpenHere(view, record, vm)) {
+  // A refit also replaces a replica that has filled its device.
+  const isFree = steps.every(({ kind }) => kind === 'rebuild');
+  if (isFree && record.kind === 'disk' && isOpenHere(view, record, vm)) {
     const action = { kind: 'refit' } as const;
-    if (view.refits.isWanted(record)) steps.push({ kind: 'changeLayout', disk: record, action });
+    if (view.refits.isWanted(record)) steps.unshift({ kind: 'changeLayout', disk: record, action });
   }
   return steps;
 }

@@ -2,23 +2,25 @@
 // it last, and a disk for which there is no better layout is repaired and moved like any other.
 
 import type { ObjectId } from '../../model/ids.ts';
-import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
+import { type Component, components, type DiskRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
-import { availableBytesOn, type PlacementHost } from '../placement/offers.ts';
+import { devicesAt, type PlacementHost } from '../placement/offers.ts';
 import {
   bestLayout,
   fillableOf,
   guestDiskOf,
   hostsForRefit,
+  isCramped,
   isGain,
   isWider,
+  onFullDevices,
   type Refit,
   type SpaceOf,
 } from '../placement/refit.ts';
+import { hasPolicyLayout } from './layout-step.ts';
 import type { Relocations } from './relocation/relocations.ts';
-import { isSettled } from './relocation/rules.ts';
 
 /** A disk for which no layout was found is not considered again for this long, unless it grows. */
 const restMs = 30_000;
@@ -57,49 +59,52 @@ export class Refits {
     return this.isOutgrown(record) && this.plan(record) !== null;
   }
 
-  /** Whether the data of an open disk is to be measured for `plan`: it is due, or one of its devices is full. */
+  /** Whether the data of an open disk is to be measured for `plan`. */
   isWanted(record: DiskRecord): boolean {
     const { spaceOf } = this.#options;
     if (record.blueprint.thick === true) return false;
-    const isOnFull = components(record.blueprint).some((one) => {
-      const space = spaceOf(one);
-      return space !== null && availableBytesOn(space) <= 0;
-    });
-    return isOnFull ? this.#ownerIfReady(record) !== null : this.isDue(record);
+    if (onFullDevices(record.blueprint, spaceOf).length === 0) return this.isDue(record);
+    const hosts = this.#hostsFor(record);
+    if (hosts === null) return false;
+    const hasChoice = hosts.some((host) => devicesAt(host).length > 1);
+    if (hasChoice && isCramped(record, hosts, spaceOf, record.sizeBytes)) return true;
+    return this.plan(record) !== null;
   }
 
   /** The layout to copy the disk to; null if none is worth it now. */
   plan(record: DiskRecord, dataBytes = 0): Refit | null {
-    const { clock, placementHosts, spaceOf } = this.#options;
-    const vm = this.#ownerIfReady(record);
-    if (vm === null) return null;
+    const { clock, spaceOf } = this.#options;
+    const hosts = this.#hostsFor(record);
+    if (hosts === null) return null;
     const { id, sizeBytes } = record;
-    const hosts = hostsForRefit(record, vm, placementHosts());
     const presentBytes = Math.min(sizeBytes, fillableOf(record.blueprint, spaceOf));
-    const needed = (refit: Refit | null): refit is Refit =>
-      refit !== null &&
-      (isGain(record, refit, presentBytes) ||
-        (dataBytes > 0 && isWider(record, refit, presentBytes)));
-    for (const bytes of new Set([Math.min(sizeBytes, dataBytes * headroom), dataBytes])) {
-      const refit = bestLayout(record, hosts, { dataBytes: bytes });
-      if (needed(refit)) return refit;
-      if (refit !== null) break;
+    const roomyBytes = Math.min(sizeBytes, dataBytes * headroom);
+    const refit =
+      bestLayout(record, hosts, { dataBytes: roomyBytes }) ??
+      bestLayout(record, hosts, { dataBytes });
+    if (refit !== null && isGain(record, refit, presentBytes)) return refit;
+    if (refit !== null && isWider(record, refit, presentBytes)) {
+      if (isCramped(record, hosts, spaceOf, roomyBytes)) return refit;
     }
     this.#resting.set(id, { untilMs: clock.now() + restMs, sizeBytes });
     return null;
   }
 
-  /** The disk's VM; null unless a guest may write to the disk, and all of its replicas are in sync and stay. */
-  #ownerIfReady(record: DiskRecord): NamespaceRecord | null {
+  /** The hosts for a new layout; null unless a guest may write to the disk, and no other repair or move is under way. */
+  #hostsFor(record: DiskRecord): PlacementHost[] | null {
     const { clock, directory, relocations, isStoreReachable, mayAddStripes } = this.#options;
     if (!mayAddStripes()) return null;
     const resting = this.#resting.get(record.id);
     if (resting?.sizeBytes === record.sizeBytes && clock.now() < resting.untilMs) return null;
-    const isWhole =
-      isSettled(record) &&
-      components(record.blueprint).every(({ host, store }) => isStoreReachable(host, store));
+    // A replica on a full device is out of sync, and may fit nowhere else without more stripes.
+    const onFull = onFullDevices(record.blueprint, this.#options.spaceOf);
+    const isUsable = (one: Component) =>
+      isStoreReachable(one.host, one.store) &&
+      (record.inSync.includes(one.id) || onFull.includes(one));
+    const isWhole = hasPolicyLayout(record) && components(record.blueprint).every(isUsable);
     if (!isWhole || relocations.hasLeavingReplica(record)) return null;
     const vm = directory.namespace(record.vm);
-    return vm !== null && guestDiskOf(record, vm) !== null ? vm : null;
+    if (vm === null || guestDiskOf(record, vm) === null) return null;
+    return hostsForRefit(record, vm, this.#options.placementHosts());
   }
 }

@@ -10,6 +10,7 @@ import {
   type NamespaceRecord,
   nextJoined,
   type ObjectRecord,
+  stripeCount,
   type Voter,
   votersOf,
 } from '../../model/record.ts';
@@ -127,7 +128,7 @@ function targetWith(
     () => {
       const target = otherHostFor(needs, view, record, lost, others);
       const host = view.placementHosts().find((one) => one.host === target.host);
-      return host !== undefined && hasGoodSpace(host, needs, lost.sizeBytes) ? target : null;
+      return host !== undefined && takesReplica(host, needs, record) ? target : null;
     },
     ...[...homes].map((home) => on(home, isHealthy)),
     () => otherHostFor(needs, view, record, lost, others),
@@ -170,13 +171,18 @@ function otherHostFor(
     eligible.filter((one) => replicasAtSite(one) === fewest),
     ({ maintenance }) => maintenance === undefined,
   );
-  const good = preferably(atBestSite, (one) => hasGoodSpace(one, needs, lost.sizeBytes));
+  const good = preferably(atBestSite, (one) => takesReplica(one, needs, record));
   const candidates = preferably(good, ({ host }) => !isVoter(record, host));
   if (candidates.length === 0) return placeAnother(hosts, holding, lost.sizeBytes, needs);
   const used = hosts.filter(
     (one) => !candidates.includes(one) && (holding.has(one.host) || isVoter(record, one.host)),
   );
   return placeAnother([...candidates, ...used], new Set(hostsOf(used)), lost.sizeBytes, needs);
+}
+
+/** The other stripes of a replica follow the one that is rebuilt, so the host should have good devices for all of them. */
+function takesReplica(host: PlacementHost, needs: ReplicaShape, record: DiskRecord): boolean {
+  return hasGoodSpace(host, { ...needs, stripes: stripeCount(record.blueprint) }, record.sizeBytes);
 }
 
 /** The hosts that pass the test, or all if none does. */

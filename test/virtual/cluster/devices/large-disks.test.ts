@@ -120,18 +120,6 @@ it('restripes the disk of a stopped VM, and keeps the stripes under a new policy
   expect(object().components.slice(0, 4)).toEqual(components);
 });
 
-it('frees a guest that waits for space on its only device', async () => {
-  const { cluster, run, resize, hasWidth, object } = await site();
-  await run(8);
-  await resize(160);
-  for (const { host, device } of object().components)
-    cluster.machine(host).virtual.device(device ?? '').disk.isFull = true;
-  await hasWidth(2);
-  const writes = cluster.writes('web');
-  await cluster.run(2000);
-  expect(cluster.writes('web')).toBeGreaterThan(writes);
-});
-
 it('stripes the layers of a snapshot', async () => {
   const { cluster, manager, run, done, resize, widths, tooLarge } = await site();
   await run(8);
@@ -187,21 +175,28 @@ it('moves a disk to a larger device of its host instead of striping it', async (
   await cluster.until(() => places().join() === 'big,big', 30_000);
 });
 
-it('stripes a disk on a full device if its data fits on no other', async () => {
+it('frees a guest that waits for space, if its data fits on no single device', async () => {
   const { cluster, run, hasWidth, widths, object } = await site({ devices: drives(5, 32 * MiB) });
   await run(8);
+  const holders = object().components.map(({ host, device }) =>
+    cluster.machine(host).virtual.device(device ?? ''),
+  );
+  const others = cluster.machines.flatMap(({ virtual }) => virtual.devices);
+  const used = others.map(({ disk }) => vi.spyOn(disk, 'usedBytes', 'get'));
   cluster.hideHoles(); // so that all 8 MiB count as data
-  const holds = (host: string, device: string) =>
-    object().components.some((one) => one.host === host && one.device === device);
-  for (const { name, virtual } of cluster.machines) {
-    for (const device of virtual.devices) {
-      const usedBytes = holds(name, device.name) ? 31 * MiB : 24 * MiB;
-      vi.spyOn(device.disk, 'usedBytes', 'get').mockReturnValue(usedBytes);
-    }
-  }
-  await hasWidth(2);
-  await cluster.run(5000);
-  expect(widths()).toEqual([2, 2]);
+  for (const one of used) one.mockReturnValue(31 * MiB);
+  for (const { disk } of holders) disk.isFull = true;
+  cluster.workload.blocks = 1024; // the guest writes where it has not yet
+  await cluster.until(() => object().inSync.length === 1, 30_000);
+  const writes = cluster.writes('web');
+  await cluster.run(3000);
+  expect(cluster.writes('web')).toBe(writes);
+
+  for (const one of used) one.mockReturnValue(24 * MiB);
+  await hasWidth(2, 60_000);
+  await cluster.run(3000);
+  expect([widths(), object().problems]).toEqual([[2, 2], []]);
+  expect(cluster.writes('web')).toBeGreaterThan(writes + 2);
 });
 
 it('keeps the stripes of the policy until an upgrade is finished, and says so', async () => {
