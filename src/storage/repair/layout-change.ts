@@ -17,6 +17,7 @@ import {
 import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Records } from '../directory/records.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
+import { markedInTheWay } from '../disk/retire-steps.ts';
 import { availableBytesOn, devicesAt, shapeOf } from '../placement/offers.ts';
 import {
   blueprint,

@@ -193,7 +193,12 @@ it('frees a guest that waits for space, if its data fits on no single device', a
   expect(cluster.writes('web')).toBe(writes);
 
   for (const one of used) one.mockReturnValue(24 * MiB);
-  await hasWidth(2, 60_000);
+  // The first attempt fails on the devices that the second needs.
+  await cluster.until(() => object().next.length > 0, 60_000, 5);
+  for (const { disk } of others) disk.isFull = true;
+  await cluster.until(() => object().next.length === 0, 10_000);
+  for (const device of others) device.disk.isFull = holders.includes(device);
+  await hasWidth(2, 120_000);
   await cluster.run(3000);
   expect([widths(), object().problems]).toEqual([[2, 2], []]);
   expect(cluster.writes('web')).toBeGreaterThan(writes + 2);
