@@ -99,6 +99,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PATCH /v1/cluster/admission': { hostFailures: 1, action: 'refuse' },
   'POST /v1/cluster/balance/moves': { vm: 'web', to: 'h2' },
   'PUT /v1/ha/timing': { profile: 'fast' },
+  'PUT /v1/cluster/repair/partial-replicas': { enabled: true },
   'PATCH /v1/cluster/repair': { priority: 'high' },
   'PUT /v1/cluster/encryption': { required: true },
   'PUT /v1/ha/grace': { graceMs: 90_000 },

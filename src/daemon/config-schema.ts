@@ -59,6 +59,8 @@ const timingMeanings: Readonly<Record<TimingName, string>> = {
     'After a host or device has been away this long, its replicas and votes are rebuilt elsewhere. A dead drive does not wait for it.',
   retreatDelay:
     'After a host has been away this long, its votes retreat to the hosts that are left.',
+  partialDelay:
+    'After a replica has been away this long, a partial replica takes the writes that would otherwise have a single copy.',
   repairInterval: 'Interval between checks for objects that need repair.',
   slowDeviceAfter:
     'A device that is much slower than its peers for this long is reported and avoided. After five times as long its replicas move.',

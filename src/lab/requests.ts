@@ -49,6 +49,10 @@ export function requestsTo(client: ApiClient): Requests {
         setAutomatic: (vms) => client.call('PUT /v1/cluster/balance/auto', { body: { vms } }),
       },
     },
+    repairs: {
+      setPartialReplicas: (enabled) =>
+        client.call('PUT /v1/cluster/repair/partial-replicas', { body: { enabled } }),
+    },
     shutdown: { cluster: () => client.call('POST /v1/cluster/shutdown') },
   };
 }

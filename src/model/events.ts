@@ -154,6 +154,11 @@ export const eventTypes = {
   'storage.copyLost': 'A replica left the in-sync set.',
   'storage.replicaReinstated':
     'A disk without a usable in-sync replica continues from one that has missed no write.',
+  'storage.partialAdded': 'A partial replica keeps a second copy of what an absent replica misses.',
+  'storage.partialMerged':
+    'A disk without an in-sync replica continues from an absent one and a partial one.',
+  'storage.partialRefused': 'An absent replica has returned, but does not fit its partial replica.',
+  'storage.partialRemoved': 'A partial replica is no longer needed, or has failed.',
   'storage.retiredGivenUp': 'A device that ran out of space has deleted a retired replica.',
   'storage.copyRemoved': 'A replica was removed from a disk.',
   'storage.copyRestored': 'A replica is in sync again.',

@@ -29,6 +29,8 @@ export const timings = {
   repairDelayMs: 3_600_000,
   /** The votes of a host that is away for this long retreat to the hosts that are left. */
   retreatDelayMs: 30_000,
+  /** A replica that is away for this long gets a partial replica. What the guest writes meanwhile is copied in whole pieces. */
+  partialDelayMs: 15_000,
   /** Time between two checks for what needs repair. */
   repairIntervalMs: 2000,
   /** A device that is much slower than its peers for this long is reported. After five times as long its replicas move. */

@@ -137,6 +137,7 @@ export const features = {
   automaticStripes: { level: 6, subject: 'Giving a disk more stripes than its policy has' },
   voteRetreat: { level: 6, subject: 'The retreat of votes' },
   spaceBalancing: { level: 6, subject: 'Balancing disks by their used space' },
+  partialReplicas: { level: 6, subject: 'A second copy of new writes while a replica is away' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
 } as const;
 

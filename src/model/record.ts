@@ -289,6 +289,11 @@ export function namedComponents(record: DiskRecord): Component[] {
   return [...allComponents(record), ...(record.retired ?? []), ...(record.partials ?? [])];
 }
 
+export function withPartials(record: DiskRecord, partials: readonly PartialReplica[]): DiskRecord {
+  const { partials: _, ...rest } = record;
+  return partials.length === 0 ? rest : { ...rest, partials };
+}
+
 /** The stripe's complete partial replica and its base, which together can replace the in-sync replicas. Null: it has none. */
 export function mergeablePair(
   record: DiskRecord,

@@ -166,6 +166,13 @@ export type Point =
   | { readonly at: 'voters.changed'; readonly object: ObjectId }
   /** The record names a new component in place of one that is gone; the new one is still empty. */
   | { readonly at: 'copy.replaced'; readonly object: ObjectId; readonly component: ComponentId }
+  /** `partial.filled`: a partial replica is about to be called complete. `partial.merging`: its base is about to get its
+   * content. `partial.merged`: the record has the base in sync. */
+  | {
+      readonly at: 'partial.filled' | 'partial.merging' | 'partial.merged';
+      readonly object: ObjectId;
+      readonly component: ComponentId;
+    }
   /** `mirror.added`: the record names a mirror that holds nothing yet. `mirror.removed`: the record no longer names a
    * mirror whose files still exist. */
   | {

@@ -72,6 +72,8 @@ export interface ScenarioCluster {
   readonly voteRetreat?: false;
   /** Admission control. It begins at time 0, so the VMs that run then may break the reserve. */
   readonly admission?: Reserve;
+  /** Disks get no partial replicas. */
+  readonly partialReplicas?: false;
 }
 
 /** What `backend: ceph` adds. The simulator's model and the lab's real cluster have this same shape.

@@ -190,6 +190,7 @@ export function readCluster(place: Place | null): {
     secondPath: optional(boolean, false),
     keepers: optional(boolean, false),
     voteRetreat: optional(boolean, true),
+    partialReplicas: optional(boolean, true),
     master: orNull((inner) => names.fullHost(inner)),
     admission: orNull(reserve),
     pools: orNull(table(poolName, oneOf(...poolKinds))),
@@ -198,7 +199,17 @@ export function readCluster(place: Place | null): {
   const known = { names, hasCeph: read.backend === 'ceph' };
   const whole = complete(read, shape);
   if (whole === undefined) return { cluster: undefined, ...known };
-  const { balance, secondPath, keepers, voteRetreat, admission, master, pools, ...rest } = whole;
+  const {
+    balance,
+    secondPath,
+    keepers,
+    voteRetreat,
+    partialReplicas,
+    admission,
+    master,
+    pools,
+    ...rest
+  } = whole;
   if (admission !== null && admission.hostFailures >= rest.hosts.length) {
     place?.child('admission').report(`needs at least ${admission.hostFailures + 1} hosts`);
   }
@@ -208,6 +219,7 @@ export function readCluster(place: Place | null): {
     ...(secondPath && { secondPath }),
     ...(keepers && { keepers }),
     ...(!voteRetreat && { voteRetreat }),
+    ...(!partialReplicas && { partialReplicas }),
     ...present({ admission, master, pools }),
   };
   return { cluster, ...known };

@@ -71,8 +71,18 @@ export function writeScenario(scenario: Scenario, comment: readonly string[] = [
 // --- cluster -------------------------------------------------------------------------------------
 
 function writeCluster(cluster: ScenarioCluster): Plain {
-  const { hosts, options, drift, loss, balance, secondPath, keepers, voteRetreat, ...rest } =
-    cluster;
+  const {
+    hosts,
+    options,
+    drift,
+    loss,
+    balance,
+    secondPath,
+    keepers,
+    voteRetreat,
+    partialReplicas,
+    ...rest
+  } = cluster;
   return present({
     hosts: same(hosts, numberedHosts(hosts.length)) ? hosts.length : hosts.map(writeHost),
     ...changes(rest, defaultCluster),
@@ -80,6 +90,7 @@ function writeCluster(cluster: ScenarioCluster): Plain {
     secondPath: secondPath && 'on',
     keepers: keepers && 'on',
     voteRetreat: voteRetreat === false ? 'off' : undefined,
+    partialReplicas: partialReplicas === false ? 'off' : undefined,
     options: unlessEmpty(
       Object.fromEntries(
         Object.entries(options).map(([name, ms]) => [optionKey(name), timeText(ms)]),

@@ -273,6 +273,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       parts.audits.start();
       parts.retirement.start();
       parts.retreats.job.start();
+      parts.partialRepair.job.start();
       parts.relocation.balancer.start();
       parts.resyncReports.start();
     },

@@ -50,6 +50,12 @@ export async function startHoldfastStore(
       // Only a write drops the replica from the in-sync set.
       await runFio({ fio: fioOnSocket(served.socket) }, smallWrites, ['--number_ios=1']);
     },
+    ...(program === undefined && {
+      async untilCovered() {
+        const isCovered = async () => (await disk()).partials?.[0]?.state === 'active';
+        await waitFor('the disk has a partial replica', isCovered, null, 500);
+      },
+    }),
     wipe: () => rm(path.join(folder, away, 'data/store'), { recursive: true }),
     comeBack: () => daemons.startHost(away),
     hasResyncBegun: () => disk().then((now) => now.resync !== null || isWhole(now)),

@@ -16,6 +16,8 @@ export interface Store {
 export interface ReplicatedStore extends Store {
   /** Stops the second replica's process. Resolves when writes no longer wait for it. */
   leave(): Promise<void>;
+  /** Resolves when new writes have a second copy again, in a partial replica. Ceph has none. */
+  untilCovered?(): Promise<void>;
   /** Deletes the data of the replica that has left. */
   wipe(): Promise<void>;
   /** Starts that process again. */

@@ -29,8 +29,14 @@ export async function benchThin(): Promise<void> {
 /** Leaves the disks degraded, so it is the last part that uses them. */
 export async function benchDegraded(): Promise<void> {
   const stores = await replicatedStores('full');
-  await Promise.all(stores.map((store) => store.leave()));
-  const beside = await compare(`${writes}, on ${fullDisk} with a replica away`, stores);
+  const ours = stores.filter(({ name }) => name === mirrored);
+  const healthy = `${writes}, on ${fullDisk} before a replica leaves`;
+  const degraded = `${writes}, on ${fullDisk} with a replica away`;
+  await compare(healthy, ours);
+  await Promise.all(stores.map((store) => store.leave().then(() => store.untilCovered?.())));
+  const beside = await compare(degraded, stores);
+  const ratiosOf = (name: string) => divided(figuresOf(degraded, name), figuresOf(healthy, name));
+  addRatio(degraded, 'the healthy disk', mirrored, ratiosOf, atLeast(0.8));
   addRatio(...beside(ceph, 'Ceph RBD with an OSD down'));
 }
 

@@ -19,12 +19,25 @@ export function addRepair(cluster: Command, session: Session): void {
         'how much of busy devices and links a repair gets',
       ).choices(repairPriorities),
     )
+    .addOption(
+      new Option(
+        '--partial-replicas <state>',
+        'whether new writes get a second copy while a replica is away',
+      )
+        .choices(['on', 'off'] as const)
+        .conflicts('priority'),
+    )
     .note(
       'The priority also applies to running repairs. Moves of replicas always give way to guests.',
     )
     .examples('holdfast cluster repair', 'holdfast cluster repair --priority high')
-    .action(async ({ priority }) => {
+    .action(async ({ priority, partialReplicas }) => {
       const { io } = session;
+      if (partialReplicas !== undefined) {
+        const body = { enabled: partialReplicas === 'on' };
+        const change = await session.call('PUT /v1/cluster/repair/partial-replicas', { body });
+        return session.print(change, () => statusText(io, change) + pendingText(io, change));
+      }
       if (priority === undefined) {
         const status = await session.call('GET /v1/cluster/repair');
         return session.print(status, () => statusText(io, status));
@@ -38,6 +51,7 @@ function statusText(io: Io, status: RepairReply): string {
   const { priority, lastCopies, waits } = status;
   const summary = pairs(io, [
     ['Priority', `${priority}: ${repairSharesText(status)}`],
+    ['Partial replicas', status.partialReplicas ? null : 'off'],
     ['Repair', repairText(status)],
     ['Last copies', lastCopies === 0 ? null : String(lastCopies)],
   ]);

@@ -67,11 +67,20 @@ export function objectText(io: Io, object: ObjectReply): string {
     branches: [
       ...mirrors,
       ...(object.next.length === 0 ? [] : [next]),
+      ...partialBranch(io, object),
       ...retiredBranch(object),
       voters,
     ],
   };
   return `${overview}\n${treeText(root)}`;
+}
+
+function partialBranch(io: Io, { partials }: ObjectReply): Branch[] {
+  if (partials === undefined) return [];
+  const branches = partials.map((one) => ({
+    text: `${one.component} on ${one.host}${deviceText(one)}, for ${one.baseHost}: ${colored(io, one.state)}`,
+  }));
+  return [{ text: 'partial replicas', branches }];
 }
 
 function retiredBranch({ retired }: ObjectReply): Branch[] {
@@ -136,12 +145,15 @@ function mirrorsOf(components: readonly Part[]): [number, Part[]][] {
   return [...mirrors];
 }
 
-export function replicas(object: Pick<ObjectReply, 'kind' | 'components' | 'policy'>): string {
+export function replicas(
+  object: Pick<ObjectReply, 'kind' | 'components' | 'policy' | 'partials'>,
+): string {
   if (object.kind === 'namespace') return '-';
   const whole = mirrorsOf(object.components).filter(([, parts]) =>
     parts.every((part) => part.state === 'active'),
   );
-  return `${whole.length} of ${replicaCount(object.policy)}`;
+  const hasPartial = object.partials?.some(({ state }) => state === 'active') === true;
+  return `${whole.length} of ${replicaCount(object.policy)}${hasPartial ? ' + partial' : ''}`;
 }
 
 function stateText(io: Io, { accessible, problems, unreadableBytes }: ObjectReply): string {

@@ -17,6 +17,7 @@ const publicSettings = new Set([
   'balancing',
   'migrationLimits',
   'repairPriority',
+  'partialReplicas',
   'migrationRate',
   'shutdown',
   'update',

@@ -1,4 +1,5 @@
-// `holdfast cluster repair`: sums up the repairs of all disks, and reads and writes the setting `repairPriority`.
+// `holdfast cluster repair`: sums up the repairs of all disks, and reads and writes the settings `repairPriority` and
+// `partialReplicas`.
 
 import { action, advise } from '../../model/facts/action.ts';
 import { anyVm } from '../../model/facts/subject.ts';
@@ -11,7 +12,7 @@ import {
   repairPriorityOf,
   repairShares,
 } from '../../model/settings/repair-priority.ts';
-import type { SettingWrite } from '../../model/settings/settings.ts';
+import { hasPartialReplicas, type SettingWrite } from '../../model/settings/settings.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { awaitedByRepair } from '../../model/text/repair-text.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
@@ -33,13 +34,21 @@ export class Repairs {
   }
 
   async status(): Promise<RepairReply> {
-    const { storage, settings, clock } = this.#context;
+    const { storage, settings, clock, upgrade } = this.#context;
     const priority = repairPriorityOf(settings);
     return {
       priority,
+      partialReplicas: upgrade.has('partialReplicas') && hasPartialReplicas(settings),
       ...repairShares[priority],
       ...outlookOf(await inSlices(clock, storage.repairs())),
     };
+  }
+
+  async setPartialReplicas(isOn: boolean): Promise<RepairReply & SettingWrite> {
+    const { settings, upgrade } = this.#context;
+    upgrade.require('partialReplicas');
+    const written = await settings.change('partialReplicas', () => ({ isOn }));
+    return { ...(await this.status()), ...written };
   }
 
   async setPriority(

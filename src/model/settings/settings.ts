@@ -48,6 +48,8 @@ export interface SettingValues {
   readonly voteRetreat: { readonly isOn: boolean };
   /** Not set: `normal`. */
   readonly repairPriority: { readonly name: string };
+  /** New writes get a second copy while a replica is away. Not set: they do. */
+  readonly partialReplicas: { readonly isOn: boolean };
   /** Storage traffic takes the HA network when its own path fails. Not set: it does not. */
   readonly secondPath: { readonly isOn: boolean };
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
@@ -299,6 +301,10 @@ export function hasVoteRetreat(settings: Pick<ClusterSettings, 'get'> | undefine
 
 export function requiresEncryption(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {
   return settings?.get('encryptedDevices')?.isRequired === true;
+}
+
+export function hasPartialReplicas(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {
+  return settings?.get('partialReplicas')?.isOn !== false;
 }
 
 export type Reserve = SettingValues['admission'];

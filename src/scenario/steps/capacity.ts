@@ -32,10 +32,11 @@ export const capacitySteps = {
 /** Gives a cluster the settings that it has at time 0. */
 export async function applySettings(
   cluster: ScenarioCluster,
-  { capacity, ha }: Requests,
+  { capacity, ha, repairs }: Requests,
 ): Promise<void> {
   if (cluster.secondPath === true) await ha.setSecondPath(true);
   if (cluster.voteRetreat === false) await ha.setVoteRetreat(false);
   if (cluster.balance === true) await capacity.balancing.setAutomatic(true);
+  if (cluster.partialReplicas === false) await repairs.setPartialReplicas(false);
   if (cluster.admission !== undefined) await capacity.admission.set(cluster.admission);
 }

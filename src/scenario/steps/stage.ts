@@ -190,5 +190,6 @@ export interface Requests {
     readonly admission: { set(change: Partial<Reserve>): Promise<{ problem: string | null }> };
     readonly balancing: { setAutomatic(isOn: boolean): Promise<unknown> };
   };
+  readonly repairs: { setPartialReplicas(isOn: boolean): Promise<unknown> };
   readonly shutdown: { cluster(): Promise<{ vms: readonly { name: string }[] }> };
 }

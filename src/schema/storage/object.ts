@@ -67,6 +67,19 @@ export const ObjectViewSchema = closed({
       },
     ),
   ),
+  partials: Type.Optional(
+    objects('Partial replicas, which hold only what an absent replica misses.', {
+      component: ComponentSchema.properties.component,
+      host: ComponentSchema.properties.host,
+      stripe: integer('Index of its stripe.'),
+      device: ComponentSchema.properties.device,
+      baseHost: text('Host of the replica whose missed writes it holds.'),
+      state: field(
+        Type.Enum(['active', 'incomplete', 'absent', 'degraded']),
+        'Only an `active` one is reachable and has all of them.',
+      ),
+    }),
+  ),
   voters: texts('Hosts that vote on its record.'),
   nextVoters: texts('The new voters while they are being changed.'),
   homeVoters: Type.Optional(

@@ -4,6 +4,7 @@ import { Type } from 'typebox';
 import { repairWaitReasons } from '../../model/redundancy.ts';
 import { repairPriorities } from '../../model/settings/repair-priority.ts';
 import {
+  boolean,
   closed,
   field,
   type Infer,
@@ -38,14 +39,20 @@ const priority = field(
   'How much of busy devices and links a repair gets.',
 );
 
+const partialReplicas = boolean(
+  'Whether new writes get a second copy while a replica is away or about to stop.',
+);
+
 const status = {
   priority,
+  partialReplicas,
   lastCopyPercent: integer('The share of a repair whose disk has one replica left.'),
   degradedPercent: integer('The share of other repairs.'),
   ...RepairOutlookSchema.properties,
 };
 
 export const RepairRequestSchema = closed({ priority });
+export const PartialReplicasRequestSchema = closed({ enabled: partialReplicas });
 export const RepairStatusSchema = closed(status);
 export const RepairChangeSchema = closed({ ...status, ...written });
 export type RepairReply = Infer<typeof RepairStatusSchema>;

@@ -33,7 +33,8 @@ export class Ledger {
     this.#newest.set(id, { ballot, record });
     if (record.kind === 'namespace') this.#namespaces.set(record.vm, id);
     if (record.kind === 'disk') {
-      for (const one of allComponents(record)) this.#components.set(one.id, id);
+      for (const one of [...allComponents(record), ...(record.partials ?? [])])
+        this.#components.set(one.id, id);
     }
     const old = before?.record ?? null;
     if (record.kind === 'tombstone' && old !== null) this.#bury(old);

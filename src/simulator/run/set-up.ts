@@ -160,8 +160,11 @@ function* configure(world: World, { cluster }: Scenario): Script<void> {
   const manager = world.manager(null);
   if (
     manager === null ||
-    (cluster.balance ?? cluster.admission ?? cluster.voteRetreat ?? cluster.secondPath) ===
-      undefined
+    (cluster.balance ??
+      cluster.admission ??
+      cluster.voteRetreat ??
+      cluster.partialReplicas ??
+      cluster.secondPath) === undefined
   )
     return;
   yield* fulfilled(world.time, applySettings(cluster, manager), callWithinMs);

@@ -44,6 +44,13 @@ export interface RetiredView extends Omit<ComponentView, 'mirror' | 'state'> {
   readonly reachable: boolean;
 }
 
+export interface PartialView extends Omit<ComponentView, 'mirror' | 'state'> {
+  /** The host of the replica whose missed writes it holds. */
+  readonly baseHost: HostId;
+  /** Only an `active` one is reachable and has all of them. */
+  readonly state: 'active' | 'incomplete' | 'absent' | 'degraded';
+}
+
 export interface ObjectView {
   readonly object: ObjectId;
   readonly vm: VmId;
@@ -57,6 +64,8 @@ export interface ObjectView {
   readonly next: readonly ComponentView[];
   /** Replaced components that are still kept; absent: there are none. */
   readonly retired?: readonly RetiredView[];
+  /** Absent: there are none. */
+  readonly partials?: readonly PartialView[];
   readonly voters: readonly HostId[];
   /** Voters that are replacing `voters`; meanwhile, decisions need majorities of both groups. Otherwise empty. */
   readonly nextVoters: readonly HostId[];

@@ -18,15 +18,21 @@ export function nameSuffix({ epoch, open }: Fence, count: number): string {
   return `e${epoch}o${open}n${count}`;
 }
 
+/** Partial replicas are created beside a writer's other components, so their counts prove nothing. */
+export function partialSuffix(suffix: string): string {
+  return `${suffix}p`;
+}
+
 /**
- * The fence of the open that created the component, and its sequence number there. Null: it was created with the disk.
+ * The fence of the open that created the component, and its sequence number there. That of a partial replica is NaN, and so
+ * neither before nor after any other. Null: it was created with the disk.
  */
 function origin(component: ComponentId): { readonly by: Fence; readonly count: number } | null {
-  const [, epoch, open, count] = /\.e(\d+)o(\d+)n(\d+)$/.exec(component) ?? [];
+  const [, epoch, open, count, partial] = /\.e(\d+)o(\d+)n(\d+)(p?)$/.exec(component) ?? [];
   if (epoch === undefined) return null;
   return {
     by: { epoch: Number(epoch) as Fence['epoch'], open: Number(open) },
-    count: Number(count),
+    count: partial === '' ? Number(count) : Number.NaN,
   };
 }
 

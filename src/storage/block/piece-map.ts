@@ -135,6 +135,6 @@ export function joined(parts: readonly Range[]): Range[] {
   return ranges;
 }
 
-function pieceBytes(): number {
+export function pieceBytes(): number {
   return Math.max(limits.blockBytes, limits.regionBytes / 16);
 }

@@ -1,5 +1,5 @@
 // Which objects and VMs this host can use now. An object needs a reachable majority of its voters, and a reachable
-// in-sync replica of every stripe. The answer comes from the directory and the heartbeats, so it is advisory: the
+// in-sync replica of every stripe, or else its partial replica and the base of that. The answer comes from the directory and the heartbeats, so it is advisory: the
 // registers and the components decide. accessible-vms.ts indexes the same answer for all VMs.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
@@ -9,6 +9,7 @@ import {
   groupsOf,
   isQuorum,
   majority,
+  mergeablePair,
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
@@ -42,9 +43,14 @@ function isAccessible(record: ObjectRecord, reachable: StoreReachable): boolean 
         reachable(component.host, component.store)
       );
     });
-    if (!hasReplica) return false;
+    if (!hasReplica && !isMergeable(record, stripe, reachable)) return false;
   }
   return true;
+}
+
+/** Whether an opening can complete an absent replica from a partial one. */
+function isMergeable(record: DiskRecord, stripe: number, reachable: StoreReachable): boolean {
+  return mergeablePair(record, stripe)?.every(({ host, store }) => reachable(host, store)) === true;
 }
 
 function explain(record: ObjectRecord, reachable: StoreReachable): Accessibility {
@@ -73,12 +79,18 @@ function everyStripe(record: DiskRecord, reachable: StoreReachable): Accessibili
       .flatMap((mirror) => mirror.stripes[stripe] ?? [])
       .filter((component) => inSync.has(component.id));
     if (replicas.some((component) => reachable(component.host, component.store))) continue;
+    if (isMergeable(record, stripe, reachable)) continue;
     const hosts = replicas.map((component) => component.host);
+    const [partial, base] = mergeablePair(record, stripe) ?? [];
+    const orElse =
+      partial && base
+        ? `, and the one on ${base.host} would do together with the partial replica on ${partial.host}`
+        : '';
     return {
       accessible: false,
       object: record.id,
       hosts,
-      text: `disk object ${record.name} has no reachable in-sync replica; its in-sync replicas are on ${hosts.join(', ')}`,
+      text: `disk object ${record.name} has no reachable in-sync replica; its in-sync replicas are on ${hosts.join(', ')}${orElse}`,
     };
   }
   return accessible;

@@ -16,6 +16,7 @@ import {
   type DiskRecord,
   groupsOf,
   majority,
+  mergeablePair,
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
@@ -165,7 +166,11 @@ export class AccessibleVms {
         continue;
       }
       addVoters(disk);
-      for (const replicas of replicasInSync(disk)) add(replicas, 1);
+      for (const [stripe, replicas] of replicasInSync(disk).entries()) {
+        // An in-sync replica or both of the pair is the same as: one of those or the first, and one of those or the second.
+        const pair = mergeablePair(disk, stripe);
+        for (const some of pair?.map((one) => [...replicas, one]) ?? [replicas]) add(some, 1);
+      }
     }
     return found;
   }
@@ -277,6 +282,8 @@ function needsTheSame(a: ObjectRecord, b: ObjectRecord): boolean {
     return sameJson(a.disks, b.disks) && sameJson(a.optional, b.optional);
   }
   if (a.kind !== 'disk' || b.kind !== 'disk') return a.kind === b.kind;
+  if (!sameJson(a.partials as never, b.partials as never)) return false;
+  if (a.partials !== undefined && !sameJson(a.retired as never, b.retired as never)) return false;
   return sameJson(a.inSync, b.inSync) && sameJson(a.blueprint as never, b.blueprint as never);
 }
 

@@ -42,6 +42,9 @@ export class DiskState {
   readonly additions = new WeakMap<Replica, number>();
   /** The replicas that this writer has created, each with the time at which it was complete. Null: it is not yet. */
   readonly filledAtMs = new WeakMap<Replica, number | null>();
+  /** The absent replicas that were equal to the others when this writer evicted them, each with its durable version. */
+  readonly leftWhole = new WeakMap<Replica, number>();
+  onRecord: (record: DiskRecord) => void = () => {};
   /** A retired replica is tracked, so no write-intent mark is cleared. */
   keepsMarks = false;
   readonly load: GuestLoad;
@@ -76,8 +79,10 @@ export class DiskState {
   }
 
   /** Call this with each record that the writer has committed. */
-  noteRecord({ retired = [] }: DiskRecord): void {
+  noteRecord(record: DiskRecord): void {
+    const { retired = [] } = record;
     this.keepsMarks = retired.some(({ isTracked }) => isTracked);
+    this.onRecord(record);
   }
 
   /** Mirrors beyond those of the policy belong to a move that an earlier writer has begun. */
@@ -107,6 +112,10 @@ export class DiskState {
     replica.isSuspect = true;
     if (replica.state !== 'absent') failingReplicas.forget(id);
     failingReplicas.note(id, 'damaged');
+  }
+
+  inaccessible(why: string): HoldfastError {
+    return new HoldfastError('inaccessible', `${this.options.name}: ${why}`);
   }
 
   conflict(why: string): HoldfastError {

@@ -5,17 +5,23 @@
 // The record changes only through the object's register, under the fence. Before a write is acknowledged without a
 // replica, that replica has left the record's in-sync set.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
-import type { Blueprint, Component, Fence } from '../../model/record.ts';
+import type {
+  Blueprint,
+  Component,
+  DiskRecord,
+  Fence,
+  PartialReplica,
+} from '../../model/record.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import { sumProgress } from '../api/progress.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { isDamage } from '../block/messages.ts';
 import { nameSuffix } from '../block/orphans.ts';
-import { openReplicas } from '../mirror/open-replicas.ts';
+import { type OpenedReplicas, openReplicas } from '../mirror/open-replicas.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { mayBeInSet } from '../mirror/replica-states.ts';
@@ -34,6 +40,7 @@ import type {
   ReplicaMove,
   RetiredReview,
 } from './open-disk.ts';
+import { Partials } from './partial/partials.ts';
 import { Quiesce } from './quiesce.ts';
 import { RecordChanges } from './record-changes.ts';
 import { opened } from './record-steps.ts';
@@ -52,12 +59,13 @@ type Submit = (landed: Landed) => void;
 export async function openDisk(options: DiskOptions): Promise<OpenDisk> {
   const disk = new Disk(options);
   try {
-    await disk.open();
+    if ((await disk.open()) !== 'merged') return disk;
   } catch (error) {
     disk.abandon();
     throw error;
   }
-  return disk;
+  disk.abandon();
+  return openDisk(options);
 }
 
 class Disk implements OpenDisk {
@@ -71,6 +79,7 @@ class Disk implements OpenDisk {
   private readonly restriping: Restriping;
   private readonly quiesce: Quiesce;
   private readonly audits: DiskAudit;
+  private readonly partials: Partials;
   private namesIssued = 0;
   /**
    * Keeps writes that the device of the last replica refused, and later writes that overlap them, in order of arrival.
@@ -92,15 +101,21 @@ class Disk implements OpenDisk {
       absent: schedulePoll,
     });
     changes.onFree = () => this.inSync.removeFailing();
-    this.resyncer = new Resyncer(state, this.inSync);
+    this.resyncer = new Resyncer(state, this.inSync, () => this.partials);
     this.builder = new LayoutBuilder(state, this.inSync, schedulePoll);
+    this.partials = new Partials({
+      ...{ state, changes, inSync: this.inSync, builder: this.builder },
+      onFenced: (replica) => this.inSync.onFault(replica, 'fenced', null),
+    });
+    state.onRecord = (record) => this.partials.noteRecord(record);
     this.quiesce = new Quiesce(state);
     this.audits = new DiskAudit(state, changes, this.inSync);
     this.layoutChanges = new LayoutChanges(state, changes, this.inSync, this.builder, schedulePoll);
     this.restriping = new Restriping(state, changes, this.builder, this.quiesce, this.resyncer);
   }
 
-  async open(): Promise<void> {
+  /** `merged`: the record has another in-sync set now, so the disk has to be opened anew. */
+  async open(): Promise<'merged' | void> {
     const { state, object } = this;
     const { epoch, probe, change, guestRuns } = state.options;
     const record = await change(object, (current) => opened(current, epoch));
@@ -116,19 +131,21 @@ class Disk implements OpenDisk {
     state.io = state.layout.io;
     state.noteSurplus(replicaCount(record.policy));
     this.audits.beforeOpening(record);
-    const results = await Promise.all(
-      state.mirrors.map((mirror) => openReplicas(mirror, state.options, state.isProven)),
-    ).catch(async (error: unknown) => {
+    const results = await this.openStripes(record).catch(async (error: unknown) => {
       if (isDamage(error)) await this.audits.onUnopenable(record);
       throw error;
     });
+    if (results === 'merged') return results;
+    if (results === 'lost') return this.inSync.writesLost();
     if (record.upToDate !== undefined) await this.inSync.admitClients();
     await this.inSync.dropFromRecord(results.flatMap(({ unusable }) => unusable));
     const isAnyLost = results.some(({ mayHaveLost }) => mayHaveLost);
     // Must come before the first flush: after a flush the components would not report the loss to the next writer.
     if (isAnyLost && guestRuns) return this.inSync.writesLost();
+    if (record.partials !== undefined) await this.partials.dropUnusable();
     for (const [stripe, result] of results.entries())
       this.resyncer.reconcile(state.mirror(stripe), result);
+    this.partials.begin();
     // The loss is settled, because no guest runs that saw the lost writes. After a flush the components stop reporting
     // it.
     if (isAnyLost) for (const mirror of state.mirrors) mirror.flush(() => {});
@@ -136,6 +153,33 @@ class Disk implements OpenDisk {
     state.unreadable.recheck();
     state.options.budget.guests.disks.add(state.load);
     probe.reached({ at: 'disk.opened', object, epoch });
+  }
+
+  /** A stripe without a usable in-sync replica may have a partial one. See `Partials.mergeBeforeOpening`. */
+  private async openStripes(record: DiskRecord): Promise<OpenedReplicas[] | 'merged' | 'lost'> {
+    const { state, partials } = this;
+    const { mirrors, options, isProven } = state;
+    if (record.partials === undefined)
+      return Promise.all(mirrors.map((mirror) => openReplicas(mirror, options, isProven)));
+    await partials.open(record);
+    const outcomes = await Promise.allSettled(
+      mirrors.map(async (mirror, stripe) => {
+        const opened = await openReplicas(mirror, options, isProven);
+        partials.assertNotNewer(stripe);
+        return opened;
+      }),
+    );
+    const results: OpenedReplicas[] = [];
+    for (const [stripe, outcome] of outcomes.entries()) {
+      if (outcome.status === 'fulfilled') results.push(outcome.value);
+      else if (!isError(outcome.reason, 'inaccessible')) throw outcome.reason;
+      else {
+        const merge = await partials.mergeBeforeOpening(stripe);
+        if (merge === 'impossible') throw outcome.reason;
+        return merge;
+      }
+    }
+    return results;
   }
 
   get fence(): Fence {
@@ -215,9 +259,12 @@ class Disk implements OpenDisk {
       const replica = mirror.replicas.find((one) => one.component.id === component);
       if (replica !== undefined) mirror.verify(replica, offset);
     }
+    this.partials.onBadBlock(component);
   }
 
   async audit(mayConvert: boolean, acceptFrom?: HostId): Promise<void> {
+    // A partial replica would not get the accepted blocks.
+    if (acceptFrom !== undefined) await this.partials.remove(null, 'blocks are being accepted');
     if (!this.state.isClosed) await this.audits.run(mayConvert, acceptFrom);
   }
 
@@ -285,6 +332,21 @@ class Disk implements OpenDisk {
     return this.layoutChanges.replaceReplica(old, added);
   }
 
+  async baseForPartial(
+    stripe: number,
+    candidates: readonly ComponentId[],
+  ): Promise<ComponentId | null> {
+    return this.partials.chooseBase(stripe, candidates);
+  }
+
+  addPartial(added: PartialReplica): Promise<void> {
+    return this.partials.add(added);
+  }
+
+  removePartial(partial: ComponentId, why: string): Promise<void> {
+    return this.partials.remove(partial, why);
+  }
+
   moveReplica(move: ReplicaMove): Promise<boolean> {
     return this.layoutChanges.alone(() => moveReplica(this.state, this.changes, move));
   }
@@ -341,6 +403,7 @@ class Disk implements OpenDisk {
     state.isClosed = true;
     this.resyncer.end();
     this.audits.end();
+    this.partials.end();
     for (const replica of state.replicas) replica.end();
     state.target?.abort();
     state.options.budget.guests.disks.delete(state.load);

@@ -198,6 +198,7 @@ export class InSyncSet {
     if (state.isSuspended) return;
     state.isSuspended = true;
     for (const replica of state.replicas) replica.end();
+    for (const { partial } of state.mirrors) partial?.end();
     state.target?.abort();
     state.options.onWritesLost();
   }
@@ -225,6 +226,7 @@ export class InSyncSet {
         (record) => {
           const gone = leaving().filter(({ component }) => !record.inSync.includes(component.id));
           this.traceChange(record, gone, []);
+          for (const replica of gone) this.noteLeft(replica);
           for (const replica of gone) this.dropped(replica);
           for (const mirror of state.mirrors) mirror.retryReads();
           this.removeFailing();
@@ -356,6 +358,7 @@ export class InSyncSet {
         this.traceChange(record, [], [replica]);
         replica.isMembershipUnknown = false;
         state.resyncs.delete(id);
+        state.leftWhole.delete(replica);
         if (state.filledAtMs.get(replica) === null) state.filledAtMs.set(replica, clock.now());
         if (replica.state === 'joining') {
           this.markInSync(replica);
@@ -459,6 +462,13 @@ export class InSyncSet {
     replica.fail();
     log.warn(`evicting the replica of ${name} on ${replica.component.host}: ${reason}`, { object });
     this.removeFailing();
+  }
+
+  /** Each write that such a replica has got reaches the others too, so their marks say all that it misses. */
+  private noteLeft(replica: Replica): void {
+    const { reconciling, leftWhole } = this.state;
+    if (reconciling.size === 0 && !this.distrusted.has(replica))
+      leftWhole.set(replica, replica.durableVersion);
   }
 
   private dropped(replica: Replica): void {

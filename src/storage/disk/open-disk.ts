@@ -2,7 +2,13 @@
 
 import type { DeviceClass } from '../../model/device.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/ids.ts';
-import type { Blueprint, Component, DiskRecord, Fence } from '../../model/record.ts';
+import type {
+  Blueprint,
+  Component,
+  DiskRecord,
+  Fence,
+  PartialReplica,
+} from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
@@ -31,6 +37,10 @@ export type DiskEvent =
   | 'diverged'
   | 'copyAdded'
   | 'copyRemoved'
+  | 'partialAdded'
+  | 'partialRemoved'
+  | 'partialMerged'
+  | 'partialRefused'
   | 'restriping'
   | 'restriped';
 
@@ -87,6 +97,12 @@ export interface OpenDisk extends BlockDevice {
   /** Puts a component that exists and holds nothing yet in the place of one that is not in sync. Rejects with
    * `conflict` if the old one is in sync or resyncing, and with the error of the record's change. */
   replaceReplica(old: ComponentId, added: Component): Promise<void>;
+  /** The best of these components as the base of a partial replica. Null: the stripe cannot get one now. */
+  baseForPartial(stripe: number, candidates: readonly ComponentId[]): Promise<ComponentId | null>;
+  /** Names a component that exists and holds nothing yet, and begins to fill it. Rejects as `replaceReplica` does. */
+  addPartial(added: PartialReplica): Promise<void>;
+  /** Rejects with `conflict` if no in-sync replica responds. */
+  removePartial(partial: ComponentId, why: string): Promise<void>;
   /** Gives a replica that does not answer the place at which its files were found. False: they lack flushed writes. */
   moveReplica(move: ReplicaMove): Promise<boolean>;
   /** Grows the disk in place. Rejects with `conflict` during another layout change, and with `no-capacity`. */

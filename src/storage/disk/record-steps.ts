@@ -14,6 +14,7 @@ import {
   stripeSizeBytes,
   underPolicy,
   type Voter,
+  withPartials,
 } from '../../model/record.ts';
 import { withUpToDate } from './retire-steps.ts';
 
@@ -156,7 +157,7 @@ export function swapped(
   const wanted = Math.min(replicaCount(policy), present.mirrors.length);
   if (next.mirrors.length < wanted) return null;
   const blueprint = underPolicy(next, current.policy);
-  return { ...withoutNext(current), blueprint, inSync };
+  return withPartials({ ...withoutNext(current), blueprint, inSync }, []);
 }
 
 /** Gives the disk and its components a larger size. Returns `current` itself if it has that. Null: a target layout is
@@ -182,7 +183,9 @@ export function grown(
     }),
   }));
   const overcommitted = isOvercommitted ? ({ overcommitted: true } as const) : {};
-  return { ...current, sizeBytes, blueprint: { ...blueprint, mirrors }, ...overcommitted };
+  // A partial replica cannot grow, because its bitmaps lie behind its data.
+  const kept = withPartials(current, []);
+  return { ...kept, sizeBytes, blueprint: { ...blueprint, mirrors }, ...overcommitted };
 }
 
 /** False for components that were planned before the disk grew. */

@@ -12,6 +12,7 @@ import type { Replica } from '../mirror/replica.ts';
 import { isDeviceError, isTransient } from '../mirror/replica-errors.ts';
 import type { DiskState, ResyncAttempt } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
+import type { Partials } from './partial/partials.ts';
 
 /** Delay before a resync is retried after the device rejected it, because each attempt starts over. */
 const refusedPauseMs = 60_000;
@@ -19,13 +20,15 @@ const refusedPauseMs = 60_000;
 export class Resyncer {
   private readonly state: DiskState;
   private readonly inSync: InSyncSet;
+  private readonly partials: () => Partials;
   /** Replicas that a resync would overwrite with older data. */
   private readonly spared = new WeakSet<Replica>();
   private timer: Timer | null = null;
   /** The time of the next poll, if one is needed. Null while the disk is being opened. */
   private nextPollMs: number | null = null;
 
-  constructor(state: DiskState, inSync: InSyncSet) {
+  constructor(state: DiskState, inSync: InSyncSet, partials: () => Partials) {
+    this.partials = partials;
     this.state = state;
     this.inSync = inSync;
   }
@@ -175,12 +178,38 @@ export class Resyncer {
     const { id } = replica.component;
     const mayBeListed = options.isOnlyRepair === true;
     const isDamaged = replica.isSuspect || options.failingReplicas.isDamaged(id);
+    if (this.partials().basedOn(replica) !== null)
+      return this.openBase(replica, isDamaged, isCurrent, done);
     replica.mayBeMended = !mayBeListed || isDamaged;
     if (!mayBeListed || !isDamaged) return replica.openAndFence(done);
     this.inSync.delist(replica).then(
       () => isCurrent() && replica.openAndFence(done),
       () => isCurrent() && resyncs.delete(id),
     );
+  }
+
+  /** The record must stop relying on a partial replica's base before that is mended, and must know before it is written to. */
+  private openBase(
+    base: Replica,
+    isDamaged: boolean,
+    isCurrent: () => boolean,
+    done: Parameters<Replica['openAndFence']>[0],
+  ): void {
+    const partials = this.partials();
+    const whenDone = (change: Promise<void>, then: () => void) =>
+      void change.then(
+        () => isCurrent() && then(),
+        () => isCurrent() && this.state.resyncs.delete(base.component.id),
+      );
+    if (isDamaged) {
+      const removal = partials.remove(partials.basedOn(base), 'its base is damaged');
+      return whenDone(removal, () => this.open(base, isCurrent, done));
+    }
+    base.mayBeMended = false;
+    base.openAndFence((error, mayHaveLost, marks) => {
+      if (error !== null || !isCurrent()) return done(error, mayHaveLost, marks);
+      whenDone(partials.beforeResync(base, marks), () => done(null, mayHaveLost, marks));
+    });
   }
 
   private spare(replica: Replica): void {

@@ -13,6 +13,7 @@ import {
   placedComponents,
   type RetiredReplica,
   type UpToDate,
+  withPartials,
 } from '../../model/record.ts';
 
 /** Bounds the size of a record whose rebuilds fail again and again. */
@@ -70,7 +71,13 @@ export function reinstated(
   current: DiskRecord,
   chosen: readonly PlacedComponent[],
 ): DiskRecord | null {
-  const { next: _, upToDate = [], unreadable, acceptFrom: _consent, ...rest } = current;
+  const {
+    next: _,
+    upToDate = [],
+    unreadable,
+    acceptFrom: _consent,
+    ...rest
+  } = withPartials(current, []);
   const inSync = chosen.map(({ id }) => id);
   const isCurrent = (id: ComponentId): boolean =>
     current.inSync.includes(id) || upToDate.some((one) => one.id === id);
@@ -94,7 +101,10 @@ export function reinstated(
 
 function withRetired(current: DiskRecord, retired: readonly RetiredReplica[]): DiskRecord {
   const { retired: _, ...rest } = current;
-  return withUpToDate(retired.length === 0 ? rest : { ...rest, retired }, current.upToDate ?? []);
+  const next = retired.length === 0 ? rest : { ...rest, retired };
+  const named = new Set(namedComponents(next).map(({ id }) => id));
+  const based = (current.partials ?? []).filter(({ base }) => named.has(base));
+  return withUpToDate(withPartials(next, based), current.upToDate ?? []);
 }
 
 function edited(
@@ -107,7 +117,7 @@ function edited(
   return { ...current, retired: retired.map((one) => (ids.includes(one.id) ? edit(one) : one)) };
 }
 
-function asComponent(replica: RetiredReplica): Component {
+export function asComponent(replica: RetiredReplica): Component {
   const { stripe: _stripe, stripes: _stripes, stripeBytes: _bytes, ...rest } = replica;
   const { isTracked: _tracked, isInTheWay: _inTheWay, ...component } = rest;
   return component;

@@ -3,6 +3,7 @@
 // the marks stay for the others, and the regions only stop being active: the next writer need not reconcile them.
 
 import type { Stripe } from './copy/stripe.ts';
+import type { PartialCopy } from './partial/partial-copy.ts';
 import type { Replica } from './replica.ts';
 import { mayBeInSet } from './replica-states.ts';
 import { flushAll } from './to-all.ts';
@@ -10,10 +11,16 @@ import { flushAll } from './to-all.ts';
 export class IntentClearing {
   readonly #stripe: Stripe;
   readonly #keepsMarks: () => boolean;
+  readonly #partial: () => PartialCopy | null;
   /** There is one flush at a time, or a region that becomes quiet during it would be taken for flushed. */
   #isUnderWay = false;
 
-  constructor(stripe: Stripe, keepsMarks: () => boolean = () => false) {
+  constructor(
+    stripe: Stripe,
+    keepsMarks: () => boolean = () => false,
+    partial: () => PartialCopy | null = () => null,
+  ) {
+    this.#partial = partial;
     this.#keepsMarks = keepsMarks;
     this.#stripe = stripe;
   }
@@ -34,7 +41,9 @@ export class IntentClearing {
     const steady = this.#steadySet();
     if (steady?.length === replicas.length && !this.#keepsMarks()) dirty.reactivate();
     if (!dirty.settleQuiet(quietMs) || steady === null || !gate.isOpen()) return false;
-    const flushed = replicas.filter(({ isCatchingUp }) => !isCatchingUp);
+    const partial = this.#partial();
+    const counted = partial?.replica.isCatchingUp === false ? [partial] : [];
+    const flushed = [...replicas.filter(({ isCatchingUp }) => !isCatchingUp), ...counted];
     const quiet = dirty.quietOnes();
     this.#isUnderWay = true;
     flushAll(flushed, () => {
@@ -47,6 +56,7 @@ export class IntentClearing {
           if (isComplete) replica.clearIntent(regions);
           else replica.markEqual(regions);
         }
+        if (regions.size > 0) counted[0]?.markEqual(regions);
       }
       done();
     });
@@ -57,6 +67,8 @@ export class IntentClearing {
    * writes is not flushed without need: if the sync failed, the replica could not even be read any more. */
   #steadySet(): Replica[] | null {
     const { replicas, closed } = this.#stripe;
+    const partial = this.#partial();
+    if (partial !== null && !(partial.behind.isEmpty && partial.replica.isReady)) return null;
     const set = replicas.filter(({ state }) => mayBeInSet(state));
     const isSteady = set.every((one) => one.state === 'inSync' && one.isReady && !one.isRefusing);
     return isSteady && set.length > 0 && closed.isEmpty ? set : null;

@@ -23,6 +23,8 @@ import { emptyOnAll } from './empty-query.ts';
 import { GroupFlush } from './group-flush.ts';
 import { HoleAhead } from './hole-ahead.ts';
 import { IntentClearing } from './intent-clearing.ts';
+import { hasEdges, readEdges } from './partial/edges.ts';
+import type { Edges, PartialCopy, WriteTarget } from './partial/partial-copy.ts';
 import { createRangeLocks } from './range-locks.ts';
 import {
   type BadBlock,
@@ -56,7 +58,13 @@ const defaultSources: ReadSources = { also: [], first: null };
 
 export class Mirror {
   readonly replicas: Replica[];
-  readonly versions = new StripeVersions(() => this.replicas);
+  /** Gets every write beside the replicas, and is never read. */
+  partial: PartialCopy | null = null;
+  readonly versions = new StripeVersions(() =>
+    this.partial === null ? this.replicas : [...this.replicas, this.partial.replica],
+  );
+  readonly stripe: Stripe;
+  private heldWrites: (() => void)[] | null = null;
   private readonly locks = createRangeLocks();
   private readonly closed = new ClosedRegions();
   private readonly dirty: DirtyRegions;
@@ -67,9 +75,8 @@ export class Mirror {
   private readonly onReadable: (offset: number, length: number) => void;
   private readonly repairContext: ReadRepairContext;
   private readonly flushes = new GroupFlush((done) =>
-    this.gate.pass(() => flushAll(this.replicas.filter(takesPartInFlushes), done)),
+    this.gate.pass(() => flushAll(this.flushTargets(), done)),
   );
-  private readonly stripe: Stripe;
   private readonly clearing: IntentClearing;
   private readonly holeAhead: HoleAhead;
 
@@ -120,7 +127,7 @@ export class Mirror {
       emptyOnBoth: (replica, { offset, length }, done) =>
         this.emptyOn(this.withSource(null, [replica]), offset, length, done),
     };
-    this.clearing = new IntentClearing(this.stripe, options.keepsMarks);
+    this.clearing = new IntentClearing(this.stripe, options.keepsMarks, () => this.partial);
     this.holeAhead = new HoleAhead(this.stripe, (offset, length, done) =>
       this.emptyOn(this.withSource(null, []), offset, length, done),
     );
@@ -138,7 +145,20 @@ export class Mirror {
     this.replicas.splice(this.replicas.indexOf(replica), 1);
   }
 
+  /** Lets no further write begin, until the returned function is called. */
+  holdWrites(): () => void {
+    const held: (() => void)[] = [];
+    this.heldWrites = held;
+    return () => {
+      this.heldWrites = null;
+      for (const resume of held) resume();
+    };
+  }
+
   read(offset: number, length: number, done: ReadDone): void {
+    const behind = this.partial?.behind;
+    if (behind !== undefined && behind.openBytes(offset, length) < length)
+      return behind.pass(offset, length, () => this.read(offset, length, done));
     this.lockBlocks(offset, length, false, (release) => {
       this.readLocked(offset, length, defaultSources, (bytes, bad) => {
         release();
@@ -261,7 +281,8 @@ export class Mirror {
 
   /** The devices and links that its reads and writes use now. */
   get uses(): Uses {
-    return usesOf(this.source(null), this.targets());
+    const partial = this.partial === null ? [] : [this.partial.replica];
+    return usesOf(this.source(null), [...this.targets(), ...partial]);
   }
 
   get isDirty(): boolean {
@@ -353,20 +374,21 @@ export class Mirror {
   private change(
     offset: number,
     length: number,
-    submit: (replica: Replica, landed: () => void, refused: () => void) => void,
+    submit: (replica: WriteTarget, landed: () => void, refused: () => void) => void,
     done: Written,
     isBad = false,
   ): void {
     this.lockBlocks(offset, length, true, (release) => {
-      this.gate.pass(() => {
+      this.whenWritable(offset, length, null, (partial) => {
         const finished = this.mark(offset, length);
         this.versions.advance();
-        const targets = this.targets();
+        const targets: WriteTarget[] = this.targets();
         if (targets.length === 0 && !this.mayBeEmpty) {
           throw new Error('a mirror has no in-sync replica');
         }
+        if (partial !== null) targets.push(partial);
         let isRefused = false;
-        const submitTo = (replica: Replica, landed: () => void) =>
+        const submitTo = (replica: WriteTarget, landed: () => void) =>
           submit(replica, landed, () => {
             isRefused = true;
             landed();
@@ -383,6 +405,33 @@ export class Mirror {
         });
       });
     });
+  }
+
+  /** Calls `proceed` with the partial replica, if there is one, in the step in which a change may be submitted. */
+  private whenWritable(
+    offset: number,
+    length: number,
+    edges: Edges | null,
+    proceed: (partial: WriteTarget | null) => void,
+  ): void {
+    this.gate.pass(() => {
+      const { partial, heldWrites } = this;
+      if (heldWrites !== null)
+        heldWrites.push(() => this.whenWritable(offset, length, edges, proceed));
+      else if (partial === null || !hasEdges(offset, length)) proceed(partial);
+      else if (edges !== null) proceed(partial.withEdges(edges));
+      else
+        readEdges(this.stripe, { offset, length }, (read) =>
+          this.whenWritable(offset, length, read, proceed),
+        );
+    });
+  }
+
+  private flushTargets(): (Replica | PartialCopy)[] {
+    const { partial } = this;
+    const replicas = this.replicas.filter(takesPartInFlushes);
+    const isCounted = partial !== null && takesPartInFlushes(partial.replica);
+    return isCounted ? [...replicas, partial] : replicas;
   }
 
   private async healLocked(offset: number, proven: Required<Remains>): Promise<boolean> {
@@ -427,7 +476,8 @@ export class Mirror {
     length: number,
     done: (bytes: number) => void,
   ): void {
-    const range = { offset, length: this.closed.openBytes(offset, length) };
+    const caughtUp = this.partial?.behind.openBytes(offset, length) ?? length;
+    const range = { offset, length: this.closed.openBytes(offset, caughtUp) };
     emptyOnAll({ gate: this.gate, dirty: this.dirty }, replicas, range, done);
   }
 

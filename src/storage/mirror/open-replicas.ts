@@ -24,7 +24,7 @@ export interface OpenContext {
   readonly guestRuns: boolean;
 }
 
-interface OpenResult {
+export interface OpenResult {
   readonly replica: Replica;
   readonly error: HoldfastError | null;
   readonly mayHaveLost: boolean;
@@ -119,7 +119,7 @@ async function openAll(
 const isAlive = ({ error }: OpenResult) => error === null;
 const replicasOf = (results: readonly OpenResult[]) => results.map(({ replica }) => replica);
 
-function openOne(replica: Replica, context: OpenContext): Promise<OpenResult> {
+export function openOne(replica: Replica, context: OpenContext): Promise<OpenResult> {
   const { clock, timings, isReachable, mayReturn } = context;
   const { host } = replica.component;
   if (!context.guestRuns && context.isPresumedDown?.(host) === true) {

@@ -94,7 +94,7 @@ export class Replica {
   /** The disk is being opened, and an operator has accepted all of it as this replica has it. */
   isAccepted = false;
   /** This writer has sent it versions. */
-  private isStamped = false;
+  isStamped = false;
   private current: ReplicaState;
   private token = '';
   private readonly durability = new Durability();

@@ -8,6 +8,7 @@ import {
   components,
   type DiskRecord,
   type NamespaceRecord,
+  namedComponents,
   votersOf,
 } from '../../model/record.ts';
 import type {
@@ -158,7 +159,7 @@ export class ObjectViews {
     };
   }
 
-  #layouts(record: DiskRecord): Pick<ObjectView, 'components' | 'next' | 'retired'> {
+  #layouts(record: DiskRecord): Pick<ObjectView, 'components' | 'next' | 'retired' | 'partials'> {
     const retired = record.retired?.map((one) => ({
       component: one.id,
       host: one.host,
@@ -166,11 +167,22 @@ export class ObjectViews {
       device: this.#deviceName(one),
       reachable: this.#options.isReachable(one.host, one.store),
     }));
+    const partials = record.partials?.map((one) => ({
+      component: one.id,
+      host: one.host,
+      stripe: one.stripe,
+      device: this.#deviceName(one),
+      baseHost: (namedComponents(record).find(({ id }) => id === one.base) ?? one).host,
+      state:
+        this.#outageOf(one.host, one.store) ??
+        (one.isComplete ? ('active' as const) : ('incomplete' as const)),
+    }));
     const targetState = ({ host, store }: Component) => this.#outageOf(host, store) ?? 'resyncing';
     return {
       components: this.#components(record.blueprint, (one) => this.#stateOf(record, one)),
       next: record.next === undefined ? [] : this.#components(record.next, targetState),
       ...(retired && { retired }),
+      ...(partials && { partials }),
     };
   }
 

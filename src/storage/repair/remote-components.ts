@@ -33,18 +33,34 @@ export class RemoteComponents {
   }
 
   async createAll(record: DiskRecord, all: readonly Component[], isThick: boolean): Promise<void> {
-    await Promise.all(all.map((component) => this.create(record, component, isThick)));
+    const how = { mustCopyAll: true, ...(isThick && { thick: true as const }) } as const;
+    await Promise.all(all.map((component) => this.create(record, component, how)));
   }
 
   /** Creates the components, then calls `commit` to add them to the record. If that fails they are removed: nobody else
    * knows that they are unused, and their host would reserve space for them as long as the disk is open. */
-  async createAndCommit(
+  createAndCommit(
+    record: DiskRecord,
+    added: readonly Component[],
+    commit: () => Promise<void>,
+  ): Promise<void> {
+    const created = this.createAll(record, added, record.blueprint.thick === true);
+    return this.commitOnce(created, record, added, commit);
+  }
+
+  /** The same for a partial replica, which is thin and begins without marks. */
+  createPartial(record: DiskRecord, added: Component, commit: () => Promise<void>): Promise<void> {
+    return this.commitOnce(this.create(record, added, {}), record, [added], commit);
+  }
+
+  private async commitOnce(
+    created: Promise<void>,
     record: DiskRecord,
     added: readonly Component[],
     commit: () => Promise<void>,
   ): Promise<void> {
     try {
-      await this.createAll(record, added, record.blueprint.thick === true);
+      await created;
       await commit();
     } catch (error) {
       // If the disk was closed or fenced meanwhile, the record may name the components after all. The next open finds
@@ -67,15 +83,18 @@ export class RemoteComponents {
     }
   }
 
-  private async create(record: DiskRecord, component: Component, isThick: boolean): Promise<void> {
+  private async create(
+    record: DiskRecord,
+    component: Component,
+    how: Pick<CreateComponent, 'mustCopyAll' | 'thick'>,
+  ): Promise<void> {
     const { options } = this;
     const request: CreateComponent = {
       component: component.id,
       object: record.id,
       sizeBytes: component.sizeBytes,
       store: component.store,
-      mustCopyAll: true,
-      ...(isThick ? { thick: true } : {}),
+      ...how,
       ...((record.format === 2 || options.mayConvert()) && { format: 2 }),
     };
     const startedAtMs = options.clock.now();

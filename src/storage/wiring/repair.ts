@@ -4,7 +4,7 @@ import { supportedLevel } from '../../model/feature-level.ts';
 import type { StoreId } from '../../model/ids.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import { allComponents } from '../../model/record.ts';
-import { hasVoteRetreat } from '../../model/settings/settings.ts';
+import { hasPartialReplicas, hasVoteRetreat } from '../../model/settings/settings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { defaultThresholds } from '../devices/fullness.ts';
 import { DeviceRemover } from '../devices/removal.ts';
@@ -17,6 +17,7 @@ import { Audits } from '../repair/audits.ts';
 import { DormantMoves } from '../repair/dormant-moves.ts';
 import { createLayoutChange } from '../repair/layout-change.ts';
 import { OfflineRepair } from '../repair/offline-repair.ts';
+import { PartialRepair } from '../repair/partial/partial-repair.ts';
 import { createPolicyChange } from '../repair/policy-change.ts';
 import { Refits } from '../repair/refits.ts';
 import { measureUse } from '../repair/relocation/balance-survey.ts';
@@ -107,6 +108,7 @@ export function addRepair(parts: WithVmObjects) {
     repair,
     relocation,
     offlineRepair,
+    partialRepair: wirePartials(parts),
     tombstones,
   };
 }
@@ -132,6 +134,19 @@ function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>
       hasVoteRetreat(settings) &&
       settings?.get('shutdown') == null,
     isAboutToStop: (host) => settings?.get('maintenance', host)?.evacuateData === false,
+  });
+}
+
+function wirePartials(parts: WithVmObjects): PartialRepair {
+  const { settings, level } = parts.options;
+  return new PartialRepair({
+    ...parts,
+    log: parts.log.child('repair'),
+    placementHosts: () =>
+      parts.hostViews.placementHosts().map((host) => parts.deviceBackoff.apply(host)),
+    isOn: () =>
+      hasFeature(level?.() ?? supportedLevel, 'partialReplicas') && hasPartialReplicas(settings),
+    isStopping: (host) => settings?.get('maintenance', host)?.evacuateData === false,
   });
 }
 

@@ -5,6 +5,7 @@
 import type { Patch, PlantedBug } from './patch.ts';
 import { comparisonBugs } from './planted-comparison-bugs.ts';
 import { keeperBugs } from './planted-keeper-bugs.ts';
+import { partialBugs } from './planted-partial-bugs.ts';
 import { repairBugs } from './planted-repair-bugs.ts';
 import { replicaBugs } from './planted-replica-bugs.ts';
 
@@ -388,6 +389,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   ...replicaBugs,
   ...comparisonBugs,
   ...repairBugs,
+  ...partialBugs,
   ...keeperBugs,
   {
     name: 'nobody remembers how old devices are',

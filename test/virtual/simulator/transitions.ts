@@ -2,7 +2,7 @@
 // states and event types, not from message texts, so neither a change of timing nor one of wording rewrites it.
 
 const failoverEvents = /^failover\.(detected|waiting|placed|started|failed)$/;
-const storageEvents = /^(storage\.(?!resync)|vm\.disk)/;
+const storageEvents = /^(storage\.(?!resync|partialAdded|partialRemoved)|vm\.disk)/;
 const guestEvents = /^vm\.(silent|hung|panicked)$/;
 /** A host's own HA state in the trace, such as `3.000s h1/ha: h1: election -> master`. */
 const hostState = /^\S+ (\S+)\/ha: \1: (\w+) -> (\w+)/;

@@ -14,6 +14,7 @@ import {
   FoundReplicasSchema,
 } from '../../../schema/storage/found.ts';
 import {
+  PartialReplicasRequestSchema,
   RepairChangeSchema,
   RepairRequestSchema,
   RepairStatusSchema,
@@ -76,6 +77,13 @@ export const deviceRoutes = {
     summary: 'Get the priority of repair, and the time until every disk is redundant.',
     reply: RepairStatusSchema,
     settingKeys: ['priority'],
+  },
+  'PUT /v1/cluster/repair/partial-replicas': {
+    role: 'admin',
+    summary: 'Set whether disks get partial replicas.',
+    details: 'Turning them off removes those of all open disks.',
+    body: PartialReplicasRequestSchema,
+    reply: RepairChangeSchema,
   },
   'PATCH /v1/cluster/repair': {
     role: 'admin',

@@ -26,6 +26,8 @@ export function deviceHandlers(manager: Manager): Handlers<typeof deviceRoutes> 
     'GET /v1/cluster/encryption': () => manager.encryption.status(),
     'PUT /v1/cluster/encryption': ({ body }) => manager.encryption.set(body),
     'GET /v1/cluster/repair': () => manager.repairs.status(),
+    'PUT /v1/cluster/repair/partial-replicas': ({ body }) =>
+      manager.repairs.setPartialReplicas(body.enabled),
     'PATCH /v1/cluster/repair': (request) =>
       manager.repairs.setPriority(request.body.priority, conditionOf(request)),
   };

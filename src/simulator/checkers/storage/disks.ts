@@ -2,7 +2,12 @@
 // acknowledged to the guest. The newest committed record alone says which replicas are in sync.
 
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../../model/ids.ts';
-import { type Component, compareFences, type DiskRecord } from '../../../model/record.ts';
+import {
+  type Component,
+  compareFences,
+  type DiskRecord,
+  mergeablePair,
+} from '../../../model/record.ts';
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import { specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
@@ -118,6 +123,7 @@ export class Disks {
       return;
     }
     this.#lastWrites.set(guest.vm, { disk: record.id, stamp });
+    this.#checkPartial(record, stamp, isDurable, what);
     for (const copy of copiesOf(record, stripeOf(record, stamp.block))) {
       if (!record.inSync.includes(copy.id)) continue;
       const given = this.#copies.given(copy.id, stamp.block);
@@ -133,6 +139,19 @@ export class Disks {
         );
       }
     }
+  }
+
+  /** A partial replica that the record calls complete has each acknowledged write that its base lacks. */
+  #checkPartial(record: DiskRecord, stamp: Stamp, isDurable: boolean, what: () => string): void {
+    const pair = mergeablePair(record, stripeOf(record, stamp.block));
+    if (pair === null) return;
+    const where = `the partial replica on ${pair[0].host}`;
+    const isGiven = ({ id }: Component): boolean =>
+      (this.#copies.given(id, stamp.block)?.highestSerial ?? 0) >= stamp.serial;
+    if (!pair.some(isGiven))
+      this.#report('in-sync-before-acknowledge', `${what()}, but ${where} has not received it`);
+    else if (isDurable && !pair.some((one) => this.#copies.isDurable(one, stamp)))
+      this.#report('flushed-is-durable', `${what()} as durable, but ${where} may lose it`);
   }
 
   /** The source of a migration has yielded the lock of this epoch. The target's guest takes the source's writes for
@@ -151,7 +170,14 @@ export class Disks {
     const last = this.#lastWrites.get(vm);
     const record = last === undefined ? null : this.#ledger.disk(last.disk);
     if (last === undefined || record === null || last.stamp.epoch !== epoch) return;
-    for (const copy of copiesOf(record, stripeOf(record, last.stamp.block))) {
+    const stripe = stripeOf(record, last.stamp.block);
+    const [partial] = mergeablePair(record, stripe) ?? [];
+    if (partial !== undefined && this.#copies.hasUnsynced(partial, last.stamp))
+      this.#report(
+        'flushed-is-durable',
+        `${record.vm} ${record.name}: ${occasion}, but the partial replica on ${partial.host} may lose write ${last.stamp.serial}`,
+      );
+    for (const copy of copiesOf(record, stripe)) {
       if (!record.inSync.includes(copy.id) || !this.#copies.hasUnsynced(copy, last.stamp)) continue;
       this.#report(
         'flushed-is-durable',
@@ -200,6 +226,8 @@ export class Disks {
   /** The record has become the newest of its disk. */
   committed(record: DiskRecord): void {
     const stripes = record.blueprint.mirrors[0]?.stripes.length ?? 0;
+    for (const { id } of record.partials ?? [])
+      if (record.inSync.includes(id)) this.#sayInSync(record.id, `the partial ${id} is in sync`);
     for (let stripe = 0; stripe < stripes; stripe += 1) {
       if (copiesOf(record, stripe).some((one) => record.inSync.includes(one.id))) continue;
       this.#sayInSync(record.id, `stripe ${stripe} has no in-sync replica left`);

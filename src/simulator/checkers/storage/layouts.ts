@@ -36,6 +36,7 @@ function diskProblems(vm: NamespaceRecord, disk: DiskRecord): string[] {
   const wanted = Array.from({ length: replicaCount(policy) }, () => each);
   if (disk.next !== undefined)
     problems.push(`${name} has a target layout that is still being filled`);
+  if (disk.partials !== undefined) problems.push(`${name} still has a partial replica`);
   if (stripes.join() !== wanted.join()) {
     problems.push(`${name} has mirrors of ${stripes.join()} stripes; expected ${wanted.join()}`);
   }

@@ -3,7 +3,13 @@
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { ComponentId, ObjectId, VmId } from '../../../model/ids.ts';
-import { type Blueprint, type Component, components, type Fence } from '../../../model/record.ts';
+import {
+  type Blueprint,
+  type Component,
+  components,
+  type Fence,
+  type PartialReplica,
+} from '../../../model/record.ts';
 import { noPayload } from '../../../peer/frame.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../../block/block-device.ts';
 import { nameSuffix, predates } from '../../block/orphans.ts';
@@ -39,6 +45,8 @@ export class RemoteDisk implements OpenDisk {
   readonly stopFilling = this.#method('stopFilling');
   readonly moveReplica = this.#method('moveReplica');
   readonly assertReplaceable = this.#method('assertReplaceable');
+  readonly baseForPartial = this.#method('baseForPartial', null);
+  readonly removePartial = this.#method('removePartial');
   readonly grow = this.#method('grow');
   readonly removeMirror = this.#method('removeMirror');
   readonly abortLayoutChange = this.#method('abortLayoutChange');
@@ -100,6 +108,10 @@ export class RemoteDisk implements OpenDisk {
 
   replaceReplica(old: ComponentId, added: Component): Promise<void> {
     return this.#adding([added], () => this.#method('replaceReplica')(old, added));
+  }
+
+  addPartial(added: PartialReplica): Promise<void> {
+    return this.#adding([added], () => this.#method('addPartial')(added));
   }
 
   addMirror(stripes: readonly Component[]): Promise<void> {

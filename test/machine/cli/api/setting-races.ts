@@ -163,6 +163,10 @@ export const races: readonly Race[] = [
     ['PUT /v1/cluster/balance/disks/auto', { disks: true }],
   ),
   both(
+    ['PUT /v1/cluster/repair/partial-replicas', { enabled: true }],
+    ['PUT /v1/cluster/repair/partial-replicas', { enabled: false }],
+  ),
+  both(
     ['PATCH /v1/cluster/repair', { priority: 'high' }],
     ['PATCH /v1/cluster/repair', { priority: 'low' }],
   ),

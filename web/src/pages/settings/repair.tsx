@@ -1,15 +1,16 @@
-// The priority of repair, and the dialog that changes it.
+// The priority of repair, whether disks get partial replicas, and the controls for both.
 
 import { repairPriorities, repairShares } from '../../../../src/model/settings/repair-priority.ts';
 import { repairSharesText, repairText } from '../../../../src/model/text/repair-text.ts';
 import type { RepairReply } from '../../../../src/schema/storage/repair.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
+import { Button } from '../../components/button.tsx';
 import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField, useForm } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { LoadedCard } from '../../components/states.tsx';
 
 const route = 'PATCH /v1/cluster/repair';
@@ -34,6 +35,32 @@ function PriorityDialog({ priority }: Pick<RepairReply, 'priority'>) {
   );
 }
 
+const effects = {
+  on: 'While a replica is away, new writes get a second copy on another host or device.',
+  off: 'While a replica is away, new writes may have a single copy until it returns or is rebuilt.',
+};
+
+function PartialReplicas({ isOn }: { isOn: boolean }) {
+  const other = isOn ? 'off' : 'on';
+  const ask = () =>
+    confirmChange({
+      title: `Turn partial replicas ${other}?`,
+      body: effects[other],
+      action: `Turn ${other}`,
+      isDestructive: isOn,
+      run: () => call('PUT /v1/cluster/repair/partial-replicas', { body: { enabled: !isOn } }),
+      done: `Partial replicas are ${other}`,
+    });
+  return (
+    <div class="row">
+      {isOn ? 'On' : 'Off'}
+      <Button needs="PUT /v1/cluster/repair/partial-replicas" onClick={ask}>
+        Turn {other}
+      </Button>
+    </div>
+  );
+}
+
 export function RepairPriority() {
   const resource = useResource('GET /v1/cluster/repair', { everyMs: 5000 });
   const { data } = resource;
@@ -48,6 +75,7 @@ export function RepairPriority() {
         <Facts
           items={[
             ['Priority', `${status.priority}: ${repairSharesText(status)}`],
+            ['Partial replicas', <PartialReplicas isOn={status.partialReplicas} />],
             ['State', repairText(status)],
           ]}
         />

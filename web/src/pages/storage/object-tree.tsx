@@ -10,12 +10,13 @@ import { Progress } from '../../components/progress.tsx';
 import { formatDuration, plural } from '../../format.ts';
 
 type Component = ObjectReply['components'][number];
-type State = Component['state'] | ObjectReply['votes'][number]['state'];
+type State = Component['state'] | ObjectReply['votes'][number]['state'] | 'incomplete';
 
 const states: Readonly<Record<State, Word>> = {
   active: ['Active', 'good'],
   reachable: ['Active', 'good'],
   resyncing: ['Resyncing', 'info'],
+  incomplete: ['Incomplete', 'info'],
   stale: ['Stale', 'warning'],
   absent: ['Absent', 'warning'],
   degraded: ['Degraded', 'danger'],
@@ -100,7 +101,7 @@ export function Resync({
 }
 
 export function ObjectTree({ object }: { object: ObjectReply }) {
-  const { components, next, retired, votes, voters, nextVoters, kind } = object;
+  const { components, next, partials, retired, votes, voters, nextVoters, kind } = object;
   const majority = `${Math.floor(voters.length / 2) + 1} of ${voters.length} needed`;
   return (
     <ul class="tree">
@@ -111,6 +112,20 @@ export function ObjectTree({ object }: { object: ObjectReply }) {
       >
         {components.length > 0 && <Mirror label="Mirror" components={components} />}
         {next.length > 0 && <Mirror label="Target layout" components={next} />}
+        {partials && (
+          <Node icon={Copy} label="Partial replicas" note="only what another replica misses">
+            {partials.map(({ component, host, device, baseHost, state }) => (
+              <Node
+                key={component}
+                icon={HardDrive}
+                label={`For ${baseHost}`}
+                host={host}
+                note={device}
+                state={state}
+              />
+            ))}
+          </Node>
+        )}
         {retired && (
           <Node icon={Archive} label="Retired replicas" note="kept until the disk is healthy">
             {retired.map(({ component, host, device, reachable }) => (

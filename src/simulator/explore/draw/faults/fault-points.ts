@@ -119,6 +119,18 @@ export function drawWorkerFaultPoints(random: SeededRandom, durationMs: number):
   );
 }
 
+/** Fault points at the completion of a partial replica, and in its merge. */
+export function drawPartialFaultPoints(random: SeededRandom): FaultPoint[] {
+  const at: Points = [
+    ['partial.filled', 2],
+    ['partial.merging', 1],
+    ['partial.merged', 1],
+  ];
+  return Array.from({ length: random.pick([0, 1, 2]) }, (_, index) =>
+    drawFaultPoint(random.stream(`strike ${index}`), at, 1),
+  );
+}
+
 /** Fault points in the migrations that these steps cause. Some hit the rollback that another has caused. */
 export function drawMigrationFaultPoints(
   random: SeededRandom,

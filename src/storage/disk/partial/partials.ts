@@ -1,0 +1,344 @@
+// The partial replicas of an open disk, from their creation to their removal or merge. One that is complete gets every
+// write, or leaves the record first. docs/internals/protocols/partial-replicas.md.
+
+import { asHoldfastError, isError } from '../../../model/errors.ts';
+import type { ComponentId } from '../../../model/ids.ts';
+import {
+  type Component,
+  type DiskRecord,
+  mergeablePair,
+  type PartialReplica,
+} from '../../../model/record.ts';
+import type { Timer } from '../../../ports/clock.ts';
+import type { RegionSet } from '../../block/region-set.ts';
+import type { Marks } from '../../mirror/marks.ts';
+import { type OpenResult, openOne } from '../../mirror/open-replicas.ts';
+import { BackFill } from '../../mirror/partial/back-fill.ts';
+import type { Replica } from '../../mirror/replica.ts';
+import { mayBeInSet } from '../../mirror/replica-states.ts';
+import { Merge, type MergeContext } from './merge.ts';
+import { withoutPartial, withPartial } from './partial-steps.ts';
+import { StripePartial } from './stripe-partial.ts';
+
+/** For how many polls the in-sync replicas must have been unresponsive before a merge, and before a guest is given up. */
+const pollsBefore = { merge: 3, restart: 60 };
+
+export class Partials {
+  readonly #context: MergeContext;
+  readonly #all = new Set<StripePartial>();
+  /** The last record that this writer has seen. */
+  #record: DiskRecord | null = null;
+  /** What the partial replicas answered when the disk was opened, and the regions that they have to catch up in. */
+  readonly #opened = new Map<StripePartial, OpenResult & { readonly active: RegionSet }>();
+  #adding = 0;
+  readonly #evicting = new Set<StripePartial>();
+  readonly #unservedPolls = new WeakMap<StripePartial, number>();
+  #timer: Timer | null = null;
+
+  constructor(context: MergeContext) {
+    this.#context = context;
+  }
+
+  /** Fences the partial replicas. Call this before the in-sync replicas are opened, so that those have answered last. */
+  async open(record: DiskRecord): Promise<void> {
+    this.#record = record;
+    const open = async (entry: PartialReplica): Promise<void> => {
+      const one = this.#track(entry);
+      const result = await openOne(one.copy.replica, this.#context.state.options);
+      if (result.error?.code === 'fenced') throw result.error;
+      this.#opened.set(one, { ...result, active: one.copy.opened(result.marks) });
+    };
+    await Promise.all((record.partials ?? []).map(open));
+  }
+
+  /** Throws if a partial replica shows that the in-sync replicas, which have been opened, have lost flushed writes. */
+  assertNotNewer(stripe: number): void {
+    const { state } = this.#context;
+    const one = this.#usable(stripe);
+    const { atOpening } = state.mirror(stripe).versions;
+    if (one === undefined || one.copy.replica.openedConfirmed <= (atOpening ?? Infinity)) return;
+    if (one.base?.state === 'inSync') return;
+    throw state.inaccessible('its in-sync replica is older than its partial replica');
+  }
+
+  /** For a stripe that could not be opened. `merged`: it can be now. `lost`: a running guest has seen writes that are lost. */
+  async mergeBeforeOpening(stripe: number): Promise<'merged' | 'lost' | 'impossible'> {
+    const one = this.#usable(stripe);
+    const base = one && this.#absentBase(one);
+    if (one === undefined || base === undefined) return 'impossible';
+    if (this.#context.state.options.guestRuns && this.#opened.get(one)?.mayHaveLost) return 'lost';
+    try {
+      await new Merge(this.#context, one, base).beforeOpening();
+      return 'merged';
+    } catch (error) {
+      if (isError(error, 'fenced')) throw error;
+      this.#logFailure(error);
+      return 'impossible';
+    }
+  }
+
+  /** Once the in-sync replicas are open: removes each partial replica that cannot go on, before the first I/O. */
+  async dropUnusable(): Promise<void> {
+    const { state } = this.#context;
+    const { change, object } = state.options;
+    for (const [one, { mayHaveLost, marks }] of this.#opened) {
+      const { entry, mirror, copy } = one;
+      const confirmed = Math.max(...mirror.replicas.map((replica) => replica.openedConfirmed));
+      const isIntact =
+        !mayHaveLost && !marks.isUnsettled && copy.replica.openedVersion >= confirmed;
+      // The last writer may have died with a write that only the base has.
+      const isUsable = this.#usable(entry.stripe) === one && entry.isBaseWritten !== true;
+      if (isUsable && isIntact) copy.replica.expectVersion(confirmed);
+      else this.noteRecord(await change(object, (it) => withoutPartial(it, state.fence, entry.id)));
+    }
+  }
+
+  /** The disk is open, and its reconciliation has begun. */
+  begin(): void {
+    const { budget } = this.#context.state.options;
+    for (const [{ mirror, copy }, { active }] of this.#opened) {
+      active.addAll(mirror.activeRegions());
+      mirror.partial = copy;
+      if (active.size === 0) continue;
+      mirror.markDirty(active);
+      void new BackFill(mirror.stripe, copy, budget).catchUp(active);
+    }
+    this.#opened.clear();
+    this.#schedulePoll();
+  }
+
+  end(): void {
+    this.#timer?.cancel();
+    for (const { copy } of this.#all) copy.end();
+  }
+
+  /** Call this with each record that the writer has committed. */
+  noteRecord(record: DiskRecord): void {
+    this.#record = record;
+    for (const one of this.#all)
+      if (record.partials?.some(({ id }) => id === one.entry.id) !== true) this.#release(one);
+  }
+
+  /** See `OpenDisk.baseForPartial`. */
+  chooseBase(stripe: number, candidates: readonly ComponentId[]): ComponentId | null {
+    const { state } = this.#context;
+    const mirror = state.mirrors[stripe];
+    if (mirror === undefined || state.options.isOnlyRepair === true || !state.isProven) return null;
+    const inSet = mirror.replicas.filter((one) => mayBeInSet(one.state));
+    const isSteady = inSet.every((one) => one.state === 'inSync' && one.isReady);
+    if (!isSteady || !mirror.stripe.closed.isEmpty || this.#of(stripe) !== undefined) return null;
+    const isWhole = (one: Replica): boolean =>
+      one.state === 'inSync' ||
+      (!state.resyncs.has(one.component.id) && state.filledAtMs.get(one) !== null);
+    const [best] = mirror.replicas
+      .filter((one) => candidates.includes(one.component.id) && isWhole(one) && isSound(one))
+      .sort((a, b) => (state.leftWhole.get(b) ?? -1) - (state.leftWhole.get(a) ?? -1));
+    return best?.component.id ?? null;
+  }
+
+  /** See `OpenDisk.addPartial`. */
+  async add(added: PartialReplica): Promise<void> {
+    const { state, changes } = this.#context;
+    const isPossible = (): boolean => this.chooseBase(added.stripe, [added.base]) !== null;
+    if (!isPossible()) throw state.conflict('its replicas have changed');
+    const isInSync = state.replicas.some(
+      ({ component, state }) => component.id === added.base && state === 'inSync',
+    );
+    const entry = { ...added, ...(isInSync && { isBaseWritten: true as const }) };
+    this.#adding += 1;
+    try {
+      await changes.commit((current) => withPartial(current, state.fence, entry));
+    } finally {
+      this.#adding -= 1;
+    }
+    this.#schedulePoll();
+    // The poll removes an entry that is not tracked.
+    if (state.isClosed || state.isSuspended || !isPossible()) return;
+    const one = this.#track(entry);
+    this.#fill(one).catch((error: unknown) => this.#evict(one, asHoldfastError(error).message));
+  }
+
+  /** Rejects if no in-sync replica responds. */
+  async remove(id: ComponentId | null, why: string): Promise<void> {
+    for (const one of [...this.#all].filter(({ entry }) => (id ?? entry.id) === entry.id)) {
+      await this.#evict(one, why);
+      if (this.#all.has(one)) throw this.#context.state.conflict('its partial replica is in use');
+    }
+  }
+
+  /** A scrub has found a bad block in the component. */
+  onBadBlock(id: ComponentId): void {
+    this.remove(id, 'it has a bad block').catch(() => undefined);
+  }
+
+  /** The partial replica that has this replica as its base. */
+  basedOn({ component }: Replica): ComponentId | null {
+    return [...this.#all].find(({ entry }) => entry.base === component.id)?.entry.id ?? null;
+  }
+
+  /** Call this when a base has been opened for a resync, before it gets a write. Rejects if the resync has to wait. */
+  async beforeResync(base: Replica, marks: Marks): Promise<void> {
+    const one = [...this.#all].find(({ entry }) => entry.base === base.component.id);
+    if (one === undefined) return;
+    if (!one.isSettled) return this.remove(one.entry.id, 'its base is back');
+    if (one.isBusy) throw this.#context.state.conflict('its partial replica is being changed');
+    one.isBusy = true;
+    try {
+      if (await one.fits(base, marks)) return await one.allowWritesTo(base);
+    } finally {
+      one.isBusy = false;
+    }
+    await this.remove(one.entry.id, 'its base is back, and has changed');
+  }
+
+  #of(stripe: number): StripePartial | undefined {
+    return [...this.#all].find(({ entry }) => entry.stripe === stripe);
+  }
+
+  #usable(stripe: number): StripePartial | undefined {
+    const one = this.#of(stripe);
+    return one?.isSettled === true && one.copy.replica.isReady ? one : undefined;
+  }
+
+  #absentBase(one: StripePartial): Component | undefined {
+    if (one.base !== undefined) return mayBeInSet(one.base.state) ? undefined : one.base.component;
+    return this.#record === null ? undefined : mergeablePair(this.#record, one.entry.stripe)?.[1];
+  }
+
+  #track(entry: PartialReplica): StripePartial {
+    const one: StripePartial = new StripePartial(this.#context, entry, (why) => {
+      void this.#evict(one, why);
+    });
+    this.#all.add(one);
+    return one;
+  }
+
+  #release(one: StripePartial): void {
+    this.#all.delete(one);
+    this.#opened.delete(one);
+    if (one.mirror.partial === one.copy) one.mirror.partial = null;
+    const { isClosed, isSuspended } = this.#context.state;
+    if (isClosed || isSuspended) one.copy.end();
+    else one.copy.release();
+  }
+
+  async #fill(one: StripePartial): Promise<void> {
+    const { state } = this.#context;
+    const { budget, probe, object, name, onEvent } = state.options;
+    const { mirror, copy } = one;
+    const base = one.base as Replica;
+    const { error } = await openOne(copy.replica, state.options);
+    if (error !== null) throw error;
+    const inSet = mirror.replicas.filter((replica) => mayBeInSet(replica.state));
+    const wholeAt = () =>
+      base.state === 'absent' ? state.leftWhole.get(base) : base.durableVersion;
+    if (copy.isEnded) return;
+    mirror.partial = copy;
+    const proof = await new BackFill(mirror.stripe, copy, budget).fill(
+      (offset, length, done) => mirror.emptyBytes(offset, length, 'source', done),
+      wholeAt() === undefined ? (inSet[0] as Replica) : null,
+    );
+    const baseVersion = wholeAt();
+    const check = proof !== undefined ? { proof } : baseVersion !== undefined && { baseVersion };
+    if (copy.isEnded) return;
+    if (check === false || copy.replica.lacksVersion)
+      throw state.conflict('it cannot be completed');
+    probe.reached({ at: 'partial.filled', object, component: one.entry.id });
+    // From here on the record may call it complete, so no write completes without it.
+    one.isReliedOn = true;
+    await one.commit({ ...one.entry, ...check, isComplete: true }).catch((failure: unknown) => {
+      one.isReliedOn = state.isClosed || isError(failure, 'fenced');
+      throw failure;
+    });
+    one.isSettled = true;
+    mirror.markDirty(copy.written);
+    const what = `what its replica on ${base.component.host} misses`;
+    const text = `${name} keeps a second copy of ${what}, in a partial replica on ${one.entry.host}`;
+    onEvent('partialAdded', text);
+  }
+
+  /** Removes the partial replica from the record. A complete one stays, and writes wait for it, unless an in-sync replica
+   * proves that it works: that may have failed first. */
+  async #evict(one: StripePartial, why: string): Promise<void> {
+    const { state, changes, inSync } = this.#context;
+    const { gate, log, name, object, onEvent } = state.options;
+    if (!this.#all.has(one) || this.#evicting.has(one) || this.#opened.has(one)) return;
+    if (!one.isReliedOn) {
+      log.info(`giving up the partial replica of ${name}: ${why}`, { object });
+      return this.#release(one);
+    }
+    this.#evicting.add(one);
+    try {
+      const probe = (replica: Replica) => new Promise<boolean>((done) => replica.probe(done));
+      const serving = one.mirror.replicas.filter((replica) => replica.state === 'inSync');
+      if (!gate.isOpen() || !(await Promise.all(serving.map(probe))).includes(true)) return;
+      if (changes.isBusy || state.isClosed || state.isSuspended || !this.#all.has(one)) return;
+      const record = await new Promise<DiskRecord>((done, failed) =>
+        changes.attempt((it) => withoutPartial(it, state.fence, one.entry.id), done, failed),
+      );
+      this.noteRecord(record);
+      onEvent(
+        'partialRemoved',
+        `Removed the partial replica of ${name} on ${one.entry.host}: ${why}`,
+      );
+      inSync.removeFailing();
+    } catch (error) {
+      inSync.changeFailed(error);
+    } finally {
+      this.#evicting.delete(one);
+    }
+  }
+
+  #schedulePoll(): void {
+    const { state } = this.#context;
+    const { clock, timings } = state.options;
+    if (this.#timer !== null || this.#record?.partials === undefined) return;
+    this.#timer = clock.after(timings.resyncRetryMs, () => {
+      this.#timer = null;
+      if (state.isClosed || state.isSuspended) return;
+      if (state.options.gate.isOpen()) this.#poll();
+      this.#schedulePoll();
+    });
+  }
+
+  #poll(): void {
+    const { state, changes } = this.#context;
+    for (const one of this.#all) {
+      const work = one.isBusy || !one.isSettled ? null : this.#workOf(one);
+      if (work === null) continue;
+      one.isBusy = true;
+      void work.catch((error: unknown) => this.#logFailure(error)).then(() => (one.isBusy = false));
+    }
+    const left = this.#record?.partials?.find(({ stripe }) => this.#of(stripe) === undefined);
+    if (left === undefined || this.#adding > 0 || changes.isBusy) return;
+    changes.commit((it) => withoutPartial(it, state.fence, left.id)).catch(() => undefined);
+  }
+
+  #workOf(one: StripePartial): Promise<void> | null {
+    const { state, inSync } = this.#context;
+    const { base, mirror, copy, entry } = one;
+    const inSet = mirror.replicas.filter((replica) => mayBeInSet(replica.state));
+    const isLost = (replica: Replica) => replica.state === 'inSync' && replica.isUnresponsive;
+    const polls = inSet.every(isLost) ? (this.#unservedPolls.get(one) ?? 0) + 1 : 0;
+    this.#unservedPolls.set(one, polls);
+    if (base !== undefined && !isSound(base)) return this.#evict(one, 'its base is damaged');
+    const absent = base?.isLeaving === true ? undefined : this.#absentBase(one);
+    if (absent === undefined) return null;
+    if (polls >= pollsBefore.merge && state.options.peer.isConnected(absent.host)) {
+      if (copy.replica.isReady) return new Merge(this.#context, one, absent).whileOpen();
+      // It still has all flushed writes, so the next opening can merge it.
+      if (copy.replica.lostSinceMs !== null && polls >= pollsBefore.restart) inSync.writesLost();
+    }
+    const isAway = (base?.state ?? 'absent') === 'absent';
+    return isAway && entry.isBaseWritten === true ? one.noteBaseLeft() : null;
+  }
+
+  #logFailure(error: unknown): void {
+    const { log, name, object } = this.#context.state.options;
+    log.debug(`the partial replica of ${name}: ${asHoldfastError(error).message}`, { object });
+  }
+}
+
+function isSound({ isSuspect, hasGoneBack }: Replica): boolean {
+  return !isSuspect && !hasGoneBack;
+}

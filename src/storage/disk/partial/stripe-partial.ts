@@ -1,0 +1,144 @@
+// One partial replica of an open disk: its entry in the record, its link to the component, and the rules for its base.
+// docs/internals/protocols/partial-replicas.md.
+
+import type { HoldfastError } from '../../../model/errors.ts';
+import type { Component, PartialReplica } from '../../../model/record.ts';
+import { pause } from '../../../ports/clock.ts';
+import type { Marks } from '../../mirror/marks.ts';
+import type { Mirror } from '../../mirror/mirror.ts';
+import { PartialCopy } from '../../mirror/partial/partial-copy.ts';
+import { hasProof } from '../../mirror/partial/proof.ts';
+import { Replica } from '../../mirror/replica.ts';
+import type { DiskState } from '../disk-state.ts';
+import type { RecordChanges } from '../record-changes.ts';
+import { withPartialAs } from './partial-steps.ts';
+
+const watchMs = 100;
+
+export interface PartialContext {
+  readonly state: DiskState;
+  readonly changes: RecordChanges;
+  /** Called when another writer has opened the disk. */
+  readonly onFenced: (replica: Replica) => void;
+}
+
+export class StripePartial {
+  readonly mirror: Mirror;
+  readonly copy: PartialCopy;
+  /** As this writer has last committed it. */
+  entry: PartialReplica;
+  /** The record is known to say `isBaseWritten`, and no change that removes it is under way. */
+  mayWriteBase: boolean;
+  /** A change of the entry, or a merge, is under way. */
+  isBusy = false;
+  /** The record is known to call it complete. */
+  isSettled: boolean;
+  /** The record may call it complete, or has done so. */
+  isReliedOn: boolean;
+  readonly #context: PartialContext;
+
+  constructor(context: PartialContext, entry: PartialReplica, onFault: (why: string) => void) {
+    const { state } = context;
+    this.#context = context;
+    this.entry = entry;
+    this.mayWriteBase = entry.isBaseWritten === true;
+    this.isSettled = entry.isComplete === true;
+    this.isReliedOn = this.isSettled;
+    this.mirror = state.mirror(entry.stripe);
+    const isBehind = () => !this.copy.behind.isEmpty;
+    const replica = this.beside(entry, { isThick: false, isBehind }, (error) => {
+      onFault(error?.message ?? 'it does not respond, or has lost writes');
+    });
+    replica.isCatchingUp = !this.isSettled;
+    this.copy = new PartialCopy(replica, {
+      clock: state.options.clock,
+      dataBytes: this.mirror.stripe.sizeBytes(),
+      salt: entry.salt,
+      onDamage: () => onFault('it has a bad block'),
+    });
+  }
+
+  /** Undefined: the base is retired. */
+  get base(): Replica | undefined {
+    return this.mirror.replicas.find(({ component }) => component.id === this.entry.base);
+  }
+
+  /** A link to a component that is not in the mirror. After a fault it is retried until it is ended. */
+  beside(
+    component: Component,
+    { isThick, isBehind }: { readonly isThick: boolean; readonly isBehind: () => boolean },
+    onFault: (error: HoldfastError | null) => void,
+  ): Replica {
+    const { state, onFenced } = this.#context;
+    const { peer, clock, timings } = state.options;
+    return new Replica(component, 'syncing', {
+      ...{ peer, clock, timings, isThick, fence: state.fence },
+      versions: () => this.mirror.versions,
+      isReconciling: isBehind,
+      mustBeProven: () => true,
+      isLast: () => false,
+      onDamage: () => {},
+      onMended: () => {},
+      onFault(replica, fault, error) {
+        if (fault === 'fenced') return onFenced(replica);
+        replica.keepRetrying();
+        onFault(error);
+      },
+      onLoss() {
+        onFault(null);
+        return 'wait';
+      },
+      onRefused: () => false,
+      onIllegal: onFenced,
+      onReady: () => {},
+    });
+  }
+
+  async commit(entry: PartialReplica): Promise<void> {
+    const { state, changes } = this.#context;
+    await changes.commit((current) => withPartialAs(current, state.fence, entry));
+    this.entry = entry;
+  }
+
+  /** Whether the base, which has just been opened, holds all that the partial replica lacks. */
+  async fits(base: Replica, marks: Marks): Promise<boolean> {
+    const { baseVersion = 0, proof } = this.entry;
+    if (base.openedVersion < baseVersion) return false;
+    return (
+      proof === undefined || (await this.during(hasProof(base, marks, this.copy, proof), base))
+    );
+  }
+
+  /** Call this before a base that `fits` gets its first write, which voids the proof. */
+  async allowWritesTo(base: Replica): Promise<void> {
+    if (this.mayWriteBase) return;
+    const { proof: _, ...entry } = this.entry;
+    await this.commit({ ...entry, baseVersion: base.openedVersion, isBaseWritten: true });
+    this.mayWriteBase = true;
+  }
+
+  /** The base has left, and gets no more writes. Once the partial replica has all that the base may have got, it can
+   * outlast this writer. */
+  async noteBaseLeft(): Promise<void> {
+    const { isBaseWritten: _, ...entry } = this.entry;
+    this.mayWriteBase = false;
+    await this.copy.landed();
+    await this.commit(entry);
+  }
+
+  /** The requests of `work` wait for ever for a replica that fails. So this rejects as soon as one does. */
+  async during<Result>(work: Promise<Result>, base: Replica): Promise<Result> {
+    const { state } = this.#context;
+    let isOver = false;
+    const watch = async (): Promise<Result> => {
+      while (!isOver && base.isReady && this.copy.replica.isReady)
+        await pause(state.options.clock, watchMs);
+      throw state.conflict('its partial replica or the base of that does not respond');
+    };
+    try {
+      return await Promise.race([work, watch()]);
+    } finally {
+      isOver = true;
+    }
+  }
+}

@@ -1,0 +1,103 @@
+// Decides which stripes get a partial replica and where, and which no longer need theirs. Safety does not depend on it.
+
+import type { HostId, StoreId } from '../../../model/ids.ts';
+import type { Timings } from '../../../model/limits.ts';
+import type { Component, DiskRecord, PartialReplica } from '../../../model/record.ts';
+import { availableBytesOn, devicesAt, type PlacementHost } from '../../placement/offers.ts';
+import { placeAnother } from '../../placement/placement.ts';
+import { isVoter, type Target } from '../targets.ts';
+
+/** A device needs this much room, or the size of the stripe, to get a partial replica. */
+const minRoomBytes = 256 * 1024 * 1024;
+
+export interface PartialView {
+  readonly timings: Timings;
+  /** The host is in maintenance, or shuts down. */
+  readonly isStopping: (host: HostId) => boolean;
+  /** For how long the device has been out of reach. Null: it is not. */
+  readonly awayMs: (place: Target) => number | null;
+  readonly placementHosts: () => PlacementHost[];
+}
+
+function replicasOf({ blueprint }: DiskRecord, stripe: number): Component[] {
+  return blueprint.mirrors.flatMap(({ stripes }) => stripes[stripe] ?? []);
+}
+
+function inSyncOf(record: DiskRecord, stripe: number): Component[] {
+  return replicasOf(record, stripe).filter(({ id }) => record.inSync.includes(id));
+}
+
+/** The replicas that could be the base of a partial replica, if the stripe's new writes have one copy or soon will. */
+export function wantedBases(view: PartialView, record: DiskRecord, stripe: number): Component[] {
+  const inSync = inSyncOf(record, stripe);
+  if (inSync.length > 1) {
+    const stopping = inSync.filter(({ host }) => view.isStopping(host));
+    return inSync.length - stopping.length === 1 ? stopping : [];
+  }
+  return replicasOf(record, stripe).filter((one) => {
+    const awayMs = inSync.includes(one) ? null : view.awayMs(one);
+    return awayMs !== null && (awayMs >= view.timings.partialDelayMs || view.isStopping(one.host));
+  });
+}
+
+/** Why the partial replica should go. Null: it stays. */
+export function reasonToRemove(
+  view: PartialView,
+  record: DiskRecord,
+  partial: PartialReplica,
+): string | null {
+  const inSync = inSyncOf(record, partial.stripe);
+  const base = inSync.find(({ id }) => id === partial.base);
+  const others = inSync.filter((one) => one !== base);
+  if (base !== undefined && others.length === 0) return 'its base is the last replica';
+  const isAwaited =
+    base === undefined
+      ? others.length < 2
+      : view.isStopping(base.host) &&
+        others.filter(({ host }) => !view.isStopping(host)).length < 2;
+  if (!isAwaited) return 'new writes have two whole replicas';
+  if (view.awayMs(partial) !== null) return 'it is out of reach';
+  const device = deviceOf(view.placementHosts(), partial.store);
+  if (device === undefined) return 'its device is to be emptied';
+  return availableBytesOn(device) > 0 ? null : 'its device is full';
+}
+
+function deviceOf(hosts: readonly PlacementHost[], store: StoreId) {
+  return hosts.flatMap(devicesAt).find((device) => device.store === store);
+}
+
+/** A host without a replica of the stripe, or else another device beside the replica that stays. A voter comes first,
+ * because a merge then needs no further host. Null: there is no place. */
+export function partialTarget(
+  view: PartialView,
+  record: DiskRecord,
+  stripe: number,
+): Target | null {
+  const replicas = replicasOf(record, stripe);
+  const inSync = inSyncOf(record, stripe);
+  const staying = inSync.filter(({ host }) => inSync.length === 1 || !view.isStopping(host));
+  const hosts = view.placementHosts().map((host) => ({
+    ...host,
+    devices: devicesAt(host).filter(({ store }) => replicas.every((one) => one.store !== store)),
+  }));
+  const has = (all: readonly Component[], { host }: PlacementHost): boolean =>
+    all.some((one) => one.host === host);
+  const beside = hosts.filter((host) => has(staying, host));
+  const spare = hosts.filter((host) => !has(replicas, host) && !view.isStopping(host.host));
+  const voters = spare.filter(({ host }) => isVoter(record, host));
+  const taken = new Set(beside.map(({ host }) => host));
+  const { deviceClass } = record.blueprint;
+  const bytes = Math.min(minRoomBytes, inSync[0]?.sizeBytes ?? 0);
+  for (const candidates of [voters, spare, beside]) {
+    if (candidates.length === 0) continue;
+    try {
+      const shape = deviceClass === undefined ? {} : { deviceClass };
+      return candidates === beside
+        ? placeAnother(beside, new Set(), bytes, shape)
+        : placeAnother([...candidates, ...beside], taken, bytes, shape);
+    } catch {
+      // None of them has room.
+    }
+  }
+  return null;
+}

@@ -1,0 +1,211 @@
+// While a replica is away, new writes get a second copy in a partial replica: when, where, at what cost, and until when.
+
+import { expect, it } from 'vitest';
+import { thisBuild } from '../../../../src/model/feature-level.ts';
+import { hostId } from '../../../../src/model/ids.ts';
+import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
+import { Cluster, type ClusterOptions, GiB, MiB } from '../../../support/cluster.ts';
+import { slowHeartbeats } from '../../../support/effort.ts';
+import { SeededRandom } from '../../../support/seeded-random.ts';
+import { install } from '../../../support/upgrades.ts';
+
+/** A VM that runs on host-1, with replicas there and on host-2. */
+async function setUp(options: Partial<ClusterOptions> = {}, stripes = 1) {
+  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 1000, ...options });
+  await cluster.runWeb({
+    disks: [{ sizeBytes: 4 * MiB, policy: { failuresToTolerate: 1, stripes } }],
+  });
+  const [one, two, three] = cluster.machines;
+  const disk = () => three.manager.object('web/disk0');
+  const active = () => (disk().partials ?? []).filter(({ state }) => state === 'active');
+  const files = () =>
+    cluster.world.machines
+      .flatMap(({ disks }) => disks.flatMap((drive) => [...drive.files.keys()]))
+      .filter((file) => /p\.(data|head)$/.test(file));
+  async function writes(withinMs = 30_000) {
+    const before = cluster.writes('web');
+    await cluster.until(() => cluster.writes('web') > before + 2, withinMs, 500);
+  }
+  return {
+    ...{ cluster, one, two, three, disk, active, files, writes },
+    covered: (withinMs = 25_000) => cluster.until(() => active().length === stripes, withinMs, 500),
+    merges: () => cluster.points.filter(({ at }) => at === 'partial.merged').length,
+    async removed() {
+      await cluster.until(() => disk().partials === undefined && files().length === 0, 30_000, 500);
+    },
+  };
+}
+
+it('makes one on the third host, and deletes it after the resync', async () => {
+  const { cluster, two, disk, covered, removed } = await setUp();
+  two.crash();
+  await cluster.run(10_000);
+  expect(disk().partials).toBeUndefined();
+  await covered();
+  expect(disk().partials).toMatchObject([{ host: 'host-3', baseHost: 'host-2', stripe: 0 }]);
+  await two.boot();
+  await removed();
+  expect(disk().problems).toEqual([]);
+});
+
+it.each([1, 2])(
+  'restarts the VM with all its writes after both hosts of its replicas have failed, with %d stripes',
+  async (stripes) => {
+    const { cluster, one, two, covered, writes, merges, removed } = await setUp(
+      { workers: [1, 1, 1] },
+      stripes,
+    );
+    one.crash();
+    await covered(40_000);
+    await writes();
+    two.crash();
+    await one.boot();
+    await writes();
+    expect(merges()).toBe(stripes);
+    await two.boot();
+    await removed();
+    expect(cluster.running('web')).toHaveLength(1);
+  },
+);
+
+it('makes one as soon as a host is in maintenance, and keeps it through a migration', async () => {
+  const { cluster, one, two, three, active, covered, writes, merges } = await setUp();
+  await cluster.wait(three.manager.maintenance.set('host-2', { on: true }));
+  await covered(4000);
+  const [{ component }] = active();
+  two.crash();
+  await writes();
+  await cluster.run(2000);
+  await cluster.wait(three.manager.migrations.start('web', { to: hostId('host-3') }));
+  await cluster.until(() => three.isRunning('web'), 30_000, 500);
+  await writes();
+  expect(active()).toMatchObject([{ component }]);
+  one.crash();
+  await two.boot();
+  await writes();
+  expect([merges(), cluster.boots('web')]).toEqual([1, 1]);
+});
+
+it('uses another drive of the last host, if there are two hosts and a witness', async () => {
+  const devices = ['d1', 'd2'].map((name) => ({ name, class: 'fast', diskBytes: GiB }) as const);
+  const { one, two, disk, active, covered, writes, merges } = await setUp({
+    witnesses: ['host-3'],
+    devices,
+  });
+  two.crash();
+  await covered();
+  const last = disk().components.find(({ state }) => state === 'active');
+  expect(active()[0].host).toBe('host-1');
+  expect(active()[0].device).not.toBe(last.device);
+  await writes();
+  one.virtual.device(last.device).disk.isFailed = true;
+  await two.boot();
+  await writes();
+  expect(merges()).toBe(1);
+});
+
+it('merges the disk of a stopped VM', async () => {
+  const { cluster, one, two, three, covered, writes, merges } = await setUp();
+  two.crash();
+  await covered();
+  await writes();
+  await cluster.wait(one.manager.stopVm('web', { force: true }));
+  one.crash();
+  await two.boot();
+  await cluster.until(() => merges() === 1, 30_000, 500);
+  await three.startVm('web');
+  await writes();
+});
+
+it('merges into a base that a rebuild has retired', async () => {
+  const { cluster, one, two, disk, covered, writes, merges, removed } = await setUp({
+    timings: { repairDelayMs: 25_000 },
+  });
+  two.crash();
+  await covered();
+  await cluster.until(() => disk().retired !== undefined, 30_000, 10);
+  one.crash();
+  await two.boot();
+  await writes(40_000);
+  expect(merges()).toBe(1);
+  await one.boot();
+  await removed();
+});
+
+it('goes on without one when its host dies, and makes another', async () => {
+  const { cluster, two, active, covered, writes } = await setUp({ hosts: 6 });
+  two.crash();
+  await covered();
+  await cluster.run(20_000);
+  const [first] = active();
+  const voters = () => cluster.machine('host-1').manager.object('web/disk0');
+  cluster.machine(first.host).crash();
+  await writes();
+  const isReplaced = () =>
+    voters().partials?.some(({ host, state }) => host !== first.host && state === 'active');
+  await cluster.until(() => isReplaced() === true, 20_000, 500);
+});
+
+it('removes them when they are turned off', async () => {
+  const { cluster, two, three, disk, covered, removed } = await setUp();
+  two.crash();
+  await covered();
+  const reply = await cluster.wait(three.manager.repairs.setPartialReplicas(false));
+  expect(reply.partialReplicas).toBe(false);
+  await removed();
+  await cluster.run(10_000);
+  expect(disk().partials).toBeUndefined();
+});
+
+it('makes none until the upgrade from 0.6.0 is finished', async () => {
+  const cluster = new Cluster({ hosts: 3, isFirstRelease: true, writeIntervalMs: 1000 });
+  const before = { ...thisBuild, version: '0.6.0', supportedLevel: 5 };
+  for (const { virtual } of cluster.machines) virtual.build = before;
+  await cluster.start();
+  const [one, two] = cluster.machines;
+  await cluster.wait(one.manager.upgrade.finish());
+  for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
+  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+  const partials = () => one.manager.object('web/disk0').partials;
+  two.crash();
+  await cluster.run(25_000);
+  expect([one.manager.upgrade.level, partials()]).toEqual([5, undefined]);
+  await expect(cluster.wait(one.manager.repairs.setPartialReplicas(true))).rejects.toThrow();
+  await two.boot();
+  await cluster.run(5000);
+  await cluster.wait(one.manager.upgrade.finish());
+  two.crash();
+  await cluster.until(() => partials() !== undefined, 25_000, 500);
+});
+
+it('costs at most twice the random 4 KiB writes of ten minutes, on a thin disk of 1 TiB', async () => {
+  const sizeBytes = 1024 * GiB;
+  const cluster = await Cluster.started({
+    hosts: 3,
+    diskBytes: 2 * sizeBytes,
+    timings: slowHeartbeats,
+  });
+  await cluster.makeWeb({ disks: [{ sizeBytes }] });
+  const [one, two, three] = cluster.machines;
+  const request = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded() {} };
+  await cluster.wait(one.manager.serveDisk('web', request));
+  const program = { receive: (callback) => callback() };
+  const client = new NbdClient(cluster.world.time, one.virtual.streams, request.socket, program);
+  const random = new SeededRandom('cost');
+  const bytes = new Uint8Array(4096).fill(7);
+  let [written, extra] = [0, 0];
+  cluster.world.observe({
+    wrote(machine, file, offset, { length }) {
+      if (machine === three.virtual && file.endsWith('.data') && offset < sizeBytes)
+        extra += length;
+    },
+  });
+  two.crash();
+  for (const untilMs = cluster.now() + 600_000; cluster.now() < untilMs; written += bytes.length) {
+    client.write(random.below(sizeBytes / bytes.length) * bytes.length, bytes, false, () => {});
+    await cluster.run(2000);
+  }
+  expect(one.manager.object('web/disk0').partials).toMatchObject([{ state: 'active' }]);
+  expect(extra).toBeGreaterThanOrEqual(written);
+  expect(extra).toBeLessThanOrEqual(2 * written);
+});

@@ -1,0 +1,471 @@
+// The rules of a partial replica, one by one. Host 1 has its base, host 2 the last whole replica, host 3 the partial one,
+// and host 4 writes.
+
+import { describe, expect, it } from 'vitest';
+import { DiskError } from '../../../../src/ports/disk.ts';
+import { DiskInHand } from '../../../support/disk-in-hand.ts';
+import { addPartial } from '../../../support/partial-replicas.ts';
+
+const KiB = 1024;
+const MiB = 1024 * KiB;
+const block = { length: 4 * KiB };
+const [base, last, spare, writer] = [1, 2, 3, 4];
+
+class Degraded {
+  readonly disk: DiskInHand;
+
+  private constructor(disk: DiskInHand) {
+    this.disk = disk;
+  }
+
+  /** A healthy disk whose first 4 MiB hold ones. */
+  static async healthy(sizeBytes = 8 * MiB): Promise<Degraded> {
+    const disk = await DiskInHand.open({ hosts: 4, sizeBytes, stripeBytes: MiB }, writer);
+    await disk.writeAndFlush(1, 0, { length: 4 * MiB });
+    await disk.run(500);
+    return new Degraded(disk);
+  }
+
+  /** The base has missed twos at offset 0, and the partial replica is complete. */
+  static async covered(): Promise<Degraded> {
+    const it = await Degraded.healthy();
+    it.crash(base);
+    await it.disk.writeAndFlush(2, 0, block);
+    await it.cover();
+    return it;
+  }
+
+  get world() {
+    return this.disk.world;
+  }
+
+  get partial() {
+    return this.world.record.partials?.[0];
+  }
+
+  async cover(): Promise<void> {
+    const { world, disk } = this;
+    await disk.wait(addPartial(world, disk.host(spare), disk.host(base)));
+    await world.clock.until(() => this.partial?.isComplete === true);
+    await disk.run(1000);
+  }
+
+  crash(host: number, power = true): void {
+    this.world.crash(this.disk.host(host), power);
+  }
+
+  async start(host: number): Promise<void> {
+    this.world.startHost(this.disk.host(host));
+    await this.disk.run(100);
+  }
+
+  /** Resolves to whether the disk has opened. */
+  async open(guestRuns = false): Promise<boolean> {
+    const { world, disk } = this;
+    world.open(disk.host(writer), false, guestRuns);
+    await world.clock.until(() => world.session === null || world.session.disk !== null);
+    return world.session !== null;
+  }
+
+  /** The last whole replica dies with the writer, and the base returns. */
+  async failOver(): Promise<boolean> {
+    this.world.endSession();
+    this.crash(last);
+    await this.start(base);
+    return this.open();
+  }
+
+  /** The writer dies with a write that has reached only this host. */
+  async dieWriting(only: number, value: number, at: number): Promise<void> {
+    const { world, disk } = this;
+    const others = [base, last, spare].filter((host) => host !== only).map((n) => disk.host(n));
+    for (const host of others) world.network.cutBothWays(disk.host(writer), host);
+    void disk.write(value, at, { ...block, fua: true });
+    await disk.run(20);
+    this.crash(writer);
+    for (const host of others) world.network.healBothWays(disk.host(writer), host);
+    await this.start(writer);
+    await disk.run(300);
+  }
+
+  read(...offsets: number[]): Promise<unknown[]> {
+    return this.disk.wait(Promise.all(offsets.map((at) => this.disk.read(at))));
+  }
+
+  bytes(at: number, length: number): Promise<number[]> {
+    return this.disk.wait(
+      new Promise((done) => this.disk.opened?.read(at, length, (_, bytes) => done([...bytes]))),
+    );
+  }
+
+  zero(at: number, length: number): Promise<unknown> {
+    const how = { unmap: true, fua: false };
+    return new Promise((done) => this.disk.opened?.zero(at, length, how, done));
+  }
+
+  has(event: string): boolean {
+    return this.world.trace.some((line) => line.includes(event));
+  }
+
+  /** Makes the host's device take so long for writes of data. */
+  slowWrites(host: number, ms: number): void {
+    this.world.disk(this.disk.host(host)).latencyMs = ({ kind, file }) =>
+      kind === 'write' && file.endsWith('.data') ? ms : 0.1;
+  }
+}
+
+describe('when the last whole replica dies and the absent one returns', () => {
+  it('the disk has what was written before and after the partial replica was made', async () => {
+    const it = await Degraded.covered();
+    await it.disk.writeAndFlush(3, MiB + 512);
+    it.crash(spare);
+    await it.start(spare);
+    expect(await it.failOver()).toBe(true);
+    expect(await it.read(0, 4 * KiB, MiB, MiB + 512, MiB + KiB)).toEqual([2, 1, 1, 3, 1]);
+    expect(it.partial).toBeUndefined();
+    await it.start(last);
+    await it.world.clock.until(() => it.world.isWhole());
+    expect(it.world.difference()).toBeNull();
+    expect(it.world.oracle.problems).toEqual([]);
+  });
+
+  it('the disk has sectors that lie apart in one block', async () => {
+    const it = await Degraded.covered();
+    for (const at of [0, KiB, 2 * KiB]) await it.disk.writeAndFlush(3, MiB + at);
+    await it.failOver();
+    expect(await it.read(MiB, MiB + 512, MiB + KiB, MiB + 2 * KiB)).toEqual([3, 1, 3, 3]);
+  });
+
+  it('the disk has zeros where zeros were written or space was discarded', async () => {
+    const it = await Degraded.healthy();
+    it.crash(base);
+    await it.disk.wait(it.zero(2 * MiB, 2 * MiB));
+    await it.cover();
+    await it.disk.wait(it.disk.write(0, 0));
+    await it.disk.wait(it.zero(MiB - 512, 128 * KiB + KiB));
+    await it.disk.writeAndFlush(4, MiB + 512);
+    await it.failOver();
+    expect(await it.read(0, 512, 2 * MiB, 4 * MiB - 512)).toEqual([0, 1, 0, 0]);
+    const around = [-KiB, -512, 0, 512, KiB, 128 * KiB, 128 * KiB + 512];
+    expect(await it.read(...around.map((at) => MiB + at))).toEqual([1, 0, 0, 4, 0, 0, 1]);
+  });
+
+  it('the disk has writes of single bytes, and the bytes around them', async () => {
+    const it = await Degraded.covered();
+    await it.disk.wait(it.disk.write(5, MiB + 4 * KiB - 1, { length: 2 }));
+    await it.disk.wait(it.zero(2 * MiB + 1, 192 * KiB));
+    await it.disk.wait(it.disk.flush());
+    await it.failOver();
+    expect(await it.bytes(MiB + 4 * KiB - 2, 4)).toEqual([1, 5, 5, 1]);
+    expect(await it.bytes(2 * MiB, 2)).toEqual([1, 0]);
+    expect(await it.bytes(2 * MiB + 192 * KiB, 2)).toEqual([0, 1]);
+  });
+
+  it('a guest that waits goes on, and keeps the writes that it sends during the merge', async () => {
+    const it = await Degraded.covered();
+    await it.disk.wait(it.disk.write(3, MiB));
+    it.crash(last);
+    const writes = [it.disk.write(4, 2 * MiB)];
+    await it.disk.run(5000);
+    it.slowWrites(base, 300);
+    await it.start(base);
+    await it.world.clock.until(() => it.has('Completing'));
+    await it.disk.run(100);
+    writes.push(it.disk.write(5, 3 * MiB));
+    await it.disk.wait(Promise.all(writes));
+    expect(await it.read(0, MiB, 2 * MiB, 3 * MiB)).toEqual([2, 3, 4, 5]);
+    expect(it.disk.hasLostWrites).toBe(false);
+  });
+
+  it('a merge is repeated after a crash of any host', async () => {
+    const it = await Degraded.covered();
+    await it.disk.writeAndFlush(3, MiB, { length: 2 * MiB });
+    it.world.endSession();
+    it.crash(last);
+    await it.start(base);
+    it.slowWrites(base, 300);
+    it.world.disk(it.disk.host(spare)).latencyMs = ({ kind }) => (kind === 'read' ? 200 : 0.1);
+    for (const host of [base, spare, writer]) {
+      it.world.trace.length = 0;
+      it.world.open(it.disk.host(writer), false, false);
+      await it.world.clock.until(() => it.has('Completing'));
+      await it.disk.run(host === spare ? 100 : 600);
+      it.crash(host);
+      await it.disk.run(3000);
+      expect(it.has('partialMerged')).toBe(false);
+      await it.start(host);
+    }
+    expect(await it.open()).toBe(true);
+    it.crash(base);
+    await it.start(base);
+    await it.open();
+    expect(await it.read(0, MiB, 3 * MiB - 512, 3 * MiB)).toEqual([2, 3, 3, 1]);
+  });
+
+  it('the disk survives the loss in the middle of the resync', async () => {
+    const it = await Degraded.covered();
+    it.slowWrites(base, 500);
+    await it.start(base);
+    await it.world.clock.until(() => it.has('Resyncing'));
+    await it.disk.writeAndFlush(3, MiB);
+    expect(it.world.isWhole()).toBe(false);
+    it.world.endSession();
+    it.crash(last);
+    expect(await it.open()).toBe(true);
+    expect(await it.read(0, MiB)).toEqual([2, 3]);
+  });
+
+  it('a running guest learns that the partial replica has lost unflushed writes', async () => {
+    const it = await Degraded.covered();
+    it.slowWrites(spare, 1);
+    await it.disk.wait(it.disk.write(3, MiB));
+    it.world.endSession();
+    for (const host of [last, spare]) it.crash(host);
+    for (const host of [base, spare]) await it.start(host);
+    it.world.open(it.disk.host(writer), true, true);
+    await it.disk.run(5000);
+    expect(it.disk.hasLostWrites).toBe(true);
+    expect(await it.read(0)).toEqual([2]);
+  });
+
+  it('a block that has rotted in the partial replica is unreadable, not old', async () => {
+    const it = await Degraded.covered();
+    it.world.isDamaged = true;
+    it.world.disk(it.disk.host(spare)).damage(`components/${it.partial?.id}.data`, 5);
+    await it.failOver();
+    expect(await it.read(0, 4 * KiB)).toEqual(['bad-block', 1]);
+  });
+});
+
+describe('a partial replica', () => {
+  it('made before a planned stop has every write, and outlasts its writer once the base has left', async () => {
+    const it = await Degraded.healthy();
+    await it.cover();
+    await it.disk.wait(it.disk.write(2, 0));
+    it.crash(base);
+    await it.disk.writeAndFlush(3, MiB);
+    await it.disk.run(1000);
+    await it.open();
+    await it.disk.writeAndFlush(4, 2 * MiB);
+    expect(await it.failOver()).toBe(true);
+    expect(await it.read(0, MiB, 2 * MiB, 3 * MiB)).toEqual([2, 3, 4, 1]);
+  });
+
+  it('has a write durably when a flush has completed', async () => {
+    const it = await Degraded.covered();
+    await it.disk.writeAndFlush(3, MiB);
+    const sector = new Uint8Array(512);
+    const file = `components/${it.partial?.id}.data`;
+    it.world.disk(it.disk.host(spare)).readDurable(file, MiB, sector);
+    expect(sector[0]).toBe(3);
+  });
+
+  it('brings no old data back after a discard that a crash interrupts', async () => {
+    const it = await Degraded.covered();
+    await it.disk.writeAndFlush(3, MiB);
+    const device = it.world.disk(it.disk.host(spare));
+    const bitmap = it.world.record.sizeBytes;
+    device.fault = ({ kind, file, offset }) =>
+      kind === 'write' && file.endsWith('.data') && offset === bitmap
+        ? new DiskError('full', 'injected')
+        : null;
+    it.crash(last);
+    void it.zero(MiB, 64 * KiB);
+    await it.disk.run(200);
+    expect(await it.failOver()).toBe(true);
+    expect(await it.read(MiB)).toEqual([3]);
+  });
+
+  it('is not merged before it is complete', async () => {
+    const it = await Degraded.healthy();
+    it.crash(base);
+    await it.disk.writeAndFlush(2, 0, block);
+    it.slowWrites(spare, 1000);
+    await it.disk.wait(addPartial(it.world, it.disk.host(spare), it.disk.host(base)));
+    await it.disk.run(100);
+    expect(await it.failOver()).toBe(false);
+  });
+
+  it('leaves the record before a write completes without it', async () => {
+    const it = await Degraded.covered();
+    it.crash(spare);
+    it.world.changeTrouble = 1;
+    it.world.fates.push(...Array.from({ length: 50 }, () => 'refused' as const));
+    let isDone = false;
+    const write = it.disk.write(3, MiB).then(() => (isDone = true));
+    await it.disk.run(5000);
+    expect(isDone).toBe(false);
+    it.world.changeTrouble = 0;
+    it.world.fates.length = 0;
+    await it.disk.wait(write);
+    expect(it.partial).toBeUndefined();
+  });
+
+  it('is removed when its device is full, and the guest goes on', async () => {
+    const it = await Degraded.covered();
+    it.world.disk(it.disk.host(spare)).fault = ({ kind }) =>
+      kind === 'write' ? new DiskError('full', 'injected') : null;
+    await it.disk.writeAndFlush(3, MiB);
+    expect(it.partial).toBeUndefined();
+  });
+
+  it('is kept if it fails while the last whole replica is dead', async () => {
+    const it = await Degraded.covered();
+    for (const host of [last, spare]) it.crash(host);
+    void it.disk.write(3, MiB);
+    await it.disk.run(10_000);
+    it.world.endSession();
+    for (const host of [base, spare]) await it.start(host);
+    expect(await it.open()).toBe(true);
+    expect(await it.read(0)).toEqual([2]);
+  });
+
+  it('is removed by a writer that cannot reach it', async () => {
+    const it = await Degraded.covered();
+    it.crash(spare);
+    await it.open();
+    expect(it.partial).toBeUndefined();
+  });
+
+  it.each([last, spare])(
+    'has what the next writer has read, after a write that reached only host %d',
+    async (only) => {
+      const it = await Degraded.covered();
+      await it.dieWriting(only, 3, MiB);
+      it.slowWrites(spare, 200);
+      await it.open();
+      const seen = await it.read(MiB);
+      expect(seen).toEqual([only === last ? 3 : 1]);
+      it.crash(spare);
+      await it.start(spare);
+      expect(await it.failOver()).toBe(true);
+      expect(await it.read(MiB)).toEqual(seen);
+    },
+  );
+
+  it('is removed by the next writer if its base was getting writes', async () => {
+    const it = await Degraded.healthy();
+    await it.cover();
+    await it.dieWriting(base, 3, MiB);
+    it.crash(base);
+    await it.open();
+    expect(await it.read(MiB)).toEqual([1]);
+    expect(await it.failOver()).toBe(false);
+  });
+
+  it('is removed by the next writer if its base was being resynchronised', async () => {
+    const it = await Degraded.covered();
+    await it.disk.writeAndFlush(2, 0, { length: MiB });
+    it.world.disk(it.disk.host(last)).latencyMs = ({ kind }) => (kind === 'read' ? 1500 : 0.1);
+    await it.start(base);
+    await it.world.clock.until(() => it.has('Resyncing'));
+    await it.dieWriting(base, 3, 2 * MiB);
+    it.crash(base);
+    await it.open();
+    expect(await it.read(2 * MiB)).toEqual([1]);
+    expect(await it.failOver()).toBe(false);
+  });
+
+  it('is removed when the disk grows', async () => {
+    const it = await Degraded.covered();
+    await it.disk.wait(it.disk.opened?.grow(16 * MiB, false) as Promise<void>);
+    expect(it.partial).toBeUndefined();
+    await it.disk.writeAndFlush(3, 12 * MiB);
+    await it.cover();
+    expect(await it.failOver()).toBe(true);
+    expect(await it.read(0, 12 * MiB)).toEqual([2, 3]);
+  });
+});
+
+describe('a base that went away together with its writer', () => {
+  async function after(death: (it: Degraded) => Promise<void>): Promise<Degraded> {
+    const it = await Degraded.healthy();
+    await it.disk.wait(it.disk.write(2, 0, block));
+    await death(it);
+    it.crash(base);
+    await it.open();
+    await it.disk.run(500);
+    await it.cover();
+    await it.disk.writeAndFlush(4, 2 * MiB);
+    return it;
+  }
+
+  it('is used if its checksums are those of the last whole replica', async () => {
+    const it = await after((one) => one.dieWriting(last, 3, MiB));
+    expect(await it.failOver()).toBe(true);
+    expect(await it.read(0, MiB, 2 * MiB, 3 * MiB)).toEqual([2, 3, 4, 1]);
+  });
+
+  it('is refused if it has a write that no other replica has got', async () => {
+    const it = await after((one) => one.dieWriting(base, 3, 128 * KiB));
+    expect(await it.read(128 * KiB)).toEqual([1]);
+    expect(await it.failOver()).toBe(false);
+    expect(it.has('partialRefused')).toBe(true);
+    await it.start(last);
+    await it.open();
+    await it.world.clock.until(() => it.world.isWhole());
+    expect(it.world.difference()).toBeNull();
+  });
+});
+
+describe('files that have gone back', () => {
+  /** Returns a function that puts the host's files back as they are now. */
+  async function image(it: Degraded, host: number): Promise<() => void> {
+    const device = it.world.disk(it.disk.host(host));
+    it.world.endSession();
+    it.world.stopHost(it.disk.host(host));
+    await it.disk.run(200);
+    const files = [...device.files].map(([file, { durable }]) => [file, durable.copy()] as const);
+    await it.start(host);
+    await it.open();
+    it.world.isDamaged = true;
+    return () => {
+      for (const [file, content] of files) device.substitute(file, content);
+    };
+  }
+
+  async function rewrite(it: Degraded): Promise<void> {
+    await it.disk.writeAndFlush(3, MiB);
+    await it.disk.run(500);
+    await it.disk.writeAndFlush(3, MiB);
+    await it.disk.run(500);
+  }
+
+  it('are no base', async () => {
+    const it = await Degraded.healthy();
+    const restore = await image(it, base);
+    await rewrite(it);
+    it.crash(base);
+    await it.disk.writeAndFlush(2, 0);
+    await it.cover();
+    restore();
+    expect(await it.failOver()).toBe(false);
+  });
+
+  it('are no partial replica', async () => {
+    const it = await Degraded.covered();
+    const restore = await image(it, spare);
+    await rewrite(it);
+    it.world.endSession();
+    it.world.stopHost(it.disk.host(spare));
+    await it.disk.run(200);
+    restore();
+    await it.start(spare);
+    await it.open();
+    expect(it.partial).toBeUndefined();
+  });
+
+  it('are not served as the last replica, because the partial one knows better', async () => {
+    const it = await Degraded.covered();
+    const restore = await image(it, last);
+    await rewrite(it);
+    it.world.endSession();
+    it.crash(last);
+    restore();
+    await it.start(last);
+    expect(await it.open()).toBe(false);
+    await it.start(base);
+    expect(await it.open()).toBe(true);
+    expect(await it.read(0, MiB)).toEqual([2, 3]);
+  });
+});
