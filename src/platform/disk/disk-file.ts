@@ -14,7 +14,7 @@ import { DiskError, type DiskFile, type Done, type FileRange } from '../../ports
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { allocateExactly, punchHole } from '../linux/fallocate.ts';
-import { readByRing } from '../linux/io-uring.ts';
+import { allocateByRing, readByRing } from '../linux/io-uring.ts';
 import { nextData } from '../linux/seek-data.ts';
 import { PolledWait } from '../polling.ts';
 import { atEndOfTurn } from '../turn.ts';
@@ -247,7 +247,15 @@ class NodeDiskFile implements DiskFile {
   wroteAlone({ offset, length }: FileRange): void {
     const { reservesAround } = this.#traits;
     if (!reservesAround || this.#closed !== null || this.#allocating >= maxAllocating) return;
-    this.#allocate(offset, length, () => {});
+    const ended = (): void => {
+      this.#allocating -= 1;
+      this.#underWay.changes.ended();
+    };
+    const isTaken =
+      this.#traits.suitsRing === true && allocateByRing(this.#handle.fd, offset, length, ended);
+    if (!isTaken) return this.#allocate(offset, length, () => {});
+    this.#allocating += 1;
+    this.#underWay.changes.began();
   }
 
   #allocate(offset: number, length: number, done: (isAllocated: boolean) => void): void {

@@ -1,7 +1,7 @@
-// Single reads through io_uring(7), with one ring for each thread. Handing a read to a thread of the kernel costs less
-// than handing it to one of libuv's.
+// Single reads and small allocations through io_uring(7), with one ring for each thread. Handing a call to a thread of the
+// kernel costs less than handing it to one of libuv's.
 //
-// Each read has `IOSQE_ASYNC`. Without it the kernel begins the read on the event loop, which then waits for the file's
+// Each call has `IOSQE_ASYNC`. Without it the kernel begins the read on the event loop, which then waits for the file's
 // metadata, and so hangs with the device (docs/internals/decisions/0011). This is only a fast path: a read that is not
 // reported as whole must be repeated with an ordinary call, which also reports errors.
 
@@ -12,8 +12,11 @@ import { atEndOfTurn } from '../turn.ts';
 
 type Done = (isWhole: boolean) => void;
 
-/** Reads at once. The kernel may start as many threads, so no read waits behind those of a hung device. */
+/** Calls at once. The kernel may start as many threads, so no read waits behind those of a hung device. */
 const maxReads = 128;
+/** Allocations count against no device's limit, so those of a hung device must leave room for reads. */
+const maxAllocations = maxReads / 2;
+const noTarget = new Uint8Array(0);
 const keepAliveMs = 100;
 
 // From linux/io_uring.h.
@@ -27,7 +30,9 @@ const registerMaxWorkers = 19;
 const sqesOffset = 0x10000000;
 const sqeBytes = 64;
 const cqeWords = 4;
-const opRead = 22;
+const opcodes = { allocate: 17, read: 22 } as const;
+/** FALLOC_FL_KEEP_SIZE */
+const keepSize = 1;
 const sqeAsync = 1 << 4;
 
 const libc = koffi.load('libc.so.6');
@@ -92,6 +97,7 @@ class Ring {
   readonly #poll: ReturnType<typeof koffi.node.poll>;
   /** By slot. The kernel writes to a target until its read has completed, so the reference must be kept. */
   readonly #reads: ({ readonly target: Uint8Array; readonly done: Done } | null)[] = [];
+  #allocations = 0;
   readonly #freeSlots = Array.from({ length: maxReads }, (_, index) => maxReads - 1 - index);
   #keepsAlive = false;
 
@@ -106,7 +112,6 @@ class Ring {
       cqes: at('cqes'),
     };
     this.#sqe = new DataView(sqe);
-    this.#sqe.setUint8(0, opRead);
     this.#sqe.setUint8(1, sqeAsync);
     this.#poll = koffi.node.poll(fd, { readable: true }, () => this.#onReadable());
     this.#poll.unref();
@@ -115,14 +120,35 @@ class Ring {
   }
 
   read(fd: number, offset: number, target: Uint8Array, done: Done): boolean {
+    this.#describe(opcodes.read, addressOf(target), target.length);
+    return this.#submit(fd, offset, target, done);
+  }
+
+  allocate(fd: number, offset: number, length: number, done: Done): boolean {
+    if (this.#allocations >= maxAllocations) return false;
+    // This call has its length in the place of an address, and its mode in that of a length. Its result is 0.
+    this.#describe(opcodes.allocate, BigInt(length), keepSize);
+    const isTaken = this.#submit(fd, offset, noTarget, (isDone) => {
+      this.#allocations -= 1;
+      done(isDone);
+    });
+    if (isTaken) this.#allocations += 1;
+    return isTaken;
+  }
+
+  #describe(opcode: number, address: bigint, length: number): void {
+    this.#sqe.setUint8(0, opcode);
+    this.#sqe.setBigUint64(16, address, true);
+    this.#sqe.setUint32(24, length, true);
+  }
+
+  #submit(fd: number, offset: number, target: Uint8Array, done: Done): boolean {
     const slot = this.#freeSlots.pop();
     if (slot === undefined) return false;
     const sqe = this.#sqe;
     sqe.setInt32(4, fd, true);
     sqe.setUint32(8, offset % 2 ** 32, true);
     sqe.setUint32(12, Math.floor(offset / 2 ** 32), true);
-    sqe.setBigUint64(16, addressOf(target), true);
-    sqe.setUint32(24, target.length, true);
     sqe.setUint32(32, slot, true);
     Atomics.add(this.#words, this.#at.sqTail, 1);
     if (enter(calls.enter, this.#fd, 1, 0, 0, 0, 0) !== 1) {
@@ -172,11 +198,17 @@ class Ring {
   }
 }
 
-/** Undefined until the first read. */
+/** Undefined until the first call. */
 let ring: Ring | null | undefined;
 
 /** Returns false if the read cannot be made in this way now; `done` is then not called. */
 export function readByRing(fd: number, offset: number, target: Uint8Array, done: Done): boolean {
   if (ring === undefined) ring = Ring.make();
   return ring?.read(fd, offset, target, done) ?? false;
+}
+
+/** As `allocateExactly`. Returns false if the call cannot be made in this way now; `done` is then not called. */
+export function allocateByRing(fd: number, offset: number, length: number, done: Done): boolean {
+  if (ring === undefined) ring = Ring.make();
+  return ring?.allocate(fd, offset, length, done) ?? false;
 }

@@ -89,6 +89,8 @@ export class WritePath {
       this.parts.sums.load(firstBlock(request), lastBlock(request), next);
     };
     this.parts.intent.set(request.offset, request.length, next);
+    // The checksums are read while the write waits for its mark. An error shows again when they are needed.
+    if (!isLoaded) this.parts.sums.load(firstBlock(request), lastBlock(request), () => {});
   }
 
   /** Marks whole blocks as bad. The mark is durable before `bytes` are written, so they never pass for a torn write. */

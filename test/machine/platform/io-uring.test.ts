@@ -1,13 +1,21 @@
-// Reads through io_uring, on real file systems. A loop device hangs while the file system of its image is frozen.
+// Calls through io_uring, on real file systems. A loop device hangs while the file system of its image is frozen.
 
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { open } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { openDiskFile } from '../../../src/platform/disk/disk-file.ts';
-import { readByRing, suitsRing } from '../../../src/platform/linux/io-uring.ts';
+import { allocateByRing, readByRing, suitsRing } from '../../../src/platform/linux/io-uring.ts';
 import { readFrom } from '../../../src/ports/disk-calls.ts';
 import { canMount } from '../../support/can-mount.ts';
 import { cleanUp, temporaryFolder, unmount, until } from './fixture.ts';
@@ -46,6 +54,22 @@ it('reads beyond 4 GiB and across the end of a file, and reports errors', async 
   const writeOnly = await fileOf(path, 'a');
   await expect(readFrom(writeOnly.file, 0, new Uint8Array(8))).rejects.toThrow('EBADF');
 });
+
+it.runIf(hasRing)(
+  'allocates a range, keeps the size of the file, and reads afterwards',
+  async () => {
+    const { fd } = await fileOf(join(await temporaryFolder(), 'data'), 'w+');
+    writeSync(fd, new Uint8Array(4096).fill(7));
+    const before = fstatSync(fd);
+    const allocate = (to: number) =>
+      new Promise((done) => void (allocateByRing(to, 2 ** 33, 65_536, done) || done(null)));
+    expect([await allocate(fd), await allocate(-1)]).toEqual([true, false]);
+    const after = fstatSync(fd);
+    expect([after.size, after.blocks - before.blocks]).toEqual([before.size, 65_536 / 512]);
+    const target = new Uint8Array(4096);
+    expect([await ringRead(fd, 0, target), target[4095]]).toEqual([true, 7]);
+  },
+);
 
 it.runIf(canMount && hasRing)('reads of a hung device hold up no other', async () => {
   const folder = await temporaryFolder();

@@ -6,6 +6,7 @@ import { SilentLog } from '../../../../test/support/silent-log.ts';
 import { TestDisk, VirtualClock } from '../../../../test/support/virtual-ports.ts';
 import { componentId, epoch, hostId, objectId } from '../../../model/ids.ts';
 import { DiskError } from '../../../ports/disk.ts';
+import { pageSpanBytes } from '../../block/entries.ts';
 import { soleDevice } from '../../devices/pool.ts';
 import { createComponentFiles } from '../files.ts';
 import { dataFileBytes, tablePages } from '../layout.ts';
@@ -26,12 +27,14 @@ class Guest {
   readonly random = new SeededRandom('checkpoint');
   /** For each flush: the pages of the table that were written since the flush before it had ended. */
   readonly pagesPerFlush: number[] = [];
-  tableReadMs = 0.05;
+  checkpointReadMs = 0.05;
   isTableFull = false;
   component!: OpenComponent;
   #token = '';
   #runs = 0;
   #pages = 0;
+  /** The pages of the table that the guest's own writes need. */
+  #writing = new Set<number>();
 
   static async create(): Promise<Guest> {
     const guest = new Guest();
@@ -42,8 +45,11 @@ class Guest {
     // The pages that the growth has added are the end of the file.
     const addedPages = tablePages(sizeBytes) - tablePages(firstBytes);
     const tableAt = dataFileBytes(guest.component.meta, sizeBytes) - addedPages * blockBytes;
-    guest.device.latencyMs = ({ kind, offset }) =>
-      kind === 'read' && offset >= tableAt ? guest.tableReadMs : 0.05;
+    guest.device.latencyMs = ({ kind, offset }) => {
+      const page = tablePages(firstBytes) + (offset - tableAt) / blockBytes;
+      const isOfCheckpoint = kind === 'read' && offset >= tableAt && !guest.#writing.has(page);
+      return isOfCheckpoint ? guest.checkpointReadMs : 0.05;
+    };
     guest.device.fault = ({ kind, offset }) => {
       if (kind !== 'write' || offset < tableAt) return null;
       guest.#pages += 1;
@@ -79,6 +85,7 @@ class Guest {
           { length: 16 },
           () => this.random.below(sizeBytes / blockBytes) * blockBytes,
         );
+        this.#writing = new Set(offsets.map((at) => Math.floor(at / pageSpanBytes)));
         await Promise.all(
           offsets.map((at) => call((done) => component.write(this.#token, at, bytes, false, done))),
         );
@@ -115,16 +122,7 @@ it('spreads a checkpoint evenly over the flushes that fill the next segment', as
 it('has a flush wait for one batch at most if the checkpoint is slower than the guest', async () => {
   const guest = await Guest.create();
   await guest.flush(flushesPerSegment);
-  // Only the checkpoint's reads are slow: those of the guest's writes begin before its flush.
-  const { latencyMs } = guest.device;
-  let isAfterLog = false;
-  guest.device.latencyMs = (operation) => {
-    const { kind, bytes, file } = operation;
-    if (kind === 'write' && file.endsWith('.head')) isAfterLog = false;
-    if (kind === 'write' && bytes < blockBytes) isAfterLog = true;
-    guest.tableReadMs = isAfterLog ? 50 : 0.05;
-    return latencyMs(operation);
-  };
+  guest.checkpointReadMs = 50;
   await guest.flush(2 * flushesPerSegment);
   expect(guest.checkpoints).toBe(2);
   expect(Math.max(...guest.pagesPerFlush)).toBeGreaterThan(32);
