@@ -109,8 +109,10 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     settings,
     members: names,
   };
+  const shutdown = { isUnderWay: (): boolean => false };
   const storage: Store = await createStore({
     ...common,
+    isShuttingDown: () => shutdown.isUnderWay(),
     ...deviceOptions(ports, options, jobs),
     peer: networks.storage,
     members: mappedList(
@@ -143,7 +145,18 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     onChange: onLevelChange,
   });
   const lastStall = { regainByMs: Number.NEGATIVE_INFINITY };
-  return { ...common, run, ports, options, networks, cephPools, storage, upgrade, lastStall };
+  return {
+    ...common,
+    run,
+    ports,
+    options,
+    networks,
+    cephPools,
+    storage,
+    upgrade,
+    lastStall,
+    shutdown,
+  };
 }
 
 function timeAndEvents(ports: HostPorts, options: HostOptions, store: () => Store | null) {
@@ -217,6 +230,7 @@ export function createModules(
   const storage = containedStorage(limitedStorage(base.storage, projectLimits), base.jobs);
   const networkProbes = probesOf(base);
   const runner = runnerOf({ ...base, networkProbes }, storage);
+  base.shutdown.isUnderWay = () => runner.drain() === 'shutdown';
   const ha = (parts.createHa ?? createHa)({
     ...base,
     runner,

@@ -47,6 +47,7 @@ export function objectText(io: Io, object: ObjectReply): string {
     ['In sync', object.inSync.join(' ') || '-'],
     ['Resync', object.resync && resyncText(object.resync)],
     ['Unreadable', object.unreadableBytes > 0 ? unreadableText(object) : null],
+    ['Votes return to', object.homeVoters?.join(' ') ?? null],
     ['Accepting from', object.acceptingFrom ?? null],
     ['Compliant', problems.length === 0 ? 'yes' : io.style('yellow', `no: ${problems.join('; ')}`)],
   ]);

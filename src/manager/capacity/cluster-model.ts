@@ -123,7 +123,7 @@ function vmOf(
     partOf: disks.find((disk) => disk.name === object.name)?.of ?? null,
     failuresToTolerate: object.policy.failuresToTolerate,
     replicas: [...new Set(object.components.map((it) => it.host))],
-    voters: object.voters,
+    voters: object.homeVoters ?? object.voters,
     isPinned: storage.isGathered(object.object),
   }));
   return {

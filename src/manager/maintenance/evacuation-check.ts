@@ -50,7 +50,9 @@ export function evacuationRefusal(context: HostContext, host: HostId): Evacuatio
   const ready = staying.filter((it) => !absent.has(it));
   const available = countHosts(ready, isWitness);
   const blocked = storedVms(context).flatMap((vm) => {
-    const objects = storage.objects(vm.vm);
+    const objects = storage
+      .objects(vm.vm)
+      .map((it) => ({ ...it, voters: it.homeVoters ?? it.voters }));
     return objects
       .filter((it) => it.voters.includes(host) || it.components.some((one) => one.host === host))
       .map((object) => ({ vm, object, policy: policyAfter(vm, object, objects, future) }))

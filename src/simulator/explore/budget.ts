@@ -17,6 +17,7 @@ import {
   type DiskRecord,
   groupsOf,
   hasPolicyStripes,
+  homeVoters,
   type ObjectRecord,
   votersOf,
 } from '../../model/record.ts';
@@ -222,7 +223,7 @@ export class Budget implements Observer {
       if (committed === null) return false;
       const { record } = committed;
       const failed = new Set([host, ...this.#failedHosts(record)]);
-      const voters = votersOf(record).map((voter) => voter.host as string);
+      const voters = hostsWithVote(record);
       const concerned = voters.filter((voter) => failed.has(voter)).length;
       return !voters.includes(host) || concerned <= tolerated(record);
     });
@@ -230,7 +231,7 @@ export class Budget implements Observer {
 
   /** Hosts of the object without power, with a disk that is lost, pulled or flaky, or with a replica out of sync. */
   #failedHosts(record: ObjectRecord): string[] {
-    const isDown = ({ host }: { readonly host: string }) => {
+    const isDown = (host: string) => {
       const machine = this.#world.machine(host);
       return (
         !machine.isPowered ||
@@ -238,9 +239,7 @@ export class Budget implements Observer {
         machine.disks.some((it) => it.isPulled || it.errorChance > 0)
       );
     };
-    const down = votersOf(record)
-      .filter(isDown)
-      .map((voter) => voter.host as string);
+    const down = hostsWithVote(record).filter(isDown);
     if (record.kind !== 'disk') return down;
     const stale = components(record.blueprint).filter((one) => !record.inSync.includes(one.id));
     return [...down, ...stale.map((one) => one.host as string)];
@@ -250,7 +249,7 @@ export class Budget implements Observer {
   #standsDiskLoss(host: string, device: string | undefined): boolean {
     return this.#isCalmAndAll((record) => {
       if (device !== undefined) return this.#standsLossOf(record, this.#storeOf(host, device));
-      const voters = votersOf(record).map((voter) => voter.host as string);
+      const voters = hostsWithVote(record);
       if (!voters.includes(host)) return this.#standsLossOf(record, host);
       const gone = voters.filter((voter) => voter === host || this.#lost.has(voter)).length;
       if (gone > tolerated(record) || isChanging(record)) return false;
@@ -298,6 +297,11 @@ export function stripesOf({ blueprint: { mirrors } }: DiskRecord): Component[][]
   return stripes.map((_, index) => mirrors.flatMap((mirror) => mirror.stripes[index] ?? []));
 }
 
+/** With the home voters of a retreat, which still have its replicas and get their votes back. */
+function hostsWithVote(record: ObjectRecord): string[] {
+  return [...new Set([...votersOf(record), ...homeVoters(record)].map(({ host }) => host))];
+}
+
 function isNewer(ballot: Ballot | null, known: Known | null): boolean {
   return compareBallots(ballot, known?.ballot ?? null) > 0;
 }
@@ -314,6 +318,7 @@ function tolerated(record: ObjectRecord): number {
  * failure. */
 function isChanging(record: ObjectRecord): boolean {
   const { policy, voters, nextVoters } = record;
+  if (record.retreat !== undefined) return true;
   if (nextVoters !== undefined || voters.length !== hostsNeeded(policy)) return true;
   if (record.kind !== 'disk') return false;
   const { mirrors } = record.blueprint;
@@ -349,6 +354,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'ignoreUnplug',
     'prepareRestart',
     'grace',
+    'voteRetreat',
     'cancelMigration',
     'ha',
     'protect',

@@ -59,6 +59,8 @@ export interface StoreReport extends DeviceReport {
   readonly reservedBytes?: Readonly<Record<string, number>>;
   /** Absent: there are none, or the host runs an older release. */
   readonly hostFaults?: HostFaults;
+  /** The host is shutting down, so its votes retreat at once. */
+  readonly isShuttingDown?: true;
   /** The hosts whose keeper asks this voter to wait for their daemon; absent: there are none. */
   readonly awaitedDaemons?: readonly HostId[];
   /** On all devices; absent: no device has files of a former store. */

@@ -58,6 +58,7 @@ export function addConsensus(parts: Local) {
       ...space.report(),
       ...parts.formerStores.report(),
       ...faultsOf(options),
+      ...(options.isShuttingDown?.() === true && { isShuttingDown: true as const }),
       ...voter.awaitedDaemons(),
       ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
     }),

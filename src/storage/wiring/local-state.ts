@@ -50,6 +50,8 @@ export interface StoreOptions extends DeviceOptions {
   readonly isRemoved: (host: HostId) => boolean;
   /** The cluster's feature level. Absent: the highest. */
   readonly level?: () => number;
+  /** This host is in a clean shutdown. */
+  readonly isShuttingDown?: () => boolean;
   /** Absent: nothing is set. */
   readonly settings?: Pick<ClusterSettings, 'get' | 'all' | 'onChange'>;
   /** Absent: there is no second path. */

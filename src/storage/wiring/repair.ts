@@ -133,7 +133,9 @@ function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>
       hasFeature(level?.() ?? supportedLevel, 'voteRetreat') &&
       hasVoteRetreat(settings) &&
       settings?.get('shutdown') == null,
-    isAboutToStop: (host) => settings?.get('maintenance', host)?.evacuateData === false,
+    isAboutToStop: (host) =>
+      settings?.get('maintenance', host)?.evacuateData === false ||
+      parts.heartbeats.lastFrom(host)?.store.isShuttingDown === true,
   });
 }
 

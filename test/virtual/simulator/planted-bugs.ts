@@ -8,6 +8,7 @@ import { keeperBugs } from './planted-keeper-bugs.ts';
 import { partialBugs } from './planted-partial-bugs.ts';
 import { repairBugs } from './planted-repair-bugs.ts';
 import { replicaBugs } from './planted-replica-bugs.ts';
+import { retreatBugs } from './planted-retreat-bugs.ts';
 
 const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
 const consensus = ['linearizable-registers', 'commit-has-majority'] as const;
@@ -391,6 +392,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   ...repairBugs,
   ...partialBugs,
   ...keeperBugs,
+  ...retreatBugs,
   {
     name: 'nobody remembers how old devices are',
     why: 'a disk that was put back from an image vouches for what it has forgotten',

@@ -59,10 +59,11 @@ function diskProblems(vm: NamespaceRecord, disk: DiskRecord): string[] {
 
 function voterProblems(
   name: string,
-  { policy, voters, nextVoters }: DiskRecord | NamespaceRecord,
+  { policy, voters, nextVoters, retreat }: DiskRecord | NamespaceRecord,
 ): string[] {
   const count = new Set(voters.map(({ host }) => host)).size;
   const wanted = 2 * policy.failuresToTolerate + 1;
   if (nextVoters !== undefined) return [`${name} is between two groups of voters`];
+  if (retreat !== undefined) return [`the votes of ${name} have not returned`];
   return count === wanted ? [] : [`${name} has ${count} voters; expected ${wanted}`];
 }

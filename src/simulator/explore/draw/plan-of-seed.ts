@@ -51,6 +51,7 @@ import { drawPolicyChanges, possibleFailures, withExtraReplicas } from './polici
 import { withQualification } from './qualifications.ts';
 import { drawHostRemovals, drawRemovals } from './removals.ts';
 import { withPlannedRestarts } from './restarts.ts';
+import { withRetreats } from './retreats.ts';
 import { withSecondFailure } from './second-failures.ts';
 import { withSites } from './sites.ts';
 import { withSnapshots } from './snapshots.ts';
@@ -61,6 +62,7 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withNetworkChanges(random.stream('host networks'), operatedPlanOf(seed, drives));
   plan = withSecondFailure(random.stream('second failure'), plan);
+  plan = withRetreats(random.stream('retreats'), plan);
   plan = withSecondPath(random.stream('second path'), plan);
   plan = withUplinkFaults(random.stream('uplinks'), plan);
   plan = withEncryption(random.stream('encryption'), plan);
@@ -75,7 +77,7 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   return withLiveRestore(random.stream('live restore'), plan);
 }
 
-/** The plan on hosts with few drives, without changes of the hosts' networks, second failures, the second path, faults of uplinks, encryption, firewalls, device pools,
+/** The plan on hosts with few drives, without changes of the hosts' networks, second failures, short retreats, the second path, faults of uplinks, encryption, firewalls, device pools,
  * damaged files, faults inside guests, conversions, qualifications, wrong clocks and live restores. */
 export function operatedPlanOf(seed: number, drives: DrawDrives = drawDevices): Plan {
   const random = new SeededRandom(`plan ${seed}`);

@@ -7,6 +7,7 @@ import { hostsNeeded, type StoragePolicy } from '../../../model/policy.ts';
 import {
   allComponents,
   type DiskRecord,
+  homeVoters,
   type NamespaceRecord,
   votersOf,
 } from '../../../model/record.ts';
@@ -21,6 +22,7 @@ import { isSupported } from '../../directory/needs.ts';
 import { placeAnother } from '../../placement/placement.ts';
 import { objectName } from '../steps.ts';
 import type { RepairableRecord } from '../targets.ts';
+import { atHome } from '../targets.ts';
 import { Balancer } from './balancer.ts';
 import type { RelocationContext } from './context.ts';
 import { replicasOn } from './drain-report.ts';
@@ -109,7 +111,7 @@ function relocateReplicaTo(context: RelocationContext, record: DiskRecord, to: H
 function* recordsOn({ directory }: RelocationContext, name: HostId) {
   for (const { record } of directory.entries()) {
     if (record.kind === 'tombstone') continue;
-    const hasVote = votersOf(record).some(({ host }) => host === name);
+    const hasVote = [...votersOf(record), ...homeVoters(record)].some(({ host }) => host === name);
     const hasReplica =
       record.kind === 'disk' && allComponents(record).some(({ host }) => host === name);
     if (hasVote || hasReplica) yield { record, hasVote, hasReplica };
@@ -148,10 +150,12 @@ function obstacleOf(
     return `${holder}, which holds its lock, is unreachable`;
   }
   const staying = context.placementHosts().filter(({ host }) => !relocations.isEvacuated(host));
-  const hasSuccessor = staying.some(({ host }) => record.voters.every((one) => one.host !== host));
+  const hasSuccessor = staying.some(({ host }) =>
+    homeVoters(record).every((one) => one.host !== host),
+  );
   const needed = hostsNeeded(comingPolicy(context, record, vm));
   const isStuck = record.nextVoters === undefined && !hasSuccessor && staying.length < needed;
-  if (relocations.hasLeavingVoter(record) && isStuck) {
+  if (relocations.hasLeavingVoter(atHome(record)) && isStuck) {
     const text = `it needs ${counted(needed, 'host')}, and no other host is reachable`;
     return [text, context.exclusions.text() ?? []].flat().join('; ');
   }

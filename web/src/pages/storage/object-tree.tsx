@@ -102,7 +102,8 @@ export function Resync({
 
 export function ObjectTree({ object }: { object: ObjectReply }) {
   const { components, next, partials, retired, votes, voters, nextVoters, kind } = object;
-  const majority = `${Math.floor(voters.length / 2) + 1} of ${voters.length} needed`;
+  const retreat = object.homeVoters ? `; retreated from ${object.homeVoters.join(', ')}` : '';
+  const majority = `${Math.floor(voters.length / 2) + 1} of ${voters.length} needed${retreat}`;
   return (
     <ul class="tree">
       <Node
