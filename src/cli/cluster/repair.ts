@@ -28,7 +28,7 @@ export function addRepair(cluster: Command, session: Session): void {
         .conflicts('priority'),
     )
     .note(
-      'The priority also applies to running repairs. Moves of replicas always give way to guests.',
+      'The priority also applies to running repairs. Moves of replicas give way to guests sooner: they keep 10%, 25% or 40% of a busy device or link.',
     )
     .examples('holdfast cluster repair', 'holdfast cluster repair --priority high')
     .action(async ({ priority, partialReplicas }) => {

@@ -14,7 +14,7 @@ import type { CheckedBlocks } from './checked-blocks.ts';
 const { blockBytes } = limits;
 
 interface Parts {
-  readonly disk: Pick<LocalDisk, 'strongHash'>;
+  readonly disk: LocalDisk;
   readonly blocks: CheckedBlocks;
   readonly sums: BlockChecksums;
 }

@@ -1,4 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import {
   existsSync,
   mkdirSync,
@@ -21,6 +22,7 @@ import { openLocalDisk } from '../../../src/platform/disk/disk.ts';
 import { openDiskFile } from '../../../src/platform/disk/disk-file.ts';
 import { writeFileDurably } from '../../../src/platform/disk/durable-file.ts';
 import { punchHole } from '../../../src/platform/linux/fallocate.ts';
+import { takeBuffer } from '../../../src/ports/buffers.ts';
 import { DiskError, type DiskFile } from '../../../src/ports/disk.ts';
 import { canMount } from '../../support/can-mount.ts';
 import { fc } from '../../support/fast-check.ts';
@@ -613,6 +615,12 @@ describe('the store', () => {
         expect(disk.crc32(bytes)).toBe(crc32(bytes));
       }),
     );
+  });
+
+  it('hashes a part of a pooled buffer with SHA-256', async () => {
+    const part = takeBuffer(16_384).fill(1).fill(2, 4096, 6000).subarray(4096, 12_288);
+    const hash = await (await makeDisk()).strongHash(part);
+    expect(Buffer.from(hash)).toEqual(createHash('sha256').update(part).digest());
   });
 
   it('has the same incarnation until the machine restarts', async () => {
