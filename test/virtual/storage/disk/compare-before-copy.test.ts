@@ -262,26 +262,31 @@ describe('the resync of a replica whose host has crashed', () => {
   });
 
   it('begins again if the target loses equal blocks that were only in its page cache', async () => {
-    const disk = await written();
+    const disk = await DiskInHand.open({ hosts: 4, sizeBytes: MiB }, 4);
+    const { world } = disk;
     // The checksums cannot tell the two contents apart.
-    for (const value of [5, 6]) {
-      await disk.wait(disk.flush());
-      await disk.wait(
-        new Promise((done) => disk.opened?.write(0, sealedBlock(value), false, done)),
-      );
-    }
-    for (const host of [2, 4]) crash(disk, host, null);
-    await evicted(disk);
+    const put = (value: number) => {
+      const bytes = Buffer.concat(Array.from({ length: 256 }, () => sealedBlock(value)));
+      return disk.wait(new Promise((done) => disk.opened?.write(0, bytes, false, done)));
+    };
+    await put(5);
+    await disk.wait(disk.flush());
+    // The target stores a write, and its answer is lost.
+    world.network.cut(disk.host(2), disk.host(4));
+    await put(6);
+    expect([world.isWhole(), world.difference()]).toEqual([false, null]);
     let answers = 0;
+    let lostBlocks: string | null = null;
     onHashes(() => {
-      if (++answers !== 2 * lost.length) return;
+      if (++answers !== 2) return;
       crash(disk, 2, 'lose');
-      disk.world.startHost(disk.host(2));
+      lostBlocks = world.difference();
+      world.startHost(disk.host(2));
     });
-    disk.world.startHost(disk.host(2));
-    await disk.world.clock.until(() => disk.world.isWhole());
-    expect(answers).toBeGreaterThanOrEqual(2 * lost.length);
-    expect(disk.world.difference()).toBeNull();
+    world.network.heal(disk.host(2), disk.host(4));
+    await world.clock.until(() => world.isWhole(), 120_000);
+    expect(lostBlocks).not.toBeNull();
+    expect(world.difference()).toBeNull();
   });
 });
 
