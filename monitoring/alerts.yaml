@@ -299,7 +299,8 @@ groups:
         annotations:
           summary: Device {{ $labels.device }} of {{ $labels.host }} is nearly full
           runbook: >-
-            Add a device with `holdfast host add-device`, or even out the devices with `holdfast cluster balance`.
+            `holdfast cluster moves` shows whether replicas are leaving it. If none is, see
+            `holdfast cluster balance`, or add a device with `holdfast host add-device`.
 
       - alert: HoldfastDeviceFilling
         expr: min by (job, host, device) (holdfast_device_full_in_seconds) < 7 * 86400

@@ -239,7 +239,7 @@ export interface DiskRecord extends RecordBase {
   readonly partials?: readonly PartialReplica[];
   /** The disk was larger than the free space when it was created, grown or rebuilt, and its later replicas may be too. */
   readonly overcommitted?: true;
-  /** Its creator chose its hosts, so it is never rebalanced. From feature level 2. */
+  /** Its creator chose its hosts, so balancing moves its replicas only within them. From feature level 2. */
   readonly pinned?: true;
   /** All components have format 2, which proves its content. From feature level 5. */
   readonly format?: 2;

@@ -1,5 +1,6 @@
 // Warnings about disks that lie on the wrong devices.
 
+import { mainDeviceName } from '../../model/device.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -56,7 +57,7 @@ function systemDriveWarnings(disks: readonly MisplacedDisk[]): Warning[] {
       warning(
         'data-on-system-drive',
         `The system drive of ${host} holds ${counted(count, 'replica')}, although its data devices have room`,
-        advise`Balancing moves replicas to the data devices; start it now with ${action('POST /v1/cluster/balance/disks')}.`,
+        advise`Balancing moves replicas to the data devices; start it now with ${action('POST /v1/cluster/balance/disks')}. It leaves a replica that would nearly fill a data device; ${action('PUT /v1/hosts/:host/devices/:device/drain', { host, device: mainDeviceName })} moves that too.`,
         hostSubject(host),
       ),
     );

@@ -40,6 +40,7 @@ import { withLinkFaults, withSecondPath } from './faults/links.ts';
 import { withPools } from './faults/pools.ts';
 import { drawSlowDevices } from './faults/slow-devices.ts';
 import { withUplinkFaults } from './faults/uplinks.ts';
+import { withFillingDrives } from './filling-drives.ts';
 import { withFirewalls } from './firewall.ts';
 import { withGuestConversion } from './guest-conversions.ts';
 import { withNetworkChanges } from './host-networks.ts';
@@ -73,6 +74,7 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   plan = withGuestSystems(random.stream('guest systems'), plan);
   plan = withGuestConversion(random.stream('guest conversion'), plan);
   plan = withQualification(random.stream('qualification'), plan);
+  plan = withFillingDrives(random.stream('filling drives'), plan);
   plan = withWrongClocks(random.stream('clocks'), plan);
   return withLiveRestore(random.stream('live restore'), plan);
 }

@@ -38,7 +38,7 @@ const critical = [relief('expected', criticalAt), relief('used', criticalAt)];
 const systemDrive: Goal = {
   why: 'system-drive',
   measure: 'expected',
-  limit: (source) => (source.isSystemDrive ? fillingAt(source) - toleratedGap / 2 : 0),
+  limit: (source) => (source.isSystemDrive ? fillingAt(source) - fillingMargin : 0),
 };
 
 const even: Goal = {

@@ -92,6 +92,12 @@ export class DeviceLoad {
       this.#bytes[measure] += sign * this.weigh(measure, disk, component);
   }
 
+  /** For a component that holds only some of its disk's data. */
+  countFile({ id }: Component): void {
+    for (const measure of ['used', 'expected'] as const)
+      this.#bytes[measure] += this.#components[id] ?? 0;
+  }
+
   /** Placement knows what a copy may still take, except for an overcommitted disk. */
   awaitRest(disk: BalancedDisk, component: Component): void {
     const { record, use } = disk;
@@ -139,6 +145,7 @@ export class DeviceLoads {
       this.of(component.store)?.count(disk, component, 1);
       this.of(component.store)?.awaitRest(disk, component);
     }
+    for (const partial of disk.record.partials ?? []) this.of(partial.store)?.countFile(partial);
     if (disk.reach === 'nowhere') return;
     const replicas = replicasOf(disk.record);
     // A replica that is out of sync may move, because its successor adds redundancy. The others wait for it.

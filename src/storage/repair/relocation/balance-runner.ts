@@ -12,7 +12,7 @@ import type { RelocationOrder } from './messages.ts';
 import type { MoveHistory } from './move-history.ts';
 import { responsibleFor } from './rules.ts';
 
-/** How often the end of a move is polled for in this host's directory, after the responsible host has reported it. */
+/** How often the end of a move is polled for in this host's directory, after the responsible host has reported it or fallen silent. */
 const lagPolls = 3;
 /** As a part of `repairDelay`: how long a disk is left alone after its move has failed. By default ten minutes. */
 const restShare = 1 / 6;
@@ -105,13 +105,13 @@ export class BalanceRunner {
       if (record === null) return;
       const hasLeft = components(record.blueprint).every(({ id }) => !from.includes(id));
       if (hasLeft && hasPolicyLayout(record)) return;
-      const isMoving = await peer.ask(
-        host,
-        'storage.isMoving',
-        { disk },
-        timings.componentTimeoutMs,
-      );
-      if (!isMoving) endedPolls += 1;
+      const isMoving = await peer
+        .ask(host, 'storage.isMoving', { disk }, timings.componentTimeoutMs)
+        .catch((error: unknown) => {
+          if (endedPolls === lagPolls - 1) throw error;
+          return false;
+        });
+      endedPolls = isMoving ? 0 : endedPolls + 1;
     }
     const why =
       this.#responsibleFor(disk) === host

@@ -56,11 +56,10 @@ function copiesOf(context: RelocationContext, record: DiskRecord, order?: Reloca
       return { leaving, arriving, reason };
     });
   }
-  // A new mirror is appended. It is listed until the old one has gone, unless the policy has merely been lowered.
+  // A new mirror is appended. It is listed until the old one has gone, unless no replica is known to leave.
   const arriving = replicas.at(-1) as ReplicaAt;
-  const candidates = replicas.slice(0, -1);
-  const leaving =
-    candidates.find(({ host }) => host === arriving.host) ?? candidates.find(reasonFor);
+  const marked = replicas.slice(0, -1).filter(reasonFor);
+  const leaving = marked.find(({ host }) => host === arriving.host) ?? marked[0];
   const isWhole = arriving.stripes.every(({ id }) => record.inSync.includes(id));
   if (leaving === undefined && isWhole) return [];
   return [{ leaving, arriving, reason: (leaving && reasonFor(leaving)) ?? 'other' }];

@@ -2,10 +2,13 @@
 
 import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
+import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
+import { sum } from '../../../../src/model/primitives/totals.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
 import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
+import { install } from '../../../support/upgrades.ts';
 
 const drive = (name: string) => ({ name, class: 'fast', diskBytes: 32 * MiB }) as const;
 const single = { failuresToTolerate: 0, stripes: 1, deviceClass: 'fast' } as const;
@@ -187,21 +190,26 @@ it('moves a replica that has fallen out of sync on a full drive, without the rep
   expect(moves()).toHaveLength(1);
 });
 
-it('gives a move up whose target fails, and takes another drive', async () => {
-  const { cluster, asked, crowd, open, places, isSettled } = await site();
-  await cluster.wait(asked().diskBalancing.setAutomatic(false));
-  await crowd(['a', 'b'], 20);
-  for (const name of ['a', 'b']) await cluster.wait((await open(name)).fillTo(14));
-  await cluster.wait(asked().diskBalancing.setAutomatic(true));
-  const all = () => [...places('a'), ...places('b')].sort();
-  await cluster.until(() => all().length === 3, 20_000, 1);
-  const target = (all()[2] as string).slice(-2);
-  cluster.machine('host-1').virtual.device(target).disk.pull();
-  const other = target === 'd2' ? 'd3' : 'd2';
-  await cluster.until(() => all().join() === `host-1 d1,host-1 ${other}` && isSettled(), 60_000);
-});
+it.each(['fails', 'fills up'])(
+  'gives a move up whose target %s, and takes another',
+  async (what) => {
+    const { cluster, asked, crowd, open, places, isSettled } = await site();
+    await cluster.wait(asked().diskBalancing.setAutomatic(false));
+    await crowd(['a', 'b'], 20);
+    for (const name of ['a', 'b']) await cluster.wait((await open(name)).fillTo(14));
+    await cluster.wait(asked().diskBalancing.setAutomatic(true));
+    const all = () => [...places('a'), ...places('b')].sort();
+    await cluster.until(() => all().length === 3, 20_000, 1);
+    const target = (all()[2] as string).slice(-2);
+    const { disk } = cluster.machine('host-1').virtual.device(target);
+    if (what === 'fails') disk.pull();
+    else disk.isFull = true;
+    const other = target === 'd2' ? 'd3' : 'd2';
+    await cluster.until(() => all().join() === `host-1 d1,host-1 ${other}` && isSettled(), 60_000);
+  },
+);
 
-it('empties the system drive, with the layers and the saved memory of snapshots', async () => {
+it('empties the system drive, also of images and of the layers and the saved memory of snapshots', async () => {
   const { cluster, asked, moves, isSettled } = await site({
     hosts: 3,
     devices: [{ ...drive('d1'), diskBytes: 4096 * MiB }],
@@ -212,14 +220,32 @@ it('empties the system drive, with the layers and the saved memory of snapshots'
   await cluster.makeWeb({ name: 'stopped', disks: [{ sizeBytes: 4 * MiB }] });
   await cluster.wait(asked().snapshots.create('web', { name: 'one', memory: true }, null));
   await cluster.until(() => asked().objects({}).length === 6, 20_000);
+  const image = { name: 'base', kind: 'disk', sizeBytes: MiB, source: 'base' } as const;
+  const work = await cluster.wait(asked().images.begin(image));
+  work.finish();
+  await cluster.wait(work.done);
   await cluster.run(5000);
   const onMain = () =>
     asked()
       .hosts()
       .map(({ devices }) => devices[0]?.components);
-  expect(onMain()).toEqual([4, 4, 0]);
+  expect(sum(onMain().map((count) => count ?? 0))).toBe(10);
   for (const { name } of cluster.machines) await cluster.wait(deviceDrains.cancel(name, 'd1'));
   await cluster.until(() => onMain().join() === '0,0,0' && isSettled(), 120_000, 500);
-  expect(moves()).toEqual(Array(8).fill(expect.stringContaining('off the system drive')));
+  expect(moves()).toEqual(Array(10).fill(expect.stringContaining('off the system drive')));
   expect(cluster.boots('web')).toBe(1);
+});
+
+it('begins only when the upgrade is finished', async () => {
+  const { cluster, asked, moves } = await site({ isFirstRelease: true });
+  await install(cluster, 'host-1', thisBuild);
+  const { disk } = cluster.machine('host-1').virtual.device('d1');
+  const request = { memoryBytes: 96 * MiB, disks: [{ sizeBytes: MiB }], policy: single };
+  await cluster.wait(asked().createVm({ name: 'a', ...request }));
+  expect(asked().object('a/disk0').components).toMatchObject([{ device: 'd1' }]);
+  disk.capacityBytes = disk.usedBytes;
+  await cluster.run(10_000);
+  expect(moves()).toEqual([]);
+  await cluster.wait(asked().upgrade.finish());
+  await cluster.until(() => moves().length === 1, 10_000, 500);
 });
