@@ -120,8 +120,8 @@ it('restripes the disk of a stopped VM, and keeps the stripes under a new policy
   expect(object().components.slice(0, 4)).toEqual(components);
 });
 
-it('stripes the layers of a snapshot', async () => {
-  const { cluster, manager, run, done, resize, widths, tooLarge } = await site();
+it('stripes the layers of snapshots, a clone, and the base after the last merge', async () => {
+  const { cluster, manager, run, done, resize, widths, hasWidth, tooLarge } = await site();
   await run(8);
   const snapshot = (name: string) => done(manager().snapshots.create('web', { name }, null));
   expect((await snapshot('one')).error).toBeNull();
@@ -134,6 +134,13 @@ it('stripes the layers of a snapshot', async () => {
   await cluster.until(() => layers().join() === '4', 30_000);
   expect((await snapshot('two')).error).toBeNull();
   expect([widths(), layers(), tooLarge()]).toEqual([[1, 1], [4, 4], []]);
+
+  const clone = await done(manager().cloneVm('web', { name: 'copy' }, null));
+  expect([clone.error, manager().object('copy/disk0').components.length]).toEqual([null, 4]);
+  for (const name of ['two', 'one'])
+    expect((await done(manager().snapshots.remove('web', name, null))).error).toBeNull();
+  await hasWidth(2);
+  expect(cluster.boots('web')).toBe(1);
 });
 
 it('restripes while the witness is down, and waits for a host with a replica', async () => {
