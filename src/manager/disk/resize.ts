@@ -6,7 +6,7 @@ import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { diskNamed } from '../disk-named.ts';
 import type { ManagerContext } from '../shared-context.ts';
-import { sizeWarningOf } from '../warnings/placement.ts';
+import { sizeWarningOf } from '../size-warning.ts';
 
 export function createDiskResizing({ dispatcher, runner, storage }: ManagerContext) {
   const resize = dispatcher.define<{ disk: string; change: SizeChange }, DiskResized>({

@@ -10,10 +10,10 @@ import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.t
 import type { Task } from '../../schema/tasks.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmAction } from '../messages.ts';
+import { sizeWarningOf } from '../size-warning.ts';
 import { warnOfNewObjects } from '../tasks/degraded-warning.ts';
 import type { StartedTask, TaskControl, TaskSpec } from '../tasks/registry.ts';
 import type { VmContext } from '../vm/context.ts';
-import { sizeWarningOf } from '../warnings/placement.ts';
 import type { DefinedTask, TaskDefinition } from './definition.ts';
 import { assertMayLock, hostFor, isInTransit, workerOn } from './placement.ts';
 

@@ -3,7 +3,7 @@
 import type { VmId } from '../../model/ids.ts';
 import { hostsNeeded } from '../../model/policy.ts';
 import type { StorageInventory } from '../../storage/api/storage.ts';
-import { sizeWarningOf } from '../warnings/placement.ts';
+import { sizeWarningOf } from '../size-warning.ts';
 import type { TaskControl } from './registry.ts';
 
 type ObjectLister = Pick<StorageInventory, 'objects' | 'misplacedDisks'>;

@@ -74,15 +74,6 @@ export function createPolicyChange(options: {
     return isShort && yieldsToShrinking(specOf(vm), vm.policy) ? left : members;
   }
 
-  /** The stripes that the disk will have with this policy. */
-  function stripesUnder(record: DiskRecord, policy: StoragePolicy, hosts: PlacementHost[]): number {
-    const { blueprint, sizeBytes } = record;
-    if (isOnClass(blueprint, policy) && hasPolicyStripes(blueprint, policy))
-      return stripeCount(blueprint);
-    if (!options.mayAddStripes()) return policy.stripes;
-    return stripesFor(shapeOf(record, policy), sizeBytes, hosts);
-  }
-
   function assertPossible(record: DiskRecord, policy: StoragePolicy): void {
     const hosts = options.placementHosts();
     // Snapshots and new disks inherit the policy, and cannot be created with fewer hosts up.
@@ -96,7 +87,7 @@ export function createPolicyChange(options: {
       isMoved ? [] : components(record.blueprint).map((component) => component.host),
     );
     const reported = options.reportedHosts();
-    const shape = { ...shapeOf(record, policy), stripes: stripesUnder(record, policy, reported) };
+    const shape = shapeUnder(record, policy, options.mayAddStripes() ? reported : []);
     const able = reported.filter(
       (host) => has.has(host.host) || hasSpace(host, shape, record.sizeBytes),
     );
@@ -115,10 +106,8 @@ export function createPolicyChange(options: {
     const record = disks.find((one) => one.name === name);
     if (record === undefined) {
       const known = disks.map((one) => one.name).join(', ');
-      throw new HoldfastError(
-        'unknown-object',
-        `VM ${vm.name} has no disk "${name}"; its known disks are ${known}`,
-      );
+      const text = `VM ${vm.name} has no disk "${name}"; its known disks are ${known}`;
+      throw new HoldfastError('unknown-object', text);
     }
     options.exclusions.explaining(() => assertPossible(record, policy));
     return record;
@@ -151,6 +140,17 @@ export function createPolicyChange(options: {
     isFollowing: (vm) =>
       followed(vm, disksOf(vm), hostsFor(vm)) === vm && strayParts(vm, options).length === 0,
     follow: (vm) => follow(vm.vm),
+  };
+}
+
+/** The replicas that the disk will have with this policy. A new layout has the stripes that it needs on `hosts`. */
+function shapeUnder(record: DiskRecord, policy: StoragePolicy, hosts: PlacementHost[]) {
+  const { blueprint, sizeBytes } = record;
+  const shape = shapeOf(record, policy);
+  const stays = isOnClass(blueprint, policy) && hasPolicyStripes(blueprint, policy);
+  return {
+    ...shape,
+    stripes: stays ? stripeCount(blueprint) : stripesFor(shape, sizeBytes, hosts),
   };
 }
 

@@ -139,10 +139,8 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
   useEffect(() => () => closed.abort(), [closed]);
 
   const context = useCardContext(form.machine.project);
-  const demands = {
-    required: context.project?.filter,
-    staticAddress: staticAddressOf(form.cloudInit) || undefined,
-  };
+  const staticAddress = staticAddressOf(form.cloudInit) || undefined;
+  const demands = { required: context.project?.filter, staticAddress };
   const hasBadImage = form.chosen instanceof Error || form.chosenDrivers instanceof Error;
   const leastBytes = leastBytesFor(contentOf(form.chosen));
 
