@@ -12,7 +12,7 @@ it.each(seeds)('uses 85%% of the data drives before the first is full (seed %d)'
   if (isLongRun) console.log(JSON.stringify({ seed, balanced, unbalanced }));
   expect(balanced).toMatchObject({ disks: 200, returns: 0 });
   expect(balanced.usedShare).toBeGreaterThanOrEqual(0.85);
-  expect(balanced.movedShare).toBeLessThan(0.5);
+  expect(balanced.movedShare).toBeLessThan(0.6);
   expect(balanced.mostAtOnce).toBeGreaterThan(1);
   expect(unbalanced.usedShare).toBeLessThan(balanced.usedShare - 0.1);
 });

@@ -21,6 +21,8 @@ export interface Goal {
   readonly limit: (source: DeviceLoad) => number;
   /** The highest level that a target may have before. Absent: any. */
   readonly targetBelow?: (source: DeviceLoad) => number;
+  /** If a source has no move, the later goals make room for one of its replicas. */
+  readonly claimsRoom?: true;
 }
 
 export const fillingAt = ({ fullAt }: DeviceLoad): number => fullAt - fillingBelowFull;
@@ -32,8 +34,13 @@ function relief(measure: Measure, from: (device: DeviceLoad) => number): Goal {
   return { why: 'filling', measure, limit };
 }
 
-/** A device that is nearly full now is relieved even if its targets are expected to fill up later. */
-const critical = [relief('expected', criticalAt), relief('used', criticalAt)];
+/** A device that is nearly full now is relieved even if its targets are expected to fill up later. The last goal
+ * empties the devices on which room was claimed. */
+const critical: readonly Goal[] = [
+  { ...relief('expected', criticalAt), claimsRoom: true },
+  relief('used', criticalAt),
+  relief('expected', criticalAt),
+];
 
 const systemDrive: Goal = {
   why: 'system-drive',
@@ -54,7 +61,7 @@ const provisioned: Goal = {
   limit: (source) => source.level('provisioned') * provisionedRatio,
 };
 
-const automatic = [...critical, relief('expected', fillingAt), systemDrive, even];
+const automatic = [...critical.slice(0, -1), relief('expected', fillingAt), systemDrive, even];
 
 export const goals = {
   /** While repair has work, or a host is away. */

@@ -106,6 +106,11 @@ export class DeviceLoad {
     this.reserve(Math.max(0, restBytes), 0);
   }
 
+  /** For a replica that is to come when there is room. */
+  expect(bytes: number): void {
+    this.#bytes.expected += bytes;
+  }
+
   reserve(usedBytes: number, placedBytes: number): void {
     const { state } = this;
     this.state = {

@@ -159,6 +159,18 @@ it('returns to a device only from a full one', () => {
   expect(plan(['a/1', 'a/2'], twice({ ...disk, data: 49 }))).toEqual(['d0: a/1 > a/2']);
 });
 
+it('makes room for a large replica that fits nowhere', () => {
+  const small = (store: string, count: number) => Array(count).fill({ on: [store], data: 10 });
+  const large = twice({ on: ['a/1'], data: 49 });
+  const devices = ['a/1', 'a/2', 'a/3'];
+  expect(plan(devices, [...large, ...small('a/2', 5), ...small('a/3', 6)])).toEqual([
+    'd2: a/2 > a/3',
+  ]);
+  expect(plan(devices, [...large, ...small('a/2', 4), ...small('a/3', 7)])).toEqual([
+    'd0: a/1 > a/2',
+  ]);
+});
+
 it('relieves only critical devices during a repair', () => {
   const during = { goals: goals.critical };
   expect(plan(['a/1', 'a/2'], twice({ on: ['a/1'], data: 44 }), during)).toEqual([]);

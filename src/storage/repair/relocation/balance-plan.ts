@@ -10,6 +10,7 @@ import type { Sites } from '../../placement/sites.ts';
 import type { Goal } from './balance-goals.ts';
 import { type BalancedDisk, type DeviceLoad, DeviceLoads } from './balance-loads.ts';
 import { type Move, MoveSearch } from './balance-moves.ts';
+import { claimRoom } from './balance-room.ts';
 import type { Measurements } from './disk-growth.ts';
 import type { RelocationOrder } from './messages.ts';
 
@@ -58,6 +59,8 @@ export function* planBalance(input: BalanceInput): Work<PlannedRelocation[]> {
       moved.add(move.disk.record.id);
       plan.push(taken(loads, goal, move));
     }
+    const [fullest] = stuck;
+    if (goal.claimsRoom && fullest !== undefined) yield* claimRoom(loads, input.sites, fullest);
   }
   return plan;
 }
