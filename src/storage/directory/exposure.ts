@@ -9,7 +9,6 @@ import {
   majority,
   mergeablePair,
   type NamespaceRecord,
-  placedComponents,
 } from '../../model/record.ts';
 import { type Exposure, failureCosts } from '../../model/redundancy.ts';
 import type { StoreReachable } from './accessibility.ts';
@@ -41,13 +40,14 @@ export function exposuresOf(
 
 /** A host keeps its votes on its main device, so the loss of either takes them. */
 function ofVotes(record: NamespaceRecord | DiskRecord, { isReachable }: ExposureView): Exposure[] {
-  return groupsOf(record).flatMap((group) => {
+  const all: Exposure[] = [];
+  for (const group of groupsOf(record)) {
     const present = group.filter(({ host, store }) => isReachable(host, store));
-    if (present.length !== majority(group.length)) return [];
-    return present.flatMap(({ host, store }) =>
-      [null, store].map((one): Exposure => ({ host, store: one, cost: 'stopped', awaited: [] })),
-    );
-  });
+    if (present.length !== majority(group.length)) continue;
+    for (const { host, store } of present)
+      for (const one of [null, store]) all.push({ host, store: one, cost: 'stopped', awaited: [] });
+  }
+  return all;
 }
 
 function ofStripe(record: DiskRecord, stripe: number, view: ExposureView): Exposure[] {
@@ -74,9 +74,11 @@ function sourcesOf(record: DiskRecord, stripe: number): (readonly Component[])[]
   const { blueprint, inSync, retired = [], upToDate = [] } = record;
   const isCurrent = ({ id }: Component): boolean =>
     inSync.includes(id) || upToDate.some((one) => one.id === id);
-  const whole = [...placedComponents(blueprint), ...retired]
-    .filter((one) => one.stripe === stripe && isCurrent(one))
-    .map((one) => [one]);
+  const replicas = [
+    ...blueprint.mirrors.map(({ stripes }) => stripes[stripe] as Component),
+    ...retired.filter((one) => one.stripe === stripe),
+  ];
+  const whole = replicas.filter(isCurrent).map((one) => [one]);
   const pair = mergeablePair(record, stripe);
   return pair === null ? whole : [...whole, pair];
 }
@@ -86,14 +88,15 @@ function takes(failure: Failure, { host, store }: Component): boolean {
 }
 
 function worstOf(all: readonly Exposure[]): Exposure[] {
-  const worst = new Map<string, Exposure>();
+  const worst: Exposure[] = [];
   const rank = ({ cost }: Exposure): number => failureCosts.indexOf(cost);
   for (const one of all) {
-    const key = `${one.host} ${one.store}`;
-    const known = worst.get(key);
-    if (known !== undefined && rank(known) < rank(one)) continue;
-    const earlier = known?.cost === one.cost ? known.awaited : [];
-    worst.set(key, { ...one, awaited: [...new Set([...earlier, ...one.awaited])] });
+    const at = worst.findIndex(({ host, store }) => host === one.host && store === one.store);
+    const known = at < 0 ? undefined : worst[at];
+    if (known === undefined) worst.push(one);
+    else if (rank(one) < rank(known)) worst[at] = one;
+    else if (one.cost === known.cost && one.awaited.some((it) => !known.awaited.includes(it)))
+      worst[at] = { ...known, awaited: [...new Set([...known.awaited, ...one.awaited])] };
   }
-  return [...worst.values()];
+  return worst;
 }

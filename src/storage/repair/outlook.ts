@@ -54,6 +54,8 @@ interface Sources {
 interface View extends Sources {
   /** Those that could take a replica. */
   readonly hosts: readonly PlacementHost[];
+  /** The same without their full devices, which keeps the search for room short in a full cluster. */
+  readonly roomy: readonly PlacementHost[];
   readonly devices: ReadonlyMap<StoreId, PlacementDevice>;
   /** Those that could take a vote. */
   readonly voters: readonly PlacementHost[];
@@ -65,10 +67,13 @@ function viewOf(sources: Sources): View {
   const voters = sources.hostViews.placementHosts();
   const hosts = voters.filter((one) => one.kind === 'full' && devicesAt(one).length > 0);
   const devices = new Map(hosts.flatMap(devicesAt).map((one) => [one.store, one]));
+  const roomy = hosts
+    .map((one) => ({ ...one, devices: devicesAt(one).filter((it) => availableBytesOn(it) > 0) }))
+    .filter((one) => one.devices.length > 0);
   const inRepair = new Map<HostId | null, string[]>();
   for (const { lock, name } of sources.directory.namespaces())
     if (lock.use === 'repair') append(inRepair, lock.holder, name);
-  return { ...sources, hosts, devices, voters, inRepair };
+  return { ...sources, hosts, roomy, devices, voters, inRepair };
 }
 
 export function repairOutlook(sources: Sources): Work<DiskRepair[]> {
@@ -159,14 +164,14 @@ function withTwin(
   record: DiskRecord,
   wait: RepairWait | null,
 ): RepairWait | null {
-  const { isReachable, absence, hosts, mayAddTwins } = view;
+  const { isReachable, absence, roomy, mayAddTwins } = view;
   if (wait?.reason !== 'host' && wait?.reason !== 'space') return wait;
   if (!mayAddTwins() || isLockedByAbsent(view, vm)) return wait;
   const isAway = ({ host, store }: Component): boolean => !isReachable(host, store);
   const away = components(record.blueprint).filter(isAway);
   const inSync = record.inSync.filter((id) => away.every((one) => one.id !== id));
   const later = { isAway, isLost: isAway, isSlow: () => false };
-  if (twinStep({ ...record, inSync }, later, () => hosts) === null) return wait;
+  if (twinStep({ ...record, inSync }, later, () => roomy) === null) return wait;
   const twinInMs = Math.max(...away.map(({ host, store }) => absence.goneInMs(host, store)));
   return { ...wait, twinInMs };
 }
@@ -192,10 +197,12 @@ function waitOf(
   if (filled.length > 0 && Math.max(...covered) >= wanted) return null;
 
   const all = components(record.blueprint);
-  const able = [...hosts, ...all.filter((one) => !isAway(one))].map(({ host }) => host);
+  const able = [...hosts.slice(0, wanted), ...all.filter((one) => !isAway(one))].map(
+    ({ host }) => host,
+  );
   if (new Set([...holders, ...able]).size < wanted) return { reason: 'host' };
   const lacking = all.filter((one) => !isCovered(one));
-  const homeless = lacking.filter((one) => isAway(one) && !canRebuild(hosts, record, one));
+  const homeless = lacking.filter((one) => isAway(one) && !canRebuild(view.roomy, record, one));
   if (homeless.some((one) => !canRebuild(hosts, record, one, -Infinity))) return { reason: 'host' };
   for (const { host, store } of lacking) {
     const device = view.devices.get(store);

@@ -130,8 +130,9 @@ const clusterMetrics: readonly StateMetric[] = [
   ),
   single(
     'ready_for_next_failure',
-    'Whether all mirrored VMs would survive the loss of any one host or device.',
-    (it) => it.readiness.isReady,
+    'Whether all mirrored VMs would survive the loss of any one host or device. Absent while that is unknown.',
+    ({ readiness: { isReady }, toleratedHostFailures }) =>
+      isReady && toleratedHostFailures === null ? null : isReady,
   ),
   counted(
     'vms_at_risk',

@@ -116,7 +116,8 @@ it('gives the twin up when its device is full, and frees the space', async () =>
   const { cluster, disk, drive, twinned, writes } = await setUp({ drives: 2 });
   await twinned();
   const full = drive(1);
-  const hasData = () => [...full.files.keys()].some((name) => name.endsWith('.data'));
+  const { id } = disk().components.at(-1);
+  const hasData = () => full.files.has(`components/${id}.data`);
   expect(hasData()).toBe(true);
   full.capacityBytes = Math.ceil(full.usedBytes / 0.96);
   await cluster.until(() => !hasData(), 60_000, 500);
