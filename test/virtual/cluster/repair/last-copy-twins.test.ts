@@ -53,7 +53,7 @@ it.each([true, false])(
   'adds a twin after the delay, and drops it when the other host is in sync (running: %s)',
   async (isRunning) => {
     const { cluster, one, two, disk, twinned, complies } = await setUp({ isRunning });
-    const ids = disk().components.map(({ id }) => id);
+    const ids = disk().components.map((it) => it.component);
     await cluster.run(repairDelayMs - 5000);
     expect((await cluster.wait(one.manager.health.status())).readiness.text).toMatch(
       /no other host can take the missing copies; copying to a second device begins in \d s/,
@@ -67,7 +67,7 @@ it.each([true, false])(
     });
     await two.boot();
     await complies();
-    expect(disk().components.map(({ id }) => id)).toEqual(ids);
+    expect(disk().components.map((it) => it.component)).toEqual(ids);
   },
 );
 
@@ -97,13 +97,13 @@ it('puts each stripe of the twin on the other device, and complies again with on
 it('continues a twin after a crash of its host in the middle of the copy', async () => {
   const { cluster, one, disk, twinned, writes } = await setUp();
   await cluster.until(() => cluster.points.some(({ at }) => at === 'mirror.added'), 40_000, 1);
-  const ids = disk().components.map(({ id }) => id);
+  const ids = disk().components.map((it) => it.component);
   one.crash();
   await one.boot();
   await cluster.until(() => one.isRunning('web'), 60_000, 500);
   await twinned();
   await writes();
-  expect(disk().components.map(({ id }) => id)).toEqual(expect.arrayContaining(ids));
+  expect(disk().components.map((it) => it.component)).toEqual(expect.arrayContaining(ids));
 });
 
 it('adds no twin that could fill its device', async () => {
@@ -116,9 +116,12 @@ it('gives the twin up when its device is full, and frees the space', async () =>
   const { cluster, disk, drive, twinned, writes } = await setUp({ drives: 2 });
   await twinned();
   const full = drive(1);
-  const { id } = disk().components.at(-1);
-  const hasData = () => full.files.has(`components/${id}.data`);
+  const { component } = disk().components.at(-1);
+  const hasData = () => full.files.has(`components/${component}.data`);
   expect(hasData()).toBe(true);
+  // The twin replaces a partial replica, whose removal would free space too.
+  const dataFiles = () => [...full.files.keys()].filter((name) => name.endsWith('.data'));
+  await cluster.until(() => dataFiles().length === 1, 30_000, 500);
   full.capacityBytes = Math.ceil(full.usedBytes / 0.96);
   await cluster.until(() => !hasData(), 60_000, 500);
   await writes();
