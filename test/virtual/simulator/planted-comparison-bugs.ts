@@ -14,7 +14,7 @@ export const comparisonBugs: readonly PlantedBug[] = [
     why: 'blocks that contain their own CRC pass for equal',
     file: 'storage/component/data-hashes.ts',
     find: 'await disk.strongHash(grain.bytes)',
-    replace: 'new Uint8Array(Uint32Array.of(disk.crc32(grain.bytes)).buffer)',
+    replace: 'new Uint8Array(Uint32Array.of((disk as LocalDisk).crc32(grain.bytes)).buffer)',
     ...ofCrash('same checksum'),
   },
   {

@@ -9,7 +9,7 @@ import type { Heartbeats } from '../../lock/heartbeat.ts';
 /** A host is present again when it has answered without a gap for this share of `retreatDelay`. */
 const steadyShare = 1 / 6;
 
-export type HostPresence = 'present' | 'unsettled' | 'away';
+type HostPresence = 'present' | 'unsettled' | 'away';
 
 export interface PresenceOptions {
   readonly self: HostId;
