@@ -148,7 +148,7 @@ export class ComponentServer {
   private hash(request: HashComponent, payload: Uint8Array, reply: Reply): void {
     const accepted = new GrainHashes(new Uint8Array(payload));
     releaseBuffer(payload);
-    this.inTurn(request, 'read', request.length, reply, (component, ended) =>
+    this.inTurn(request, 'read', request.length, reply, (component, ended) => {
       component.hashes(request.token, request, accepted).then(
         ({ bytes }) => {
           ended(true);
@@ -158,8 +158,8 @@ export class ComponentServer {
           ended(false);
           reply.fail(componentError(error, `component ${request.component} on ${this.self}`));
         },
-      ),
-    );
+      );
+    });
   }
 
   /** Takes no turn on the device: it makes one small call at a time, and a seek that waits would hold the turn. */

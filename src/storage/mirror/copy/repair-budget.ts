@@ -40,7 +40,7 @@ const overdueMs = 1000;
 const spare: Resource = 'spare';
 
 /** `idle`: no guest of the host is busy. `elsewhere`: none on what the job writes to. */
-export type Neighbours = 'idle' | 'elsewhere' | 'busy';
+type Neighbours = 'idle' | 'elsewhere' | 'busy';
 
 /** Calls `begin` when a copy of so many bytes may begin. A job asks for one turn at a time. */
 export type Turn = (bytes: number, begin: (ended: () => void) => void) => void;
