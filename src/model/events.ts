@@ -157,7 +157,8 @@ export const eventTypes = {
   'storage.partialAdded': 'A partial replica keeps a second copy of what an absent replica misses.',
   'storage.partialMerged':
     'A disk without an in-sync replica continues from an absent one and a partial one.',
-  'storage.partialRefused': 'An absent replica has returned, but does not fit its partial replica.',
+  'storage.partialRefused':
+    'A partial replica cannot be merged: it or the returning replica is damaged, or they do not fit.',
   'storage.partialRemoved': 'A partial replica is no longer needed, or has failed.',
   'storage.retiredGivenUp': 'A device that ran out of space has deleted a retired replica.',
   'storage.copyRemoved': 'A replica was removed from a disk.',

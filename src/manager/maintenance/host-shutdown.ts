@@ -12,6 +12,7 @@ import type { ShutdownRequest } from './api.ts';
 import type { Drainer } from './drainer.ts';
 import { installingHosts } from './installing.ts';
 import { OrderedStop } from './ordered-stop.ts';
+import { awaitsPartialReplica } from './second-copies.ts';
 import { stopBlockers } from './stop-check.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
 
@@ -162,7 +163,7 @@ export class HostShutdown {
   }
 
   /** Whether this host has yet to step down as master, has votes and replicas that guests need which are shutting down
-   * elsewhere, is the source of a resynchronisation, or is installing an update. */
+   * elsewhere, is the source of a resynchronisation, awaits a partial replica, or is installing an update. */
   #isNeeded(phase: Extract<Phase, { name: 'waiting' }>): boolean {
     const { self, ha, clock, timings } = this.#context;
     if (installingHosts(this.#context).includes(self)) return true;
@@ -175,6 +176,9 @@ export class HostShutdown {
     if (others.every(({ running }) => running.length === 0)) return false;
     if (clock.now() < phase.checkAtMs) return true;
     phase.checkAtMs = clock.now() + resyncCheckMs;
+    // A partial replica that has not appeared by then has no place to go.
+    const mayAppear = clock.now() - (phase.untilMs - waitMs) < 1.5 * timings.repairIntervalMs;
+    if (awaitsPartialReplica(this.#context, mayAppear)) return true;
     return stopBlockers(this.#context, [self]).some(({ isResyncing }) => isResyncing);
   }
 }

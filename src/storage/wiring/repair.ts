@@ -1,7 +1,7 @@
 // Wires background work: repair of running and powered-off VMs, and garbage collection of components and tombstones.
 
 import { supportedLevel } from '../../model/feature-level.ts';
-import type { StoreId } from '../../model/ids.ts';
+import type { HostId, StoreId } from '../../model/ids.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import { allComponents } from '../../model/record.ts';
 import { hasPartialReplicas, hasVoteRetreat } from '../../model/settings/settings.ts';
@@ -120,6 +120,14 @@ function wireVoterChange(parts: WithVmObjects) {
   });
 }
 
+/** A host that is evacuated gives up its replicas and votes for good instead. */
+function isAboutToStop({ options, heartbeats }: WithVmObjects, host: HostId): boolean {
+  return (
+    options.settings?.get('maintenance', host)?.evacuateData === false ||
+    heartbeats.lastFrom(host)?.store.isShuttingDown === true
+  );
+}
+
 function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>): Retreats {
   const { settings, level, members } = parts.options;
   return new Retreats({
@@ -133,9 +141,7 @@ function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>
       hasFeature(level?.() ?? supportedLevel, 'voteRetreat') &&
       hasVoteRetreat(settings) &&
       settings?.get('shutdown') == null,
-    isAboutToStop: (host) =>
-      settings?.get('maintenance', host)?.evacuateData === false ||
-      parts.heartbeats.lastFrom(host)?.store.isShuttingDown === true,
+    isAboutToStop: (host) => isAboutToStop(parts, host),
   });
 }
 
@@ -148,7 +154,7 @@ function wirePartials(parts: WithVmObjects): PartialRepair {
       parts.hostViews.placementHosts().map((host) => parts.deviceBackoff.apply(host)),
     isOn: () =>
       hasFeature(level?.() ?? supportedLevel, 'partialReplicas') && hasPartialReplicas(settings),
-    isStopping: (host) => settings?.get('maintenance', host)?.evacuateData === false,
+    isStopping: (host) => isAboutToStop(parts, host),
   });
 }
 

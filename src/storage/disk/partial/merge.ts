@@ -2,6 +2,7 @@
 // takes their place. docs/internals/protocols/partial-replicas.md, "The merge".
 
 import type { Component } from '../../../model/record.ts';
+import { isDamage } from '../../block/messages.ts';
 import type { Marks } from '../../mirror/marks.ts';
 import { openOne } from '../../mirror/open-replicas.ts';
 import { mergeInto } from '../../mirror/partial/merge-copy.ts';
@@ -76,25 +77,13 @@ export class Merge {
     const { options } = this.#context.state;
     const partial = this.#partial;
     const { error, marks } = await openOne(this.#base, options);
+    const base = `the replica on ${this.#component.host}`;
+    if (isDamage(error)) throw await partial.refuse(`${base} is damaged`);
     if (error !== null) throw error;
-    if (!(await partial.fits(this.#base, marks))) return this.#refuse();
+    if (!(await partial.fits(this.#base, marks)))
+      throw await partial.refuse(`${base} is not as its partial replica expects it`);
     await partial.allowWritesTo(this.#base);
     return marks;
-  }
-
-  /** The record stops calling the disk accessible, and keeps the files. */
-  async #refuse(): Promise<never> {
-    const { state } = this.#context;
-    const { isComplete: _, ...entry } = this.#partial.entry;
-    await this.#partial.commit(entry);
-    this.#partial.isSettled = false;
-    const { name, onEvent } = state.options;
-    const what = `the replica on ${this.#component.host} is not as its partial replica on ${entry.host} expects it`;
-    onEvent(
-      'partialRefused',
-      `${name} cannot continue without an in-sync replica, because ${what}`,
-    );
-    throw state.conflict(what);
   }
 
   /** From here on nothing is sent to the in-sync replicas, and no further write begins. */

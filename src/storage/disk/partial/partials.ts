@@ -10,6 +10,7 @@ import {
   type PartialReplica,
 } from '../../../model/record.ts';
 import type { Timer } from '../../../ports/clock.ts';
+import { isDamage } from '../../block/messages.ts';
 import type { RegionSet } from '../../block/region-set.ts';
 import type { Marks } from '../../mirror/marks.ts';
 import { type OpenResult, openOne } from '../../mirror/open-replicas.ts';
@@ -20,8 +21,9 @@ import { Merge, type MergeContext } from './merge.ts';
 import { withoutPartial, withPartial } from './partial-steps.ts';
 import { StripePartial } from './stripe-partial.ts';
 
-/** For how many polls the in-sync replicas must have been unresponsive before a merge, and before a guest is given up. */
-const pollsBefore = { merge: 3, restart: 60 };
+/** For how many polls the in-sync replicas must have been unresponsive before a merge, at most before the next attempt, and
+ * before a guest is given up. */
+const pollsBefore = { merge: 3, retry: 30, restart: 60 };
 
 export class Partials {
   readonly #context: MergeContext;
@@ -33,6 +35,7 @@ export class Partials {
   #adding = 0;
   readonly #evicting = new Set<StripePartial>();
   readonly #unservedPolls = new WeakMap<StripePartial, number>();
+  readonly #merges = new WeakMap<StripePartial, number>();
   #timer: Timer | null = null;
 
   constructor(context: MergeContext) {
@@ -63,6 +66,9 @@ export class Partials {
 
   /** For a stripe that could not be opened. `merged`: it can be now. `lost`: a running guest has seen writes that are lost. */
   async mergeBeforeOpening(stripe: number): Promise<'merged' | 'lost' | 'impossible'> {
+    const found = this.#of(stripe);
+    if (found?.isSettled === true && isDamage(this.#opened.get(found)?.error))
+      await found.refuse(`its partial replica on ${found.entry.host} is damaged`);
     const one = this.#usable(stripe);
     const base = one && this.#absentBase(one);
     if (one === undefined || base === undefined) return 'impossible';
@@ -325,12 +331,19 @@ export class Partials {
     const absent = base?.isLeaving === true ? undefined : this.#absentBase(one);
     if (absent === undefined) return null;
     if (polls >= pollsBefore.merge && state.options.peer.isConnected(absent.host)) {
-      if (copy.replica.isReady) return new Merge(this.#context, one, absent).whileOpen();
+      if (copy.replica.isReady) return this.#mergeWhileOpen(one, absent);
       // It still has all flushed writes, so the next opening can merge it.
       if (copy.replica.lostSinceMs !== null && polls >= pollsBefore.restart) inSync.writesLost();
     }
     const isAway = (base?.state ?? 'absent') === 'absent';
     return isAway && entry.isBaseWritten === true ? one.noteBaseLeft() : null;
+  }
+
+  async #mergeWhileOpen(one: StripePartial, base: Component): Promise<void> {
+    const attempts = this.#merges.get(one) ?? 0;
+    this.#merges.set(one, attempts + 1);
+    this.#unservedPolls.set(one, pollsBefore.merge - Math.min(pollsBefore.retry, 2 ** attempts));
+    await new Merge(this.#context, one, base).whileOpen();
   }
 
   #logFailure(error: unknown): void {

@@ -109,6 +109,17 @@ export class StripePartial {
     );
   }
 
+  /** No merge can succeed, so the record stops calling the disk accessible. It keeps the files. */
+  async refuse(why: string): Promise<HoldfastError> {
+    const { state } = this.#context;
+    const { isComplete: _, ...entry } = this.entry;
+    await this.commit(entry);
+    this.isSettled = false;
+    const { name, onEvent } = state.options;
+    onEvent('partialRefused', `${name} cannot continue without an in-sync replica, because ${why}`);
+    return state.conflict(why);
+  }
+
   /** Call this before a base that `fits` gets its first write, which voids the proof. */
   async allowWritesTo(base: Replica): Promise<void> {
     if (this.mayWriteBase) return;

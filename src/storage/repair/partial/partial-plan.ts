@@ -56,7 +56,8 @@ export function reasonToRemove(
       : view.isStopping(base.host) &&
         others.filter(({ host }) => !view.isStopping(host)).length < 2;
   if (!isAwaited) return 'new writes have two whole replicas';
-  if (view.awayMs(partial) !== null) return 'it is out of reach';
+  const awayMs = view.awayMs(partial);
+  if (awayMs !== null) return awayMs < view.timings.partialDelayMs ? null : 'it is out of reach';
   const device = deviceOf(view.placementHosts(), partial.store);
   if (device === undefined) return 'its device is to be emptied';
   return availableBytesOn(device) > 0 ? null : 'its device is full';

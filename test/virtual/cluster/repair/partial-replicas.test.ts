@@ -1,6 +1,7 @@
 // While a replica is away, new writes get a second copy in a partial replica: when, where, at what cost, and until when.
 
 import { expect, it } from 'vitest';
+import { haLimits } from '../../../../src/ha/limits.ts';
 import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
@@ -34,6 +35,16 @@ async function setUp(options: Partial<ClusterOptions> = {}, stripes = 1) {
       await cluster.until(() => disk().partials === undefined && files().length === 0, 30_000, 500);
     },
   };
+}
+
+/** Serves the disk of the stopped VM on host-1. */
+async function serve(cluster: Cluster) {
+  const [one] = cluster.machines;
+  const request = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded() {} };
+  const service = await cluster.wait(one.manager.serveDisk('web', request));
+  const program = { receive: (callback) => callback() };
+  const client = new NbdClient(cluster.world.time, one.virtual.streams, request.socket, program);
+  return { client, service };
 }
 
 it('makes one on the third host, and deletes it after the resync', async () => {
@@ -86,6 +97,12 @@ it('makes one as soon as a host is in maintenance, and keeps it through a migrat
   expect([merges(), cluster.boots('web')]).toEqual([1, 1]);
 });
 
+it('has one before a host has shut down', async () => {
+  const { cluster, two, active } = await setUp();
+  await cluster.wait(two.manager.shutdown.host({}));
+  expect(active()).toMatchObject([{ baseHost: 'host-2' }]);
+});
+
 it('uses another drive of the last host, if there are two hosts and a witness', async () => {
   const devices = ['d1', 'd2'].map((name) => ({ name, class: 'fast', diskBytes: GiB }) as const);
   const { one, two, disk, active, covered, writes, merges } = await setUp({
@@ -115,6 +132,32 @@ it('merges the disk of a stopped VM', async () => {
   await cluster.until(() => merges() === 1, 30_000, 500);
   await three.startVm('web');
   await writes();
+});
+
+it('restarts the VM after a merge that takes longer than HA waits for a start', async () => {
+  const { cluster, one, two, covered, writes, merges } = await setUp({ timings: slowHeartbeats });
+  two.crash();
+  await covered(30_000);
+  await cluster.wait(one.manager.stopVm('web', { force: true }));
+  const { client, service } = await serve(cluster);
+  for (let at = 2.125 * MiB; at < 2.875 * MiB; at += 1024)
+    client.write(at, new Uint8Array(512).fill(7), false, () => {});
+  await cluster.wait(
+    new Promise((done) => cluster.world.time.after(2000, () => client.flush(done))),
+  );
+  client.close();
+  await cluster.wait(service.close());
+  await one.startVm('web');
+  await writes();
+  one.crash();
+  two.disk.slowerByMs = 100;
+  await two.boot();
+  const beganMs = cluster.now();
+  await cluster.until(() => merges() === 1, 400_000, 1000);
+  expect(cluster.now() - beganMs).toBeGreaterThan(haLimits.longestStartMs);
+  two.disk.slowerByMs = 0;
+  await writes();
+  expect(cluster.points.filter(({ at }) => at === 'partial.merging')).toHaveLength(1);
 });
 
 it('merges into a base that a rebuild has retired', async () => {
@@ -187,10 +230,7 @@ it('costs at most twice the random 4 KiB writes of ten minutes, on a thin disk o
   });
   await cluster.makeWeb({ disks: [{ sizeBytes }] });
   const [one, two, three] = cluster.machines;
-  const request = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded() {} };
-  await cluster.wait(one.manager.serveDisk('web', request));
-  const program = { receive: (callback) => callback() };
-  const client = new NbdClient(cluster.world.time, one.virtual.streams, request.socket, program);
+  const { client } = await serve(cluster);
   const random = new SeededRandom('cost');
   const bytes = new Uint8Array(4096).fill(7);
   let [written, extra] = [0, 0];

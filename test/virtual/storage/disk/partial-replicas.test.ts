@@ -228,6 +228,20 @@ describe('when the last whole replica dies and the absent one returns', () => {
     expect(await it.read(0)).toEqual([2]);
   });
 
+  it.each([base, spare])(
+    'the record gives the merge up if host %d has lost a file',
+    async (host) => {
+      const it = await Degraded.covered();
+      it.world.endSession();
+      it.crash(spare);
+      const id = host === base ? it.partial?.base : it.partial?.id;
+      it.world.disk(it.disk.host(host)).substitute(`components/${id}.data`, null);
+      await it.start(spare);
+      expect(await it.failOver()).toBe(false);
+      expect(it.partial).not.toHaveProperty('isComplete');
+    },
+  );
+
   it('a block that has rotted in the partial replica is unreadable, not old', async () => {
     const it = await Degraded.covered();
     it.world.isDamaged = true;
