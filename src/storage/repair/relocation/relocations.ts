@@ -29,7 +29,6 @@ import { type PlacementHost } from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
 import type { Evacuation } from '../evacuation.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
-import { isOvercommitted } from '../replica-space.ts';
 import { drainedReplica, placeDrained } from './drain-plan.ts';
 import type { RelocationOrder } from './messages.ts';
 import { placeEvacuated, replicaShape, replicasOf } from './rules.ts';
@@ -166,7 +165,8 @@ export class Relocations {
   async overcommitFor(order: RelocationOrder): Promise<void> {
     const record = this.#movable(order);
     const marked: DiskRecord = { ...record, overcommitted: true };
-    if (!order.isOvercommitted || isOvercommitted(record) || !isOvercommitted(marked)) return;
+    const isThick = record.blueprint.thick === true || record.policy.thick === true;
+    if (!order.isOvercommitted || record.overcommitted === true || isThick) return;
     this.#planOrdered(marked, order);
     await this.#options.records.changeDisk(record.id, (current) => ({
       ...current,
