@@ -13,7 +13,7 @@ import {
 import { type Exposure, failureCosts } from '../../model/redundancy.ts';
 import type { StoreReachable } from './accessibility.ts';
 
-export interface ExposureView {
+interface ExposureView {
   readonly isReachable: StoreReachable;
   /** The store is out of reach, and known not to return. */
   readonly isDead: (host: HostId, store: StoreId) => boolean;

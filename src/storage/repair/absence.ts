@@ -73,15 +73,7 @@ export function createAbsence(options: AbsenceOptions): Absence {
     if (isGone(host, store)) return 0;
     if (!heartbeats.isReachable(host)) return delayLeftMs(host);
     const failedForMs = clock.now() - (failedSince.get(store) ?? clock.now());
-    return Math.min(timings.repairDelayMs - failedForMs, deadInMs(host, store));
-  }
-
-  /** By the report of a host that answers. On a host in maintenance, somebody may be working on the drives. */
-  function deadInMs(host: HostId, store: StoreId): number {
-    const heard = heartbeats.lastFrom(host);
-    const isBelieved =
-      heard !== null && options.mayRetire() && options.isExpectedBack?.(host) !== true;
-    return (isBelieved ? deviceWith(heard.store, store)?.deadInMs : null) ?? Infinity;
+    return Math.min(timings.repairDelayMs - failedForMs, deadInMs(options, host, store));
   }
 
   function isGone(host: HostId, store: StoreId): boolean {
@@ -98,7 +90,7 @@ export function createAbsence(options: AbsenceOptions): Absence {
     if (device === null && devicesOf(heard.store).every(({ id }) => id !== null)) return true;
     const sinceMs = failedSince.get(store) ?? nowMs;
     failedSince.set(store, sinceMs);
-    return nowMs - sinceMs >= timings.repairDelayMs || deadInMs(host, store) <= 0;
+    return nowMs - sinceMs >= timings.repairDelayMs || deadInMs(options, host, store) <= 0;
   }
 
   function isReplaced(host: HostId, store: StoreId): boolean {
@@ -152,4 +144,12 @@ export function createAbsence(options: AbsenceOptions): Absence {
       );
     },
   };
+}
+
+/** By the report of a host that answers. On a host in maintenance, somebody may be working on the drives. */
+function deadInMs(options: AbsenceOptions, host: HostId, store: StoreId): number {
+  const heard = options.heartbeats.lastFrom(host);
+  const isBelieved =
+    heard !== null && options.mayRetire() && options.isExpectedBack?.(host) !== true;
+  return (isBelieved ? deviceWith(heard.store, store)?.deadInMs : null) ?? Infinity;
 }
