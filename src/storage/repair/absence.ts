@@ -80,7 +80,6 @@ export function createAbsence(options: AbsenceOptions): Absence {
     if (isHostGone(host)) return true;
     const heard = heartbeats.lastFrom(host);
     if (heard === null || !heartbeats.isReachable(host)) return false;
-    const nowMs = clock.now();
     const device = deviceWith(heard.store, store);
     if (device?.problem === null) {
       failedSince.delete(store);
@@ -88,9 +87,9 @@ export function createAbsence(options: AbsenceOptions): Absence {
     }
     // If all devices can be identified and none is this one, the host has other devices by now.
     if (device === null && devicesOf(heard.store).every(({ id }) => id !== null)) return true;
-    const sinceMs = failedSince.get(store) ?? nowMs;
+    const sinceMs = failedSince.get(store) ?? clock.now();
     failedSince.set(store, sinceMs);
-    return nowMs - sinceMs >= timings.repairDelayMs || deadInMs(options, host, store) <= 0;
+    return clock.now() - sinceMs >= timings.repairDelayMs || deadInMs(options, host, store) <= 0;
   }
 
   function isReplaced(host: HostId, store: StoreId): boolean {
