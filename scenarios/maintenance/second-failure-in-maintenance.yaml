@@ -6,14 +6,14 @@ cluster:
   secondPath: on
   hosts: 5
 vms:
-  - {name: db, on: h4, disks: [16MiB], storageHosts: [h1, h2, h3]}
+  - { name: db, on: h4, disks: [16MiB], storageHosts: [h1, h2, h3] }
 steps:
-  - {at: 1s, maintenance: h1, on: true}
-  - {at: 6s, crash: h1}
-  - {at: 16s, crash: h2}
-  - {at: 26s, boot: h1}
-  - {at: 35s, maintenance: h1, on: false}
-  - {at: 38s, killGuest: db}
+  - { at: 1s, maintenance: h1, on: true }
+  - { at: 6s, crash: h1 }
+  - { at: 16s, crash: h2 }
+  - { at: 26s, boot: h1 }
+  - { at: 35s, maintenance: h1, on: false }
+  - { at: 38s, killGuest: db }
 expect:
-  - {at: 34s, vm: db, state: running}
-  - {at: 44s, vm: db, state: running}
+  - { at: 34s, vm: db, state: running }
+  - { at: 44s, vm: db, state: running }

@@ -12,7 +12,7 @@ const device = (name: string, totalBytes: number, usedBytes: number, more = {}) 
   ...more,
 });
 const host = (name: string, devices: object[] | null, more = {}) =>
-  ({ name, kind: 'full', storage: 'reachable', devices, ...more }) as HostReply;
+  ({ name, storage: 'reachable', devices, ...more }) as HostReply;
 const move = (more: object) =>
   ({ from: 'h1', fromDevices: ['a'], to: 'h2', toDevices: ['a'], ...more }) as ReplicaMoveReply;
 
@@ -44,13 +44,12 @@ test('a move marks only its own devices, and its rest is shared among its stripe
   ]);
 });
 
-test('a failed device and a silent host count as no space, and a witness is left out', () => {
+test('a failed device and a silent host count as no space', () => {
   const picture = spacePicture(
     [
       host('h1', [device('a', 100, 99, { fill: 'full' }), device('b', 0, 0, { problem: 'EIO' })]),
       host('h2', [device('a', 100, 10)], { storage: 'unreachable' }),
       host('h3', null),
-      host('w', [device('main', 100, 10)], { kind: 'witness' }),
     ],
     [],
   );

@@ -68,7 +68,7 @@ export function spacePicture(
     };
   };
   return hosts
-    .filter(({ kind, devices }) => kind !== 'witness' && (devices ?? []).length > 0)
+    .filter(({ devices }) => (devices ?? []).length > 0)
     .map((host) => {
       const bars = (host.devices ?? []).map((device) => barOf(host, device));
       const measured = bars.filter(({ isMeasured }) => isMeasured).map(({ device }) => device);
