@@ -114,23 +114,13 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     ...common,
     isShuttingDown: () => shutdown.isUnderWay(),
     ...deviceOptions(ports, options, jobs),
-    peer: networks.storage,
-    members: mappedList(
-      () => members.list(),
-      ({ name, kind, site = null }) => ({ host: name, kind, site }),
-    ),
-    isRemoved: (host) => members.isRemoved(host),
-    detours: () => networks.secondPath.detours(),
+    ...peerOptions(ports, options, networks),
     images: createVmImages(cephPools, options.cluster, jobs, log.child('ceph')),
     floor: loaded.floor,
     level: (): number => upgrade.level,
     hasGrace: (): boolean => hasGrace(ports, { jobs, settings, upgrade }),
     build,
     restart: (reason) => ports.restart(reason),
-    onRollback(error, note) {
-      void networks.storage.stop();
-      void note().then(() => ports.restart(`its store cannot be used: ${error.message}`));
-    },
   });
   opened = storage;
   const images = new ImageIndex(storage, ports.clock);
@@ -181,6 +171,29 @@ function timeAndEvents(ports: HostPorts, options: HostOptions, store: () => Stor
     events.emit('host.timeStepped', text, undefined, step);
   };
   return { run, names, clock, events, jobs };
+}
+
+function peerOptions(
+  ports: HostPorts,
+  { members }: HostOptions,
+  networks: Networks,
+): Pick<
+  Parameters<typeof createStore>[0],
+  'peer' | 'members' | 'isRemoved' | 'detours' | 'onRollback'
+> {
+  return {
+    peer: networks.storage,
+    members: mappedList(
+      () => members.list(),
+      ({ name, kind, site = null }) => ({ host: name, kind, site }),
+    ),
+    isRemoved: (host) => members.isRemoved(host),
+    detours: () => networks.secondPath.detours(),
+    onRollback(error, note) {
+      void networks.storage.stop();
+      void note().then(() => ports.restart(`its store cannot be used: ${error.message}`));
+    },
+  };
 }
 
 function deviceOptions(ports: HostPorts, options: HostOptions, jobs: Jobs) {

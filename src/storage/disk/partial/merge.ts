@@ -78,8 +78,7 @@ export class Merge {
     const partial = this.#partial;
     const { error, marks } = await openOne(this.#base, options);
     const base = `the replica on ${this.#component.host}`;
-    if (isDamage(error)) throw await partial.refuse(`${base} is damaged`);
-    if (error !== null) throw error;
+    if (error !== null) throw isDamage(error) ? await partial.refuse(`${base} is damaged`) : error;
     if (!(await partial.fits(this.#base, marks)))
       throw await partial.refuse(`${base} is not as its partial replica expects it`);
     await partial.allowWritesTo(this.#base);

@@ -213,7 +213,9 @@ it('makes none until the upgrade from 0.6.0 is finished', async () => {
   two.crash();
   await cluster.run(25_000);
   expect([one.manager.upgrade.level, partials()]).toEqual([5, undefined]);
-  await expect(cluster.wait(one.manager.repairs.setPartialReplicas(true))).rejects.toThrow();
+  await expect(cluster.wait(one.manager.repairs.setPartialReplicas(true))).rejects.toThrow(
+    /upgrade|level/,
+  );
   await two.boot();
   await cluster.run(5000);
   await cluster.wait(one.manager.upgrade.finish());
