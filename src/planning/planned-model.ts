@@ -21,6 +21,8 @@ export function plannedModel(
     isDisarmed: false,
     admission: null,
     timingProfile: 'default',
+    voteRetreat: true,
+    partialReplicas: true,
     timingsMs: {},
     hosts: targets.map(({ host, cpus, memoryBytes }) => ({
       name: host,

@@ -68,8 +68,9 @@ async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<
     return pools.map(({ name }) => name);
   }
   if (kind === 'case') {
-    const { chooseCases } = await import('../../simulator/rehearsal/cases.ts');
-    return chooseCases(await client.call('GET /v1/cluster/model')).map(({ id }) => id);
+    const { pairableCases } = await import('../../simulator/rehearsal/cases.ts');
+    const cases = pairableCases(await client.call('GET /v1/cluster/model'));
+    return [...cases.map(({ id }) => id), 'reboot', 'pairs'];
   }
   if (kind === 'snapshot') {
     const snapshots = vm === undefined ? [] : ((await client.vm(vm)).spec.snapshots ?? []);

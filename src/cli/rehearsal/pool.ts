@@ -16,11 +16,12 @@ const program = new URL(
   import.meta.url,
 );
 
-/** The results are in the order of `ids`. */
+/** The results are in the order of `ids`. Once `signal` is aborted, it returns those that are done. */
 export async function rehearseAll(
   model: ClusterModel,
   ids: readonly string[],
   onDone: () => void = () => {},
+  signal?: AbortSignal,
 ): Promise<Rehearsal[]> {
   // Garbage is collected on the workers' own threads, which have a low priority, and less often.
   setFlagsFromString('--no-parallel-scavenge');
@@ -32,7 +33,7 @@ export async function rehearseAll(
     for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
       const [index, id] = next;
       worker.postMessage({ model, id } satisfies RehearsalRequest);
-      [results[index]] = (await once(worker, 'message')) as [Rehearsal];
+      [results[index]] = (await once(worker, 'message', { signal })) as [Rehearsal];
       onDone();
     }
   }
@@ -42,10 +43,13 @@ export async function rehearseAll(
     while (workers.length < Math.min(ids.length, availableParallelism(), maxThreads)) {
       const worker = new Worker(program);
       workers.push(worker);
-      await once(worker, 'message');
+      await once(worker, 'message', { signal });
     }
     await Promise.all(workers.map(work));
     return results;
+  } catch (error) {
+    if (signal?.aborted !== true) throw error;
+    return results.filter((it) => it !== undefined);
   } finally {
     await Promise.all(workers.map((worker) => worker.terminate()));
   }

@@ -27,6 +27,12 @@ export function rehearsalText(
   return parts.filter((part) => part !== '').join('\n');
 }
 
+/** For the cases that were done when the user stopped the rehearsal. */
+export function unfinishedRehearsalText(io: Io, cases: readonly RehearsedCase[]): string {
+  const parts = cases.length === 0 ? [] : [caseTable(io, cases), ...troubles(cases)];
+  return parts.filter((part) => part !== '').join('\n');
+}
+
 /** For a cluster that does not exist yet. */
 export function plannedRehearsalText(
   io: Io,

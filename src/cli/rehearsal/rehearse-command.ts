@@ -4,11 +4,13 @@ import { writeFile } from 'node:fs/promises';
 import type { Command } from '@commander-js/extra-typings';
 import type { Scenario } from '../../scenario/scenario.ts';
 import type { ClusterModel } from '../../schema/cluster/model.ts';
-import { chooseCases, existingTrouble } from '../../simulator/rehearsal/cases.ts';
+import { chooseCases, existingTrouble, omissions } from '../../simulator/rehearsal/cases.ts';
+import { isPairWord } from '../../simulator/rehearsal/pairs.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { interruption } from '../shell/process/signals.ts';
 import { createSession, type Session } from '../shell/session.ts';
 import { counted } from '../shell/texts.ts';
-import { rehearsalText } from './rehearsal-text.ts';
+import { rehearsalText, unfinishedRehearsalText } from './rehearsal-text.ts';
 
 export function addRehearse(cluster: Command, shell: Session): void {
   cluster
@@ -16,7 +18,7 @@ export function addRehearse(cluster: Command, shell: Session): void {
     .description('Try failures on a simulated copy of this cluster')
     .argument(
       '[cases...]',
-      'host:NAME, site:NAME, vm:NAME, split:ha, split:storage, split:both, split:crossed or reboot; host, site, vm or split alone means all of that kind (default: all but vm)',
+      'host:NAME, site:NAME, maintenance:NAME, vm:NAME, split:ha, split:storage, split:both, split:crossed or reboot; a kind alone, such as host, means all of that kind; FIRST+SECOND is two failures in a row, and pairs is all such pairs that differ (default: all single failures but maintenance and vm)',
     )
     .option('--check', 'exit with status 1 if a protected VM would stay down')
     .option(
@@ -24,10 +26,14 @@ export function addRehearse(cluster: Command, shell: Session): void {
       'write the case as a scenario file; without a case, only the cluster',
     )
     .option('--json', 'the same as --output json')
-    .note('This changes nothing. The simulation runs on this machine, at the lowest priority.')
+    .note(
+      'This changes nothing. The simulation runs on this machine, at the lowest priority. The second failure of a pair comes 2 minutes after the first, or after the time that follows an @.',
+    )
     .examples(
       'holdfast cluster rehearse',
       'holdfast cluster rehearse host site --check',
+      'holdfast cluster rehearse host:h1+host:h2@30s',
+      'holdfast cluster rehearse pairs',
       'holdfast cluster rehearse host:h1 --export h1.yaml',
     )
     .action(async (wanted, { check = false, export: file, json }) => {
@@ -43,15 +49,23 @@ export function addRehearse(cluster: Command, shell: Session): void {
       }
       const { rehearseAll } = await import('./pool.ts');
       let done = 0;
-      const rehearsals = await session.during(
-        `rehearsing ${counted(ids.length, 'case')}`,
-        rehearseAll(model, ids, () => (done += 1)),
-        () => `${done} done,`,
-      );
+      // Pairs can take long, so Ctrl-C shows those that are done.
+      const stop = wanted.some(isPairWord) ? interruption('The rehearsal') : null;
+      const rehearsals = await session
+        .during(
+          `rehearsing ${counted(ids.length, 'case')}`,
+          rehearseAll(model, ids, () => (done += 1), stop?.signal),
+          () => `${done} done,`,
+        )
+        .finally(() => stop?.release());
+      const cases = rehearsals.map(({ result }) => result);
+      if (stop?.signal.aborted === true) {
+        if (!session.json) session.io.out(unfinishedRehearsalText(session.io, cases));
+        throw stop.signal.reason;
+      }
       if (file !== undefined && rehearsals[0] !== undefined)
         await save(rehearsals[0].scenario, file);
-      const cases = rehearsals.map(({ result }) => result);
-      const notes = existingTrouble(model);
+      const notes = [...existingTrouble(model), ...omissions(model, wanted)];
       const ok =
         cases.every((it) => it.ok) && model.vms.every((vm) => !vm.isProtected || vm.host !== null);
       session.print(

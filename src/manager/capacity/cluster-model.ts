@@ -9,7 +9,12 @@ import { networksOf } from '../../model/network/guest-networks.ts';
 import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import { added, asksForDevices, type PoolCounts } from '../../model/passthrough/counts.ts';
 import { requestsOf } from '../../model/passthrough/requests.ts';
-import { hasSecondPath, isDisarmed } from '../../model/settings/settings.ts';
+import {
+  hasPartialReplicas,
+  hasSecondPath,
+  hasVoteRetreat,
+  isDisarmed,
+} from '../../model/settings/settings.ts';
 import { timingProfileOf } from '../../model/settings/timing-profile.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
@@ -22,7 +27,7 @@ import { isOnHaNetwork } from '../vm/views.ts';
 import { snapshotSource } from './snapshot-source.ts';
 
 export function* clusterModel(context: VmContext): Work<ClusterModel> {
-  const { settings, timings } = context;
+  const { settings, timings, upgrade } = context;
   const hosts = hostsOf(context);
   const up = new Set<string | null>(hosts.filter(({ isUp }) => isUp).map(({ name }) => name));
   const snapshot = yield* takeSnapshot(snapshotSource(context));
@@ -45,6 +50,8 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
     ...((hasSecondPath(settings) || context.hasTwoNetworks()) && {
       secondPath: hasSecondPath(settings),
     }),
+    voteRetreat: upgrade.has('voteRetreat') && hasVoteRetreat(settings),
+    partialReplicas: upgrade.has('partialReplicas') && hasPartialReplicas(settings),
     timingsMs: Object.fromEntries(changed.map((name) => [name, timings[`${name}Ms`]])),
     ...(pools.length > 0 && { pools }),
     hosts: sortedByName(hosts),

@@ -34,7 +34,7 @@ export interface RehearsedVm {
 }
 
 export interface RehearsedCase {
-  /** Such as `host:h1`, `site:east`, `vm:web`, `split:ha`, `link:h1` or `reboot`. */
+  /** Such as `host:h1`, `site:east`, `vm:web`, `split:ha`, `link:h1`, `reboot` or `host:h1+host:h2@30s`. */
   readonly id: string;
   readonly title: string;
   /** No protected VM is `down`, and there is no problem. */

@@ -94,6 +94,10 @@ export const ClusterModelSchema = closed({
   secondPath: Type.Optional(
     boolean('Storage traffic may take the HA network. Absent: the hosts have only one network.'),
   ),
+  voteRetreat: Type.Optional(boolean('Votes retreat from absent hosts. Absent: they do not.')),
+  partialReplicas: Type.Optional(
+    boolean('New writes get a second copy while a replica is away. Absent: they do not.'),
+  ),
   timingsMs: field(
     Type.Record(Type.String(), Type.Number()),
     'The configured timings of the answering host that are not the defaults.',

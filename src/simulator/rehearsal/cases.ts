@@ -3,46 +3,59 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { NetworkChoice, StepKind } from '../../scenario/scenario.ts';
 import type { ClusterModel, ModelHost } from '../../schema/cluster/model.ts';
-
-export interface Fault {
-  readonly steps: readonly StepKind[];
-  /** What ends the fault; absent: it lasts. */
-  readonly end?: StepKind;
-  /** How long it lasts at least, for HA to move VMs that still run. */
-  readonly forMs?: number;
-}
-
-export interface Case {
-  readonly id: string;
-  readonly title: string;
-  /** One after another. */
-  readonly faults: readonly Fault[];
-  /** The second path would spare the guests. */
-  readonly lacksSecondPath?: boolean;
-}
+import type { Case, Fault } from './case.ts';
+import { type Chosen, choosePairs, isPairWord } from './pairs.ts';
 
 const escapeMs = 30_000;
 
-/** Each of `wanted` is an id, or the part before its colon. Without any: all cases but the deaths of single guests. */
+/**
+ * Each of `wanted` is an id, the part before its colon, or two of these in a row (pairs.ts). Without any: all single
+ * failures but a maintenance and the deaths of single guests.
+ */
 export function chooseCases(model: ClusterModel, wanted: readonly string[] = []): Case[] {
+  if (wanted.length === 0) return usualCases(model);
+  const chosen = choose(model, wanted).flatMap(({ cases }) => cases);
+  return [...new Map(chosen.map((it) => [it.id, it])).values()];
+}
+
+/** One sentence for each of `wanted` that has more pairs than are tried. */
+export function omissions(model: ClusterModel, wanted: readonly string[]): string[] {
+  return choose(model, wanted).flatMap(({ cases, leftOut }, index) =>
+    leftOut === 0
+      ? []
+      : `${wanted[index]} has ${cases.length + leftOut} pairs that differ, and only ${cases.length} are tried. Name two kinds or two failures to try others.`,
+  );
+}
+
+/** The failures of hosts and networks that can be one of two. */
+export function pairableCases(model: ClusterModel): Case[] {
+  return [...usualCases(model).filter(({ id }) => id !== 'reboot'), ...maintenances(model)];
+}
+
+function usualCases(model: ClusterModel): Case[] {
   const up = model.hosts.filter(({ isUp }) => isUp);
-  const defaults = [
+  return [
     ...losses(up),
     ...splits(up),
     ...storageFaults(model, up),
     ...uplinkFaults(model, up),
     rollingReboot(up),
   ];
-  if (wanted.length === 0) return defaults;
-  const all = [...defaults, ...guestDeaths(model)];
-  const chosen = wanted.flatMap((word) => {
+}
+
+function choose(model: ClusterModel, wanted: readonly string[]): Chosen[] {
+  const usual = usualCases(model);
+  const all = [...usual, ...maintenances(model), ...guestDeaths(model)];
+  const find = (word: string, isOptional = false): Case[] => {
     const found = all.filter(({ id }) => id === word || id.startsWith(`${word}:`));
-    if (found.length > 0) return found;
+    if (found.length > 0 || isOptional) return found;
     throw new HoldfastError('bad-request', `There is no case ${word}`, {
-      hint: `The cases are ${defaults.map(({ id }) => id).join(', ')}, and vm:NAME for a running VM.`,
+      hint: `The cases are ${usual.map(({ id }) => id).join(', ')}, maintenance:NAME for a host, and vm:NAME for a running VM.`,
     });
-  });
-  return [...new Set(chosen)];
+  };
+  return wanted.map((word) =>
+    isPairWord(word) ? choosePairs(model, word, find) : { cases: find(word), leftOut: 0 },
+  );
 }
 
 /** What is wrong before any fault, one sentence each. */
@@ -73,6 +86,7 @@ function losses(up: readonly ModelHost[]): Case[] {
     id,
     title: `${what} loses power`,
     faults: [{ steps: hosts.map((host) => ({ kind: 'crash', host })) }],
+    hosts,
   });
   const hostsAt = (site: string) => namesOf(up.filter((host) => host.site === site));
   return [
@@ -103,7 +117,8 @@ function splits(up: readonly ModelHost[]): Case[] {
   const split = (name: string, title: string, ...steps: StepKind[]): Case => ({
     id: `split:${name}`,
     title,
-    faults: [{ steps, end: { kind: 'heal', network: 'both' } }],
+    faults: [{ steps, end: [{ kind: 'heal', network: 'both' }] }],
+    minority: sides.toSorted((a, b) => a.length - b.length)[0] ?? [],
   });
   const crossed = `The storage network splits into ${text(sides)}, and the HA network into ${text(shifted)}`;
   return [
@@ -121,18 +136,19 @@ function storageFaults({ secondPath }: ClusterModel, up: readonly ModelHost[]): 
   const fault = (id: string, title: string, step: StepKind): Case => ({
     id,
     title,
-    faults: [{ steps: [step], end: { kind: 'heal', network }, forMs: escapeMs }],
+    faults: [{ steps: [step], end: [{ kind: 'heal', network }], forMs: escapeMs }],
     lacksSecondPath: !secondPath,
   });
   const groups = up.map(({ name }) => [name]);
   return [
-    ...namesOf(up.filter(({ kind }) => kind === 'full')).map((host) =>
-      fault(`link:${host}`, `The storage link of ${host} is cut`, {
+    ...namesOf(up.filter(({ kind }) => kind === 'full')).map((host) => ({
+      ...fault(`link:${host}`, `The storage link of ${host} is cut`, {
         kind: 'isolate',
         host,
         network,
       }),
-    ),
+      hosts: [host],
+    })),
     fault('switch:storage', 'The storage switch is off', { kind: 'partition', network, groups }),
   ];
 }
@@ -144,8 +160,15 @@ function uplinkFaults({ vms }: ClusterModel, up: readonly ModelHost[]): Case[] {
     const bridges = [...new Set(networks.map(({ bridge }) => bridge))];
     if (bridges.length === 0) return [];
     const steps = bridges.map((bridge): StepKind => ({ kind: 'cutUplink', host, bridge }));
-    const faults: Fault[] = [{ steps, end: { kind: 'repairUplink', host }, forMs: escapeMs }];
-    return [{ id: `uplink:${host}`, title: `The guests' uplinks of ${host} are cut`, faults }];
+    const faults: Fault[] = [{ steps, end: [{ kind: 'repairUplink', host }], forMs: escapeMs }];
+    return [
+      {
+        id: `uplink:${host}`,
+        title: `The guests' uplinks of ${host} are cut`,
+        faults,
+        hosts: [host],
+      },
+    ];
   });
 }
 
@@ -155,9 +178,31 @@ function rollingReboot(up: readonly ModelHost[]): Case {
     title: 'The hosts reboot one after another',
     faults: up.map(({ name: host }) => ({
       steps: [{ kind: 'shutdown', host }],
-      end: { kind: 'boot', host },
+      end: [{ kind: 'boot', host }],
     })),
   };
+}
+
+function maintenances({ hosts }: ClusterModel): Case[] {
+  return namesOf(hosts.filter(({ isUp }) => isUp)).map((host) => {
+    const order = { kind: 'maintenance', host, via: null } as const;
+    const fault: Fault = {
+      steps: [
+        { ...order, on: true, force: true },
+        { kind: 'shutdown', host },
+      ],
+      end: [
+        { kind: 'boot', host },
+        { ...order, on: false },
+      ],
+    };
+    return {
+      id: `maintenance:${host}`,
+      title: `Host ${host} is shut down for maintenance`,
+      faults: [fault],
+      hosts: [host],
+    };
+  });
 }
 
 function guestDeaths({ vms }: ClusterModel): Case[] {

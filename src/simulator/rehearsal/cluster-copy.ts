@@ -2,8 +2,8 @@
 
 import { isBroken } from '../../ha/capacity/failure-model.ts';
 import { haLimits } from '../../ha/limits.ts';
+import { isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Quorum } from '../../model/redundancy.ts';
 import type { Scenario, Step, StepKind } from '../../scenario/scenario.ts';
 import type { ClusterModel, ModelVm } from '../../schema/cluster/model.ts';
 import { Invariants } from '../checkers/invariants.ts';
@@ -13,6 +13,7 @@ import { apply } from '../run/steps.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import { type Machine, type Observer } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
+import type { Fault } from './case.ts';
 import { scenarioOf } from './model-scenario.ts';
 
 export type Engine = Pick<SetUpOptions, 'settle' | 'crc32'>;
@@ -26,15 +27,34 @@ interface Instance {
 }
 
 /** Guests leave their disks alone, which would take most of the time. Their heartbeats go on. */
-const workload = { intervalMs: 1000, blocks: 0 };
+const idle = { intervalMs: 1000, blocks: 0 };
+/** Between two failures they write, so that a replica that is away becomes stale. */
+const writing = { intervalMs: 5000, blocks: 1 };
 const pollMs = 1000;
 /** Longer than HA's slowest poll: a VM that is still down after so long without any change stays down. */
 const quietMs = 2 * haLimits.slowPollMs;
 const limitMs = 3_600_000;
 
+/** Then its simulated objects are like the real ones. */
+function meetsPolicy({ objects, quorums }: ModelVm): boolean {
+  return objects.every(({ disk, failuresToTolerate }) =>
+    quorums.every((quorum) => quorum.disk !== disk || quorum.spare >= failuresToTolerate),
+  );
+}
+
+function hasRetreated({ objects }: ModelVm): boolean {
+  return objects.some(
+    ({ voters, replicas, failuresToTolerate }) =>
+      voters.length !== 2 * failuresToTolerate + 1 ||
+      replicas.some((host) => !voters.includes(host)),
+  );
+}
+
 export class ClusterCopy implements Observer {
   readonly model: ClusterModel;
   readonly engine: Engine;
+  /** It is for a case with two failures in a row. */
+  readonly isForPair: boolean;
   readonly scenario: Scenario;
   readonly world: World;
   /** The VMs that run before the first fault. */
@@ -46,10 +66,12 @@ export class ClusterCopy implements Observer {
   #problems: readonly string[] = [];
   #changedAtMs = 0;
 
-  constructor(model: ClusterModel, engine: Engine) {
+  constructor(model: ClusterModel, engine: Engine, isForPair: boolean) {
     this.model = model;
     this.engine = engine;
+    this.isForPair = isForPair;
     this.scenario = scenarioOf(model);
+    const workload = isForPair ? writing : idle;
     this.world = createWorld(this.scenario, { ...engine, workload, log: null });
     this.#invariants = new Invariants(this.world);
     this.world.observe(this);
@@ -59,7 +81,10 @@ export class ClusterCopy implements Observer {
     const { world, scenario } = this;
     this.#problems = yield* setUp(world, scenario);
     this.vms = this.model.vms.filter(({ name }) => this.instances.has(name));
-    if (scenario.steps.length > 0) yield* this.run(scenario.steps);
+    // The copy begins with all votes at home. They get the time to retreat as the real ones have.
+    const { retreatDelayMs } = world.options.timings;
+    const forMs = this.model.vms.some(hasRetreated) ? 1.5 * retreatDelayMs : 0;
+    if (scenario.steps.length > 0) yield* this.run(scenario.steps, forMs);
     yield* advance(world.time, haLimits.placementKeptMs);
   }
 
@@ -68,14 +93,20 @@ export class ClusterCopy implements Observer {
     return [...this.#problems, ...violations];
   }
 
+  /** Begins the fault, and waits as `run` does. `beforeSecond` is called just before a second failure. */
+  *inflict({ steps, second, forMs }: Fault, beforeSecond = () => {}): Script<void> {
+    if (second === undefined) return yield* this.run(steps, forMs);
+    this.#apply(steps);
+    if (second.afterMs > 0) yield* advance(this.world.time, second.afterMs);
+    beforeSecond();
+    yield* this.run(second.steps, forMs);
+  }
+
   /** Applies the steps, and waits until all VMs work or nothing changes any more. */
   *run(steps: readonly StepKind[], forMs = 0): Script<void> {
     const { world } = this;
     const { leaseDurationMs, failAfterMs } = world.options.timings;
-    for (const step of steps) {
-      this.steps.push({ ...step, atMs: Math.round(world.nowMs()) });
-      void apply(world, step, this.scenario.vms);
-    }
+    this.#apply(steps);
     const isDrained = () => world.machines.every((it) => !it.isShuttingDown);
     yield* advanceUntil(world.time, isDrained, limitMs, pollMs);
     yield* advance(world.time, Math.max(forMs, leaseDurationMs + failAfterMs + haLimits.settleMs));
@@ -98,7 +129,7 @@ export class ClusterCopy implements Observer {
   hostOf(vm: ModelVm): HostId | null {
     const instance = this.instances.get(vm.name);
     if (instance?.guest.state !== 'running') return null;
-    return this.lostQuorum(vm, instance.host) === undefined ? instance.host : null;
+    return this.reaches(instance.host, vm) ? instance.host : null;
   }
 
   stuck(): ModelVm[] {
@@ -114,10 +145,21 @@ export class ClusterCopy implements Observer {
     );
   }
 
-  /** By the real quorums: unlike their simulated copies, real objects may have stale or missing replicas. */
-  lostQuorum({ quorums }: ModelVm, from: HostId | null): Quorum | undefined {
-    const gone = this.unreachable(from);
-    return quorums.find((quorum) => isBroken(quorum, gone));
+  /**
+   * Whether the host can use the VM's objects. The real quorums decide: unlike their simulated copies, real objects may
+   * have stale or missing replicas. But a first failure changes the quorums, so after two the simulated host is asked.
+   */
+  reaches(host: HostId, vm: ModelVm): boolean {
+    const gone = this.unreachable(host);
+    const holds = !vm.quorums.some((quorum) => isBroken(quorum, gone));
+    if (!this.isForPair) return holds;
+    if (!holds && !meetsPolicy(vm)) return false;
+    try {
+      return this.world.machine(host).host?.manager.vm(vm.name).accessible === true;
+    } catch (error) {
+      if (isError(error, 'unknown-vm')) return false;
+      throw error;
+    }
   }
 
   guestChanged({ name: host }: Machine, guest: VirtualGuest): void {
@@ -128,6 +170,13 @@ export class ClusterCopy implements Observer {
     if (!this.#stopped.delete(guest) && isSame) return;
     const how = isSame ? 'resumed' : guest.hasMigratedIn ? 'migrated' : 'restarted';
     this.instances.set(guest.name, { host, guest, sinceMs, how });
+  }
+
+  #apply(steps: readonly StepKind[]): void {
+    for (const step of steps) {
+      this.steps.push({ ...step, atMs: Math.round(this.world.nowMs()) });
+      void apply(this.world, step, this.scenario.vms);
+    }
   }
 
   #isSettled(): boolean {

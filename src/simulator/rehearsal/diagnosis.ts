@@ -4,14 +4,15 @@
 import type { Manager } from '../../manager/api.ts';
 import { byHand, run } from '../../manager/why/finding.ts';
 import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
+import type { HostId } from '../../model/ids.ts';
 import { requiredDevices } from '../../model/passthrough/counts.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
-import type { StepKind } from '../../scenario/scenario.ts';
 import type { ModelVm } from '../../schema/cluster/model.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
 import { advanceUntil, type Script } from '../run/script.ts';
+import type { Fault } from './case.ts';
 import { ClusterCopy } from './cluster-copy.ts';
-import { storageWeakness } from './storage-remedies.ts';
+import { secondFailureWeakness, storageWeakness } from './storage-remedies.ts';
 
 const maxCommands = 4;
 const startWithinMs = 5000;
@@ -42,7 +43,7 @@ function stepFor(advice: Advice): { order: number; act(on: Manager): Promise<unk
 export function* weaknesses(
   copy: ClusterCopy,
   vms: readonly ModelVm[],
-  fault: readonly StepKind[],
+  fault: Fault,
 ): Script<Map<ModelVm, Weakness>> {
   const found = new Map<ModelVm, Weakness>();
   const evident = new Map(vms.map((vm) => [vm, evidentWeakness(copy, vm)]));
@@ -54,9 +55,9 @@ export function* weaknesses(
     const models = copy.model.vms.map((vm) =>
       remedied.includes(vm) ? withSurvivingStorage(copy, vm) : vm,
     );
-    const trial = new ClusterCopy({ ...copy.model, vms: models }, copy.engine);
+    const trial = new ClusterCopy({ ...copy.model, vms: models }, copy.engine, copy.isForPair);
     yield* trial.setUp();
-    yield* trial.run(fault);
+    yield* trial.inflict({ ...fault, forMs: 0 });
     tried = yield* diagnose(trial);
   }
   // A VM whose storage survives may take the memory of one that would have run.
@@ -76,13 +77,17 @@ export function* weaknesses(
   return found;
 }
 
-/** Puts the VM's objects on the surviving host that reaches the most others. */
-function withSurvivingStorage(copy: ClusterCopy, vm: ModelVm): ModelVm {
-  const hosts = copy.world.machines
+/** The surviving hosts that can run VMs. Those that reach the most others come first. */
+function survivors(copy: ClusterCopy): HostId[] {
+  return copy.world.machines
     .filter(({ isPowered, member }) => isPowered && member.kind === 'full')
     .map(({ name }) => name)
-    .sort((a, b) => copy.unreachable(a).size - copy.unreachable(b).size)
-    .slice(0, 1);
+    .sort((a, b) => copy.unreachable(a).size - copy.unreachable(b).size);
+}
+
+/** Puts the VM's objects on the surviving host that reaches the most others. */
+function withSurvivingStorage(copy: ClusterCopy, vm: ModelVm): ModelVm {
+  const hosts = survivors(copy).slice(0, 1);
   return {
     ...vm,
     objects: vm.objects.map((it) => ({
@@ -99,6 +104,9 @@ function withSurvivingStorage(copy: ClusterCopy, vm: ModelVm): ModelVm {
 function evidentWeakness(copy: ClusterCopy, vm: ModelVm): Weakness | null {
   const instance = copy.instances.get(vm.name);
   if (instance?.guest.state !== 'running' && managerFor(copy, vm) !== null) return null;
+  const [best] = copy.isForPair ? survivors(copy) : [];
+  if (best !== undefined && managerFor(copy, vm) === null)
+    return secondFailureWeakness(copy.model, vm, copy.unreachable(best));
   const from = instance && copy.world.machine(instance.host).isPowered ? instance.host : null;
   return (
     storageWeakness(copy.model, vm, copy.unreachable(from)) ?? {
@@ -142,8 +150,7 @@ function* diagnose(copy: ClusterCopy): Script<Map<string, Weakness>> {
 /** That of a host that could run VMs, and reaches the objects of this one. */
 function managerFor(copy: ClusterCopy, vm: ModelVm): Manager | null {
   const machine = copy.world.machines.find(
-    ({ host, member, name }) =>
-      host !== null && member.kind === 'full' && copy.lostQuorum(vm, name) === undefined,
+    ({ host, member, name }) => host !== null && member.kind === 'full' && copy.reaches(name, vm),
   );
   return machine?.host?.manager ?? null;
 }

@@ -44,6 +44,8 @@ export function scenarioOf(model: ClusterModel): Scenario {
       }),
       options: model.timingsMs,
       ...(model.secondPath === true && { secondPath: true }),
+      ...(model.voteRetreat !== true && { voteRetreat: false }),
+      ...(model.partialReplicas !== true && { partialReplicas: false }),
       backend: model.vms.some(({ usesCeph }) => usesCeph) ? 'ceph' : 'builtin',
       ...(admission !== null && admission.hostFailures < model.hosts.length && { admission }),
       ...(master !== undefined && { master }),
@@ -165,7 +167,7 @@ function storageOf(
   };
 }
 
-/** A scenario's objects are complete. Hosts that are down fill the gaps first; `lostQuorum` accounts for the rest. */
+/** A scenario's objects are complete. Hosts that are down fill the gaps first; `ClusterCopy.reaches` accounts for the rest. */
 function layoutOf(object: ModelObject, members: readonly ModelHost[]): Layout {
   const rank = ({ name, isUp }: ModelHost) =>
     object.replicas.includes(name) ? 0 : object.voters.includes(name) ? 1 : isUp ? 3 : 2;

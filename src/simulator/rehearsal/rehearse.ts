@@ -5,7 +5,8 @@ import type { RehearsedCase, RehearsedVm, Weakness } from '../../model/ha/rehear
 import type { Check, Scenario } from '../../scenario/scenario.ts';
 import type { ClusterModel, ModelVm } from '../../schema/cluster/model.ts';
 import type { Script } from '../run/script.ts';
-import { type Case, chooseCases } from './cases.ts';
+import type { Case, Fault } from './case.ts';
+import { chooseCases } from './cases.ts';
 import { ClusterCopy, type Engine } from './cluster-copy.ts';
 import { weaknesses } from './diagnosis.ts';
 import { cutOffVms } from './uplink-remedies.ts';
@@ -38,24 +39,36 @@ const noSecondPath: Weakness = {
   cures: [run('Let it take the HA network', 'PUT /v1/ha/second-path', { body: { enabled: true } })],
 };
 
-export function* rehearse({ model, id }: RehearsalRequest, engine: Engine): Script<Rehearsal> {
-  const [{ title, faults, lacksSecondPath = false }] = chooseCases(model, [id]) as [Case];
-  const copy = new ClusterCopy(model, engine);
+export function* rehearse(request: RehearsalRequest, engine: Engine): Script<Rehearsal> {
+  const { model } = request;
+  const [{ id, title, faults, lacksSecondPath = false }] = chooseCases(model, [request.id]) as [
+    Case,
+  ];
+  const copy = new ClusterCopy(
+    model,
+    engine,
+    faults.some(({ second }) => second !== undefined),
+  );
   yield* copy.setUp();
   const fates = new Map<ModelVm, Fate>();
-  for (const { steps, end, forMs } of faults) {
-    const faultAtMs = copy.world.time.now();
-    yield* copy.run(steps, forMs);
+  for (const fault of faults) {
+    const { time } = copy.world;
+    const faultAtMs = new Map(copy.vms.map((vm) => [vm, time.now()]));
+    yield* copy.inflict(fault, () => {
+      noteInterruptions(copy, faultAtMs, fates);
+      // The time of a VM that is still down goes on counting from the first failure.
+      for (const vm of copy.vms) if (copy.hostOf(vm) !== null) faultAtMs.set(vm, time.now());
+    });
     noteInterruptions(copy, faultAtMs, fates);
-    if (end === undefined) break;
+    if (fault.end === undefined) break;
     const waiting = copy.stuck().filter((vm) => fates.get(vm)?.outcome !== 'waits');
     const causes = lacksSecondPath
       ? waiting.map((vm) => [vm, noSecondPath] as const)
-      : yield* weaknesses(copy, waiting, steps);
+      : yield* weaknesses(copy, waiting, fault);
     for (const [vm, weakness] of [...causes, ...cutOffVms(copy)]) {
       fates.set(vm, { outcome: 'waits', runsAfterMs: null, weakness });
     }
-    yield* copy.run([end]);
+    yield* copy.run(fault.end);
     noteInterruptions(copy, faultAtMs, fates);
   }
   for (const [vm, fate] of lacksSecondPath ? fates : []) {
@@ -64,7 +77,7 @@ export function* rehearse({ model, id }: RehearsalRequest, engine: Engine): Scri
   const { problems } = copy;
   const scenario = scenarioSoFar(copy, title);
   const places = copy.vms.map((vm) => ({ vm, to: copy.hostOf(vm) }));
-  for (const [vm, weakness] of yield* weaknesses(copy, copy.stuck(), faults.at(-1)?.steps ?? [])) {
+  for (const [vm, weakness] of yield* weaknesses(copy, copy.stuck(), faults.at(-1) as Fault)) {
     fates.set(vm, { outcome: 'down', runsAfterMs: null, weakness });
   }
   const vms = places.map(({ vm, to }): RehearsedVm => {
@@ -76,8 +89,12 @@ export function* rehearse({ model, id }: RehearsalRequest, engine: Engine): Scri
 }
 
 /** A VM keeps the worst of its outcomes. */
-function noteInterruptions(copy: ClusterCopy, faultAtMs: number, fates: Map<ModelVm, Fate>): void {
-  for (const vm of copy.vms) {
+function noteInterruptions(
+  copy: ClusterCopy,
+  faultsAtMs: ReadonlyMap<ModelVm, number>,
+  fates: Map<ModelVm, Fate>,
+): void {
+  for (const [vm, faultAtMs] of faultsAtMs) {
     const instance = copy.instances.get(vm.name);
     if (instance === undefined || instance.sinceMs < faultAtMs) continue;
     const { how: outcome, sinceMs } = instance;

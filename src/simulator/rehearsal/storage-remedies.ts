@@ -31,6 +31,39 @@ export function storageWeakness(
   };
 }
 
+/** Of a VM that no host reaches after two failures. `gone`: the hosts that are still away. */
+export function secondFailureWeakness(
+  model: ClusterModel,
+  vm: ModelVm,
+  gone: ReadonlySet<HostId>,
+): Weakness {
+  const weakness = storageWeakness(model, vm, gone) ?? {
+    cause: 'storage',
+    text: 'the only copy of its newest writes would be lost',
+    cures: [],
+  };
+  const isMirrored = vm.objects.every(({ failuresToTolerate }) => failuresToTolerate > 0);
+  if (!isMirrored || model.hosts.some(({ isUp }) => !isUp)) return weakness;
+  // No policy is known to survive the loss of more hosts, wherever they are.
+  if (gone.size > 2) return { ...weakness, cures: [] };
+  const { all, full } = countOf(model.hosts);
+  if (all < 5 || full < 3)
+    return {
+      ...weakness,
+      cures: [byHand('Add hosts for the policy mirror-3, which needs 5, with data on 3')],
+    };
+  const cures = vm.objects.flatMap(({ disk, partOf, failuresToTolerate }) =>
+    disk === null || partOf !== null || failuresToTolerate > 1
+      ? []
+      : run(`Give ${disk} a third replica`, 'POST /v1/vms/:vm/disks/:disk/policy', {
+          vm: vm.name,
+          disk,
+          body: { policy: 'mirror-3' },
+        }),
+  );
+  return { ...weakness, cures };
+}
+
 function countOf(hosts: readonly ModelHost[]): HostCount {
   return { all: hosts.length, full: hosts.filter(({ kind }) => kind === 'full').length };
 }

@@ -3,19 +3,19 @@
 import { useEffect, useState } from 'preact/hooks';
 import { isQuick, withoutCures, worstCase } from '../../../../src/planning/rehearsal.ts';
 import type { ClusterModel } from '../../../../src/schema/cluster/model.ts';
-import { chooseCases } from '../../../../src/simulator/rehearsal/cases.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { SelectField } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Alert } from '../../components/states.tsx';
 import type { PlayableCase } from '../simulator/recording.ts';
+import { CaseFields, choiceOf, wordOf } from '../simulator/rehearsal/case-fields.tsx';
 import { rehearseOne } from '../simulator/rehearsal/pool.ts';
 import { CaseTable, Weaknesses } from '../simulator/rehearsal/results.tsx';
 import { Run } from '../simulator/run.tsx';
 
 export function PlanRehearsal({ model }: { model: ClusterModel }) {
-  const [chosen, choose] = useState(worstCase(model));
+  const [choice, choose] = useState(choiceOf(worstCase(model)));
+  const chosen = wordOf(choice);
   const [running, setRunning] = useState(isQuick(model) ? chosen : null);
   const [done, setDone] = useState<Readonly<Record<string, PlayableCase>>>({});
   const [error, setError] = useState<string | null>(null);
@@ -27,7 +27,7 @@ export function PlanRehearsal({ model }: { model: ClusterModel }) {
     setError(null);
     void rehearseOne(model, running, signal)
       .then(
-        (one) => setDone((last) => ({ ...last, [running]: one })),
+        (one) => setDone((last) => ({ ...last, [one.result.id]: one })),
         ({ message }: Error) => signal.aborted || setError(message),
       )
       .then(() => signal.aborted || setRunning(null));
@@ -44,11 +44,10 @@ export function PlanRehearsal({ model }: { model: ClusterModel }) {
     <>
       <Card title="Rehearsal" actions={action}>
         <div class="stack">
-          <SelectField
-            label="Failure"
+          <CaseFields
+            model={model}
             hint={!isQuick(model) && 'Rehearsing so large a cluster can take many minutes.'}
-            options={chooseCases(model).map(({ id, title }) => ({ value: id, label: title }))}
-            value={chosen}
+            value={choice}
             onChange={choose}
           />
           {running && <Progress label="Rehearsal" fraction={null} text={`Rehearsing ${running}`} />}

@@ -2,12 +2,14 @@
 
 import { Play } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
+import type { Case } from '../../../../../src/simulator/rehearsal/case.ts';
 import {
-  type Case,
   chooseCases,
   existingTrouble,
+  omissions,
 } from '../../../../../src/simulator/rehearsal/cases.ts';
 import { call } from '../../../api/client.ts';
+import { once, useResource } from '../../../api/resource.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { Page } from '../../../components/page.tsx';
@@ -15,6 +17,7 @@ import { Progress } from '../../../components/progress.tsx';
 import { Alert, EmptyState, Notice } from '../../../components/states.tsx';
 import type { PlayableCase } from '../recording.ts';
 import { Run } from '../run.tsx';
+import { CaseFields, choiceOf, wordOf } from './case-fields.tsx';
 import { rehearseAll } from './pool.ts';
 import { CaseTable, VmTable, Weaknesses } from './results.tsx';
 
@@ -27,7 +30,13 @@ interface State {
 
 const nothing: State = { cases: [], notes: [], done: [], error: null };
 
-function useRehearsal() {
+const groups = [
+  { value: '', label: 'Each failure alone' },
+  { value: 'pairs', label: 'Two failures in a row: all pairs that differ' },
+];
+
+/** `word` says what the next rehearsal tries. */
+function useRehearsal(word: string) {
   const [state, setState] = useState(nothing);
   const [isRunning, setRunning] = useState(false);
   useEffect(() => {
@@ -37,8 +46,13 @@ function useRehearsal() {
     async function rehearse() {
       setState(nothing);
       const model = await call('GET /v1/cluster/model', {}, { signal });
-      const cases = chooseCases(model);
-      setState({ ...nothing, cases, notes: existingTrouble(model) });
+      const wanted = word === '' ? [] : [word];
+      const cases = chooseCases(model, wanted);
+      setState({
+        ...nothing,
+        cases,
+        notes: [...existingTrouble(model), ...omissions(model, wanted)],
+      });
       const add = (one: PlayableCase) =>
         setState((last) => ({ ...last, done: [...last.done, one] }));
       await rehearseAll(
@@ -63,7 +77,7 @@ function Playback({ result, text, onBack }: PlayableCase & { onBack: () => void 
     <>
       <a
         class="button"
-        download={`${result.id.replace(':', '-')}.yaml`}
+        download={`${result.id.replaceAll(':', '-')}.yaml`}
         href={`data:text/yaml,${encodeURIComponent(text)}`}
       >
         Export the scenario
@@ -81,7 +95,9 @@ function Playback({ result, text, onBack }: PlayableCase & { onBack: () => void 
 }
 
 export function RehearsalPage() {
-  const { cases, notes, done, error, isRunning, setRunning } = useRehearsal();
+  const { data: model } = useResource('GET /v1/cluster/model', once);
+  const [choice, choose] = useState(choiceOf(''));
+  const { cases, notes, done, error, isRunning, setRunning } = useRehearsal(wordOf(choice));
   const [shownId, show] = useState<string | null>(null);
   const find = (id: string | null) => done.find(({ result }) => result.id === id);
   const shown = find(shownId);
@@ -101,6 +117,11 @@ export function RehearsalPage() {
       subtitle="Tries failures on a simulated copy of this cluster, in your browser. Nothing is changed."
       actions={action}
     >
+      {!isRunning && (
+        <Card>
+          <CaseFields model={model} groups={groups} value={choice} onChange={choose} />
+        </Card>
+      )}
       {error !== null && <Alert title="The rehearsal failed">{error}</Alert>}
       {notes.map((note) => (
         <Notice key={note} tone="warning" title={note} />
