@@ -235,6 +235,8 @@ export interface ZeroComponent extends MayBeRepair, Partial<Stamp> {
   readonly length: number;
   readonly fua: boolean;
   readonly unmap: boolean;
+  /** Only the intent bits are set. An older release would zero the range, so this is for partial replicas alone. */
+  readonly isOnlyMark?: true;
 }
 
 export interface FlushComponent extends Partial<Stamp> {

@@ -230,6 +230,11 @@ class Component implements OpenComponent {
     if (finish !== null) this.writePath.write({ offset, length, bytes: null, unmap, fua }, finish);
   }
 
+  mark(token: string, offset: number, length: number, done: Done): void {
+    const finish = this.beginWrite(token, offset, length, done, 0);
+    if (finish !== null) this.parts.intent.set(offset, length, finish);
+  }
+
   flush(token: string, done: Done, isLast = false): void {
     const { syncs, inFlight } = this;
     const { name } = this.parts;

@@ -55,6 +55,8 @@ export interface OpenComponent {
    * `remains` are for a single block. */
   writeBad(token: string, offset: number, length: number, done: Done, remains?: Remains): void;
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void;
+  /** Marks the range durably as being written, and changes no data. */
+  mark(token: string, offset: number, length: number, done: Done): void;
   /** The next flush or FUA write stores these. Format 1 ignores them. */
   noteVersions(token: string, stamp: Partial<Stamp>): void;
   /** The version that is durable. Null: format 1. */

@@ -206,6 +206,8 @@ export class ComponentServer {
       unmap ? 0 : length,
       reply,
       (component, ended) => {
+        if (request.isOnlyMark === true)
+          return component.mark(token, offset, length, completion(ended, reply));
         if (request.fua) component.noteVersions(token, request);
         component.zero(token, offset, length, request, completion(ended, reply));
       },

@@ -44,6 +44,8 @@ export class DiskState {
   readonly filledAtMs = new WeakMap<Replica, number | null>();
   /** The absent replicas that were equal to the others when this writer evicted them, each with its durable version. */
   readonly leftWhole = new WeakMap<Replica, number>();
+  /** A resync skips what is equal, and leaves no mark there. So a replica's marks cover only the writes after this version. */
+  readonly joinedAtVersion = new WeakMap<Replica, number>();
   onRecord: (record: DiskRecord) => void = () => {};
   /** A retired replica is tracked, so no write-intent mark is cleared. */
   keepsMarks = false;

@@ -359,6 +359,7 @@ export class InSyncSet {
         replica.isMembershipUnknown = false;
         state.resyncs.delete(id);
         state.leftWhole.delete(replica);
+        state.joinedAtVersion.set(replica, replica.durableVersion);
         if (state.filledAtMs.get(replica) === null) state.filledAtMs.set(replica, clock.now());
         if (replica.state === 'joining') {
           this.markInSync(replica);
@@ -464,7 +465,8 @@ export class InSyncSet {
     this.removeFailing();
   }
 
-  /** Each write that such a replica has got reaches the others too, so their marks say all that it misses. */
+  /** Each write that such a replica has got reaches the others too, so their marks say all that it misses. But see
+   * `DiskState.joinedAtVersion`. */
   private noteLeft(replica: Replica): void {
     const { reconciling, leftWhole } = this.state;
     if (reconciling.size === 0 && !this.distrusted.has(replica))

@@ -382,6 +382,12 @@ export class Replica {
     this.queue.submit('component.zero', fields, noPayload, fua, 0, done, refused);
   }
 
+  /** See `ZeroComponent.isOnlyMark`. */
+  mark(offset: number, length: number, done: () => void): void {
+    const fields = { offset, length, fua: false, unmap: true, isOnlyMark: true } as const;
+    this.queue.submit('component.zero', fields, noPayload, false, 0, done);
+  }
+
   flush(done: () => void): void {
     this.queue.submit(
       'component.flush',

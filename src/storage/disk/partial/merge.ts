@@ -35,11 +35,14 @@ export class Merge {
     this.#lost = partial.mirror.replicas.filter(({ state }) => mayBeInSet(state));
   }
 
-  /** For a disk that is being opened, and has to be opened anew afterwards. */
-  async beforeOpening(): Promise<void> {
+  /** For a disk that is being opened, and has to be opened anew afterwards. `isGuestAhead`: a running guest has seen writes
+   * that the partial replica may have lost. It is given up only once the base fits, and waits for its replicas until then. */
+  async beforeOpening(isGuestAhead: boolean): Promise<'merged' | 'lost'> {
     try {
       await this.#openBase();
+      if (isGuestAhead) return 'lost';
       await this.#copyAndCommit();
+      return 'merged';
     } finally {
       this.#base.end();
     }
@@ -141,6 +144,7 @@ export class Merge {
     const serving = builder.replica(this.#component, state.layout, entry.stripe, 'inSync');
     serving.openedVersion = this.#base.durableVersion;
     serving.expectVersion(serving.openedVersion);
+    state.joinedAtVersion.set(serving, serving.openedVersion);
     absent?.end();
     mirror.replace(absent ?? (this.#lost[0] as Replica), serving);
     mirror.markDirty(marks.regions, marks.active);

@@ -72,13 +72,14 @@ export class Partials {
     const one = this.#usable(stripe);
     const base = one && this.#absentBase(one);
     if (one === undefined || base === undefined) return 'impossible';
-    if (this.#context.state.options.guestRuns && this.#opened.get(one)?.mayHaveLost) return 'lost';
+    const { guestRuns } = this.#context.state.options;
+    const isGuestAhead = guestRuns && this.#opened.get(one)?.mayHaveLost === true;
     try {
-      await new Merge(this.#context, one, base).beforeOpening();
-      return 'merged';
+      return await new Merge(this.#context, one, base).beforeOpening(isGuestAhead);
     } catch (error) {
       if (isError(error, 'fenced')) throw error;
       this.#logFailure(error);
+      await one.refuseIfDamaged();
       return 'impossible';
     }
   }
@@ -147,10 +148,9 @@ export class Partials {
     const { state, changes } = this.#context;
     const isPossible = (): boolean => this.chooseBase(added.stripe, [added.base]) !== null;
     if (!isPossible()) throw state.conflict('its replicas have changed');
-    const isInSync = state.replicas.some(
-      ({ component, state }) => component.id === added.base && state === 'inSync',
-    );
-    const entry = { ...added, ...(isInSync && { isBaseWritten: true as const }) };
+    const isInSync = (): boolean =>
+      state.replicas.some((one) => one.component.id === added.base && one.state === 'inSync');
+    const entry = { ...added, ...(isInSync() && { isBaseWritten: true as const }) };
     this.#adding += 1;
     try {
       await changes.commit((current) => withPartial(current, state.fence, entry));
@@ -160,6 +160,8 @@ export class Partials {
     this.#schedulePoll();
     // The poll removes an entry that is not tracked.
     if (state.isClosed || state.isSuspended || !isPossible()) return;
+    // The base has joined meanwhile, and the record does not say that it gets writes.
+    if (isInSync() && entry.isBaseWritten !== true) return;
     const one = this.#track(entry);
     this.#fill(one).catch((error: unknown) => this.#evict(one, asHoldfastError(error).message));
   }
@@ -236,8 +238,12 @@ export class Partials {
     const { error } = await openOne(copy.replica, state.options);
     if (error !== null) throw error;
     const inSet = mirror.replicas.filter((replica) => mayBeInSet(replica.state));
-    const wholeAt = () =>
-      base.state === 'absent' ? state.leftWhole.get(base) : base.durableVersion;
+    const markedFrom = Math.max(...inSet.map((replica) => state.joinedAtVersion.get(replica) ?? 0));
+    const wholeAt = (): number | undefined => {
+      if (base.state !== 'absent') return base.durableVersion;
+      const version = state.leftWhole.get(base);
+      return version !== undefined && version >= markedFrom ? version : undefined;
+    };
     if (copy.isEnded) return;
     mirror.partial = copy;
     const proof = await new BackFill(mirror.stripe, copy, budget).fill(
@@ -343,7 +349,12 @@ export class Partials {
     const attempts = this.#merges.get(one) ?? 0;
     this.#merges.set(one, attempts + 1);
     this.#unservedPolls.set(one, pollsBefore.merge - Math.min(pollsBefore.retry, 2 ** attempts));
-    await new Merge(this.#context, one, base).whileOpen();
+    try {
+      await new Merge(this.#context, one, base).whileOpen();
+    } catch (error) {
+      await one.refuseIfDamaged();
+      throw error;
+    }
   }
 
   #logFailure(error: unknown): void {

@@ -120,6 +120,12 @@ export class StripePartial {
     return state.conflict(why);
   }
 
+  /** Call this after a merge has failed. */
+  async refuseIfDamaged(): Promise<void> {
+    if (this.isSettled && this.copy.hasLostBitmap)
+      await this.refuse(`its partial replica on ${this.entry.host} is damaged`);
+  }
+
   /** Call this before a base that `fits` gets its first write, which voids the proof. */
   async allowWritesTo(base: Replica): Promise<void> {
     if (this.mayWriteBase) return;
@@ -140,9 +146,10 @@ export class StripePartial {
   /** The requests of `work` wait for ever for a replica that fails. So this rejects as soon as one does. */
   async during<Result>(work: Promise<Result>, base: Replica): Promise<Result> {
     const { state } = this.#context;
+    const { copy } = this;
     let isOver = false;
     const watch = async (): Promise<Result> => {
-      while (!isOver && base.isReady && this.copy.replica.isReady)
+      while (!isOver && base.isReady && copy.replica.isReady && !copy.hasLostBitmap)
         await pause(state.options.clock, watchMs);
       throw state.conflict('its partial replica or the base of that does not respond');
     };

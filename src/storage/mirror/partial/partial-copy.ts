@@ -16,6 +16,8 @@ import { type BitmapStore, PieceBitmap, pieceBitmapBytes } from './piece-bitmap.
 import { encodeSectors, markerOf, sectorBytes } from './sectors.ts';
 
 const retryMs = 100;
+/** A bitmap counts as lost when so many attempts to read it have found a bad block. */
+const maxBadReads = 3;
 
 /** What a change of the stripe is submitted to. */
 export type WriteTarget = Pick<Replica, 'write' | 'zero' | 'writeBad'>;
@@ -56,6 +58,8 @@ export class PartialCopy implements WriteTarget {
   /** The regions in which an earlier writer may have left it different from the in-sync replicas. Reads wait for them. */
   readonly behind = new ClosedRegions();
   isEnded = false;
+  /** A bitmap cannot be read, so the requests that need it never end. */
+  hasLostBitmap = false;
   readonly #options: PartialCopyOptions;
   readonly #outstanding = new Set<() => void>();
   /** Counts the beginnings and ends of the bitmaps' writes. The others are its values at the last flush and the last `markEqual`. */
@@ -176,7 +180,8 @@ export class PartialCopy implements WriteTarget {
     toAll(requests, (request, landed) => request(landed), done);
   }
 
-  /** Whole pieces take no space. Their bits are durable first, or a crash could bring back what the base has there. */
+  /** Whole pieces take no space. Their bits are durable before the hole, or a crash could bring back what the base has
+   * there. Their marks come before the bits, or the next writer would not catch up where only the bits have landed. */
   #zero({ offset, length }: Range, fua: boolean, edges: Edges, done: () => void): void {
     if (this.isEnded) return done();
     const end = offset + length;
@@ -185,14 +190,17 @@ export class PartialCopy implements WriteTarget {
     const requests: ((landed: () => void) => void)[] = [];
     const zeros = (at: number, bytes: number) => (landed: () => void) =>
       this.#write(at, new Uint8Array(bytes), fua, edges, landed);
-    const unmap = (landed: () => void): void => {
-      this.#noteWritten(from, to - from);
+    const unmap = (landed: () => void): void =>
       this.replica.zero(from, to - from, { unmap: true, fua }, landed);
-    };
     if (from === to) requests.push(zeros(offset, length));
     else {
       const whole = [{ offset: from, length: to - from }];
-      requests.push((landed) => void this.zeroed.add(whole).then(() => unmap(landed)));
+      this.#noteWritten(from, to - from);
+      requests.push((landed) =>
+        this.replica.mark(from, to - from, () => {
+          void this.zeroed.add(whole).then(() => unmap(landed));
+        }),
+      );
       if (from > offset) requests.push(zeros(offset, from - offset));
       if (to < end) requests.push(zeros(to, end - to));
     }
@@ -225,12 +233,20 @@ export class PartialCopy implements WriteTarget {
   /** Like any request, it waits for the replica, and never ends if that is given up. */
   #readBitmap(range: Range): Promise<Uint8Array> {
     const { clock, onDamage } = this.#options;
+    let badReads = 0;
     return new Promise((resolve) => {
       const again = (): void => void (this.isEnded || clock.after(retryMs, attempt));
+      const found = (bytes: Uint8Array): void => {
+        if (badReads >= maxBadReads) this.hasLostBitmap = false;
+        resolve(bytes);
+      };
       const attempt = (): void => {
         if (!this.replica.isReady) return again();
-        readFrom(this.replica, range, 'adopt').then(resolve, (error) => {
-          if (isBlockError(error)) onDamage();
+        readFrom(this.replica, range, 'adopt').then(found, (error) => {
+          if (!isBlockError(error)) return again();
+          badReads += 1;
+          this.hasLostBitmap ||= badReads >= maxBadReads;
+          onDamage();
           again();
         });
       };

@@ -19,8 +19,8 @@ class Degraded {
   }
 
   /** A healthy disk whose first 4 MiB hold ones. */
-  static async healthy(sizeBytes = 8 * MiB): Promise<Degraded> {
-    const disk = await DiskInHand.open({ hosts: 4, sizeBytes, stripeBytes: MiB }, writer);
+  static async healthy(sizeBytes = 8 * MiB, copies = 2): Promise<Degraded> {
+    const disk = await DiskInHand.open({ hosts: 4, copies, sizeBytes, stripeBytes: MiB }, writer);
     await disk.writeAndFlush(1, 0, { length: 4 * MiB });
     await disk.run(500);
     return new Degraded(disk);
@@ -43,9 +43,9 @@ class Degraded {
     return this.world.record.partials?.[0];
   }
 
-  async cover(): Promise<void> {
+  async cover(host = spare): Promise<void> {
     const { world, disk } = this;
-    await disk.wait(addPartial(world, disk.host(spare), disk.host(base)));
+    await disk.wait(addPartial(world, disk.host(host), disk.host(base)));
     await world.clock.until(() => this.partial?.isComplete === true);
     await disk.run(1000);
   }
@@ -251,6 +251,96 @@ describe('when the last whole replica dies and the absent one returns', () => {
   });
 });
 
+describe('a base that has old data where a resync has skipped a hole', () => {
+  const old = 5 * MiB + 512 * KiB;
+
+  /** `keeper` has joined, and is the last replica. No merge may bring the old data back. */
+  async function readAfterLossOf(it: Degraded, keeper: number): Promise<unknown[]> {
+    await it.disk.writeAndFlush(3, 5 * MiB);
+    await it.cover(writer);
+    it.world.endSession();
+    it.crash(keeper);
+    await it.start(base);
+    if (!(await it.open())) {
+      await it.start(keeper);
+      await it.open();
+    }
+    return it.read(5 * MiB, old);
+  }
+
+  it('is not served if a third replica has joined since it left', async () => {
+    const third = spare;
+    const it = await Degraded.healthy(8 * MiB, 3);
+    it.crash(third);
+    await it.disk.writeAndFlush(2, old);
+    it.crash(base);
+    await it.disk.writeAndFlush(2, 4 * MiB);
+    await it.disk.wait(it.zero(4 * MiB, 4 * MiB));
+    await it.start(third);
+    await it.world.clock.until(() => it.world.record.inSync.length === 2);
+    it.crash(last);
+    expect(await readAfterLossOf(it, third)).toEqual([3, 0]);
+  });
+
+  it('is not served if it has lost the discard just after the other replica joined', async () => {
+    const it = await Degraded.healthy();
+    const device = it.world.disk(it.disk.host(base));
+    it.crash(last);
+    await it.disk.writeAndFlush(2, 4 * MiB, { length: 2 * MiB });
+    const file = `components/${it.world.record.inSync[0]}.data`;
+    const flushed = device.files.get(file)?.durable.copy() ?? null;
+    device.latencyMs = (one) => (one.kind === 'sync' && one.file === file ? 1500 : 0.1);
+    await it.disk.wait(it.zero(4 * MiB, 4 * MiB));
+    await it.start(last);
+    await it.world.clock.until(() => it.world.isWhole());
+    it.crash(base);
+    device.substitute(file, flushed);
+    device.latencyMs = () => 0.1;
+    expect(await readAfterLossOf(it, last)).toEqual([3, 0]);
+  });
+});
+
+describe('when a merge is impossible', () => {
+  it.each(['open', 'being opened'])(
+    'because of a bad bitmap, a disk that is %s goes on with its last replica',
+    async (how) => {
+      const it = await Degraded.covered();
+      await it.disk.wait(it.zero(MiB, 64 * KiB));
+      await it.disk.writeAndFlush(3, 2 * MiB);
+      await it.disk.run(500);
+      it.world.isDamaged = true;
+      const file = `components/${it.partial?.id}.data`;
+      it.world.disk(it.disk.host(spare)).damage(file, it.world.record.sizeBytes + 5);
+      it.crash(last);
+      const write = how === 'open' ? it.disk.write(4, 3 * MiB) : it.world.endSession();
+      await it.start(base);
+      if (write === undefined) expect(await it.open()).toBe(false);
+      await it.disk.run(10_000);
+      expect(it.partial).not.toHaveProperty('isComplete');
+      await it.start(last);
+      await (write === undefined ? it.open() : it.disk.wait(write));
+      expect(await it.read(0, MiB, 2 * MiB)).toEqual([2, 0, 3]);
+    },
+  );
+
+  it('because the base is away, a running guest is not given up for what the partial replica has lost', async () => {
+    const it = await Degraded.covered();
+    const link = [it.disk.host(writer), it.disk.host(last)] as const;
+    await it.disk.wait(it.disk.write(3, MiB));
+    it.world.endSession();
+    it.crash(spare);
+    await it.start(spare);
+    it.world.network.cutBothWays(...link);
+    it.world.open(it.disk.host(writer), true, true);
+    await it.disk.run(10_000);
+    expect(it.disk.hasLostWrites).toBe(false);
+    it.world.network.healBothWays(...link);
+    await it.disk.run(2000);
+    expect(await it.open(true)).toBe(true);
+    expect(await it.read(0, MiB)).toEqual([2, 3]);
+  });
+});
+
 describe('a partial replica', () => {
   it('made before a planned stop has every write, and outlasts its writer once the base has left', async () => {
     const it = await Degraded.healthy();
@@ -356,6 +446,48 @@ describe('a partial replica', () => {
       expect(await it.read(MiB)).toEqual(seen);
     },
   );
+
+  it('has what the next writer has read, after a discard of which it has only the bit', async () => {
+    const it = await Degraded.covered();
+    const { world, disk } = it;
+    const link = [disk.host(writer), disk.host(last)] as const;
+    let hasBit = false;
+    world.disk(disk.host(spare)).latencyMs = ({ kind, file, offset }) => {
+      const isBit = kind === 'write' && file.endsWith('.data') && offset === world.record.sizeBytes;
+      hasBit ||= isBit;
+      return isBit ? 50 : 0.1;
+    };
+    world.network.cutBothWays(...link);
+    void it.zero(MiB, 64 * KiB);
+    await world.clock.until(() => hasBit);
+    it.crash(writer);
+    world.network.healBothWays(...link);
+    await it.start(writer);
+    await disk.run(300);
+    await it.open();
+    expect(await it.read(MiB)).toEqual([1]);
+    expect(await it.failOver()).toBe(true);
+    expect(await it.read(MiB)).toEqual([1]);
+  });
+
+  it('is given up if its base has joined while the record was being changed', async () => {
+    const it = await Degraded.healthy();
+    const { world, disk } = it;
+    it.crash(base);
+    await disk.writeAndFlush(2, 0, block);
+    world.fates.push('applied');
+    const added = addPartial(world, disk.host(spare), disk.host(base));
+    await world.clock.until(() => it.partial !== undefined);
+    await it.start(base);
+    await disk.wait(added);
+    expect(world.isWhole()).toBe(true);
+    await disk.run(2000);
+    await it.dieWriting(base, 3, MiB);
+    it.crash(base);
+    await it.open();
+    expect(await it.read(MiB)).toEqual([1]);
+    expect(await it.failOver()).toBe(false);
+  });
 
   it('is removed by the next writer if its base was getting writes', async () => {
     const it = await Degraded.healthy();
