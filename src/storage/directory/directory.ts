@@ -16,7 +16,7 @@ export interface DirectoryEntry {
 /** Deleted objects that may have no tombstone any more. */
 export interface Excluded {
   has(object: ObjectId): boolean;
-  /** Called with a live record of such an object, which the directory does not take. */
+  /** Called with a live record of such an object, or of an abandoned VM. The directory does not take it. */
   onRecord(entry: DirectoryEntry): void;
 }
 
@@ -99,8 +99,11 @@ export function createDirectory(): Directory {
       const { record } = entry;
       const known = entries.get(record.id);
       if (known !== undefined && compareBallots(entry.ballot, known.ballot) <= 0) return false;
-      if (record.kind !== 'tombstone' && excluded?.has(record.id) === true) {
-        excluded.onRecord(entry);
+      // A store that was lost when its VM was abandoned may return with a majority of its own, and with higher ballots.
+      const isAbandoned = known?.record.kind === 'tombstone' && known.record.abandoned === true;
+      const isRevived = isAbandoned && record.kind === 'namespace';
+      if (isRevived || (record.kind !== 'tombstone' && excluded?.has(record.id) === true)) {
+        excluded?.onRecord(entry);
         return false;
       }
       const bucket = bucketOf(record.id);

@@ -41,7 +41,8 @@ export function createForgotten(options: {
   /** The tombstone needs no vote, because the deletion was chosen before. It spreads as any other does, also to hosts
    * that lack the id. */
   function deleteAgain({ record, ballot }: DirectoryEntry): void {
-    if (record.kind === 'tombstone') return;
+    // A host without a store has no ballots.
+    if (record.kind === 'tombstone' || registers.store === null) return;
     log.warn(`an old record of the deleted object ${record.id} has reappeared; deleting it again`);
     const tombstone = tombstoneOf(record.id, record.vm, record, record);
     registers.abandon({ ...tombstone, abandoned: true }, ballot);
