@@ -136,11 +136,9 @@ function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>
     members,
     log: parts.log.child('repair'),
     voterChange: wireVoterChange(parts),
+    isOn: () => hasFeature(level?.() ?? supportedLevel, 'voteRetreat') && hasVoteRetreat(settings),
     // While the cluster shuts down, hosts leave one by one, and any majority of them may be the first to return.
-    isOn: () =>
-      hasFeature(level?.() ?? supportedLevel, 'voteRetreat') &&
-      hasVoteRetreat(settings) &&
-      settings?.get('shutdown') == null,
+    isPaused: () => settings?.get('shutdown') != null,
     isAboutToStop: (host) => isAboutToStop(parts, host),
   });
 }

@@ -7,6 +7,7 @@ function ofTest(title: string, file = 'test/virtual/cluster/retreat/retreat.test
 }
 
 const loneVote = 'test/virtual/cluster/retreat/lone-vote.test.ts';
+const withOperations = 'test/virtual/cluster/retreat/with-operations.test.ts';
 
 export const retreatBugs: readonly PlantedBug[] = [
   {
@@ -96,6 +97,14 @@ export const retreatBugs: readonly PlantedBug[] = [
     find: 'tombstone.everVoted.every(isAtHand)',
     replace: 'tombstone.voters.every(isAtHand)',
     ...ofTest('keeps those tombstones', loneVote),
+  },
+  {
+    name: 'retreat: a higher ballot replaces the tombstone of a VM',
+    why: 'a removed VM returns with the store that has its lone vote',
+    file: 'storage/directory/directory.ts',
+    find: 'isRevived || ',
+    replace: '(isRevived && false) || ',
+    ...ofTest('keeps a VM removed', withOperations),
   },
   {
     name: 'retreat: it does not wait for its feature level',

@@ -3,6 +3,7 @@
 
 import type { HostId } from '../../../model/ids.ts';
 import { crc32 } from '../../../model/primitives/crc32.ts';
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import {
   type DiskRecord,
   homeVoters,
@@ -13,6 +14,7 @@ import {
   type Seat,
   sameHosts,
 } from '../../../model/record.ts';
+import { isObjectDisk, specOf } from '../../../model/vm/vm.ts';
 import { vmAccessibility } from '../../directory/accessibility.ts';
 import { type ClusterView, isVoter, type RepairableRecord } from '../targets.ts';
 import { bestGroup, type Choice, judge, type Situation } from './choice.ts';
@@ -25,6 +27,8 @@ export interface RetreatView
   readonly presence: Pick<Presence, 'of'>;
   /** False: votes only return. */
   readonly isOn: boolean;
+  /** Votes that are good enough stay where they are, unless all home voters are present. */
+  readonly isPaused: boolean;
   /** Present hosts that could take another vote. */
   readonly spares: readonly Seat[];
   /** Reachable hosts with a working device for data. */
@@ -35,7 +39,7 @@ export interface RetreatView
 export type Move =
   /** The voters are the best ones, or no better ones can be reached. */
   | { readonly kind: 'stay' }
-  /** A voter has just left or returned. */
+  /** A voter has just left or returned, or the cluster is shutting down. */
   | { readonly kind: 'wait' }
   | { readonly kind: 'return' }
   /** `isOptional`: the present voters would lose nothing that the home voters survive. */
@@ -68,8 +72,8 @@ export function planMove(view: RetreatView, record: RepairableRecord, vm: Namesp
     anchor: isAnchored(view, vm) ? view.dataHosts : null,
   };
   const isOptional = judge(record.voters, situation) !== null;
-  if (isOptional && [...home, ...record.voters].some((seat) => stateOf(seat) === 'unsettled'))
-    return { kind: 'wait' };
+  const isUnsettled = [...home, ...record.voters].some((seat) => stateOf(seat) === 'unsettled');
+  if (isOptional && (isUnsettled || view.isPaused)) return { kind: 'wait' };
   const best = bestGroup(situation);
   if (best === null || sameHosts(best.seats, record.voters)) return { kind: 'stay' };
   return best.seats === home ? { kind: 'return' } : { kind: 'retreat', isOptional, ...best };
@@ -94,7 +98,15 @@ function isAnchored(view: RetreatView, vm: NamespaceRecord): boolean {
     vm.retreat?.isOneSided === true || vmAccessibility(directory, vm, isStoreReachable).accessible;
   const required = vm.disks.filter((disk) => vm.optional?.includes(disk) !== true);
   const disks = required.flatMap((disk) => directory.disk(disk) ?? []);
-  return isUsable && disks.some((disk) => hasStripeOnlyOn(disk, dataHosts));
+  return isUsable && disks.some((disk) => hasStripeOnlyOn(disk, dataHosts)) && !sharesStorage(vm);
+}
+
+/** A VM with snapshots may have hundreds of objects, so its definition is not parsed for each. */
+const sharing = new WeakMap<NamespaceRecord['files'], boolean>();
+
+/** With all votes on its side, a guest that is cut off would go on writing to such a disk after its host is given up. */
+function sharesStorage(vm: NamespaceRecord): boolean {
+  return getOrInsert(sharing, vm.files, () => !(specOf(vm).disks ?? []).every(isObjectDisk));
 }
 
 function hasStripeOnlyOn(disk: DiskRecord, hosts: readonly HostId[]): boolean {

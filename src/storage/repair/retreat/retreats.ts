@@ -44,6 +44,8 @@ interface RetreatsOptions extends PresenceOptions, ClusterView, Pick<StepContext
   readonly members: () => readonly { readonly host: HostId; readonly kind: HostKind }[];
   /** False: votes only return. */
   readonly isOn: () => boolean;
+  /** See `RetreatView`. */
+  readonly isPaused: () => boolean;
 }
 
 type Step = Extract<Move, { kind: 'return' | 'retreat' }>;
@@ -69,9 +71,9 @@ export class Retreats {
 
   /** For the status: the time until the votes of an absent host retreat. Infinity: they do not, or their time has passed. */
   dueInMs(host: HostId): number {
-    const { isOn, timings } = this.#options;
+    const { isOn, isPaused, timings } = this.#options;
     const ms = this.#presence.awayInMs(host);
-    return isOn() && ms > -timings.retreatDelayMs ? Math.max(0, ms) : Infinity;
+    return isOn() && !isPaused() && ms > -timings.retreatDelayMs ? Math.max(0, ms) : Infinity;
   }
 
   #track(record: ObjectRecord): void {
@@ -110,6 +112,7 @@ export class Retreats {
       ...this.#options,
       presence,
       isOn: isOn(),
+      isPaused: this.#options.isPaused(),
       spares: placementHosts()
         .filter(({ host, maintenance }) => presence.of(host) === 'present' && !maintenance)
         .filter(({ host }) => reportOf(host)?.isFull !== true)
