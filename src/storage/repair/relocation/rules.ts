@@ -50,7 +50,7 @@ export function replicaShape(record: DiskRecord): ReplicaShape {
 }
 
 /** Whether the disk has the layout of its policy, with all replicas in sync. */
-export function isSettled(record: DiskRecord): boolean {
+function isSettled(record: DiskRecord): boolean {
   const { blueprint, inSync } = record;
   return hasPolicyLayout(record) && components(blueprint).every(({ id }) => inSync.includes(id));
 }
