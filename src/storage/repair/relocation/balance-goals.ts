@@ -28,6 +28,13 @@ export interface Goal {
 export const fillingAt = ({ fullAt }: DeviceLoad): number => fullAt - fillingBelowFull;
 export const criticalAt = ({ fullAt }: DeviceLoad): number => fullAt - criticalBelowFull;
 
+/** The highest level of used space that a target may reach. Growth that is only expected must not make another device
+ * critical, whose replicas would then move to the source. */
+export function usedLimit({ measure }: Goal, source: DeviceLoad, target: DeviceLoad): number {
+  if (measure !== 'expected') return Number.POSITIVE_INFINITY;
+  return Math.max(criticalAt(target), source.level('used')) - fillingMargin;
+}
+
 function relief(measure: Measure, from: (device: DeviceLoad) => number): Goal {
   const limit = (source: DeviceLoad): number =>
     source.level(measure) >= from(source) ? source.level(measure) - fillingMargin : 0;

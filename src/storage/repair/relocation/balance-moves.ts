@@ -9,7 +9,7 @@ import type { Work } from '../../../ports/slices.ts';
 import { availableBytesOn, capacityOf, roomOn } from '../../placement/offers.ts';
 import type { Sites } from '../../placement/sites.ts';
 import { isOvercommitted } from '../replica-space.ts';
-import { criticalAt, fillingAt, type Goal, toleratedGap } from './balance-goals.ts';
+import { criticalAt, fillingAt, type Goal, toleratedGap, usedLimit } from './balance-goals.ts';
 import {
   type BalancedDisk,
   copyBytes,
@@ -218,7 +218,9 @@ export class MoveSearch {
             device !== source &&
             hasRoom(device, stripe) &&
             this.#mayTake(candidate, device, stripe.sizeBytes, countOn(device) + 1) &&
-            levelOn(device) <= this.#limitOn(device, source),
+            levelOn(device) <= this.#limitOn(device, source) &&
+            this.#levelAfter(candidate, places.with(at, device), device, 'used') <=
+              usedLimit(goal, source, device),
         )
         .sort(
           (a, b) =>

@@ -119,6 +119,15 @@ it('moves the disk that grows, before the device is full', () => {
   expect(plan(['a/1', 'a/2'], growing)).toEqual(['d1: a/1 > a/2']);
 });
 
+it('makes no device critical because of growth on another', () => {
+  const disks = [
+    { on: ['a/1'], data: 12 },
+    { on: ['a/1'], data: 10, size: 95, growth: 85 },
+  ];
+  expect(plan(['a/1', 'a/2'], disks, { other: { 'a/2': 74 } })).toEqual(['d0: a/1 > a/2']);
+  expect(plan(['a/1', 'a/2'], disks, { other: { 'a/2': 80 } })).toEqual([]);
+});
+
 it('gives simultaneous moves different targets', () => {
   const disks = ['a/1', 'b/1'].flatMap((store) => twice({ on: [store], data: 46 }));
   expect(plan(['a/1', 'b/1', 'c/1', 'c/2'], disks)).toEqual(['d2: b/1 > c/1', 'd0: a/1 > c/2']);
