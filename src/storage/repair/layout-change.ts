@@ -2,7 +2,7 @@
 // replica. It places and creates the new components, and then hands them to the open disk, which changes the record.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { ComponentId, StoreId } from '../../model/ids.ts';
+import type { ComponentId, HostId, StoreId } from '../../model/ids.ts';
 import { componentId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import {
@@ -27,6 +27,7 @@ import {
 } from '../placement/placement.ts';
 import { sitesFor } from '../placement/sites.ts';
 import { stripesFor } from '../placement/stripes.ts';
+import { crowdedLastCopy, placeCrowdedCopy, wholeReplicas } from './crowded-copy.ts';
 import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } from './evacuation.ts';
 import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
 import type { Refits } from './refits.ts';
@@ -45,6 +46,8 @@ export type LayoutAction =
   | Exclude<LayoutStep, { readonly kind: 'evacuate' }>
   | { readonly kind: 'evacuate'; readonly plan: Evacuation }
   | TwinStep
+  /** Give the last copy a twin, because its device is full. */
+  | { readonly kind: 'relieve'; readonly host: HostId }
   /** Copy a disk that has outgrown its devices to a better layout, if its data fits one. */
   | { readonly kind: 'refit' }
   /** Remove a target layout from the record that was aborted while the record was unreachable. */
@@ -67,9 +70,12 @@ export interface LayoutChange {
   apply(record: DiskRecord, action: LayoutAction): Promise<void>;
   /** Whether a replica of the disk is on a device that it should leave. */
   hasSlowReplica(record: DiskRecord): boolean;
+  /** Whether the disk's only whole replica is on a full device. */
+  isLastCopyCrowded(record: DiskRecord): boolean;
   /** Whether the component's device rejected the last resync, as far as this host knows. */
   wasRefused(record: DiskRecord, component: Component): boolean;
-  /** Whether the component's device has filled up during its first copy. Waiting for `repairDelay` would gain nothing then. */
+  /** Whether the component's device has filled up during its first copy, or while the disk has no whole replica, so that
+   * balancing cannot move it. Waiting for `repairDelay` would gain nothing then. */
   isCrowdedOut(record: DiskRecord, component: Component): boolean;
   /** Creates a component and puts it in the place of one that is out of sync. Null if the disk is not open here,
    * or if this call has only prepared the next. */
@@ -87,6 +93,7 @@ interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView, R
   readonly hostsAsTheyAre: () => PlacementHost[];
   readonly records: Records;
   readonly mayAddTwins: () => boolean;
+  readonly mayRetire: () => boolean;
   readonly refits: Refits;
   readonly mayAddStripes: () => boolean;
   readonly isAway: (component: Component) => boolean;
@@ -146,7 +153,10 @@ class LayoutChanger implements LayoutChange {
       ...(mayAddTwins() && { isCrowded: (one: Component) => this.isOnFullDevice(one) }),
     };
     const step = layoutStep(record, view);
-    if (step === null && mayAddTwins()) return twinStep(record, view, this.options.placementHosts);
+    if (step === null && mayAddTwins()) {
+      const host = this.placeRelief(record)?.host;
+      return host ? { kind: 'relieve', host } : twinStep(record, view, this.options.placementHosts);
+    }
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
     if (step.kind === 'spread' && this.wouldSpread(record)) return step;
     if (!canEvacuate(record, view)) return null;
@@ -161,6 +171,10 @@ class LayoutChanger implements LayoutChange {
 
   hasSlowReplica({ blueprint: current }: DiskRecord): boolean {
     return components(current).some((component) => isEvacuated(this.options, component));
+  }
+
+  isLastCopyCrowded(record: DiskRecord): boolean {
+    return crowdedLastCopy(record, (one) => this.isOnFullDevice(one)) !== null;
   }
 
   async apply(record: DiskRecord, action: LayoutAction): Promise<void> {
@@ -188,6 +202,8 @@ class LayoutChanger implements LayoutChange {
         return this.evacuate(record, disk, action.plan);
       case 'addTwin':
         return this.addMirror(record, disk, action.to);
+      case 'relieve':
+        return this.relieve(record, disk);
       case 'rebuildTwin':
         return void (await this.replaceReplica(record, action.lost, () => action.to));
       case 'removeMirror':
@@ -206,12 +222,15 @@ class LayoutChanger implements LayoutChange {
   }
 
   isCrowdedOut(record: DiskRecord, one: Component): boolean {
+    const givenUp = this.building.get(one.id);
     // A copy that fills a device for the second time waits, or a disk that fits nowhere would go back and forth.
-    return (
-      this.building.get(one.id)?.includes(one.store) === false &&
-      this.wasRefused(record, one) &&
-      this.space.isBeyondLimit(one)
-    );
+    const isUrgent =
+      givenUp === undefined
+        ? !record.inSync.includes(one.id) &&
+          wholeReplicas(record).length === 0 &&
+          this.options.mayRetire()
+        : !givenUp.includes(one.store);
+    return isUrgent && this.wasRefused(record, one) && this.space.isBeyondLimit(one);
   }
 
   forgetBuilt(record: ObjectRecord): void {
@@ -309,15 +328,44 @@ class LayoutChanger implements LayoutChange {
     return this.restripe(record, disk, this.placeLayout(record, plan.hosts));
   }
 
+  /** It goes by the last estimate of the data, so a copy that fits nowhere keeps no other step waiting. */
+  private placeRelief(record: DiskRecord) {
+    const last = crowdedLastCopy(record, (one) => this.isOnFullDevice(one));
+    if (last === null) return null;
+    const dataBytes = this.space.dataBytes({ ...record, overcommitted: true });
+    return placeCrowdedCopy(record, last, this.options.placementHosts(), dataBytes);
+  }
+
+  private async relieve(record: DiskRecord, disk: OpenDisk): Promise<void> {
+    const marked: DiskRecord = { ...record, overcommitted: true };
+    if (isOvercommitted(marked)) await this.measure(record, disk);
+    const to = this.placeRelief(record);
+    if (to === null)
+      throw new HoldfastError(
+        'no-capacity',
+        'its last copy is on a full device, and fits on no other',
+      );
+    await this.overcommit(record);
+    await this.addMirror(marked, disk, to);
+  }
+
+  /** The hosts of new components then go by the data of a thin disk, and not by its size. */
+  private async overcommit(record: DiskRecord): Promise<void> {
+    if (record.overcommitted === true || !isOvercommitted({ ...record, overcommitted: true }))
+      return;
+    await this.options.records.changeDisk(record.id, (current) => ({
+      ...current,
+      overcommitted: true,
+    }));
+  }
+
   private async refit(record: DiskRecord, disk: OpenDisk): Promise<void> {
-    const { refits, records } = this.options;
+    const { refits } = this.options;
     const marked: DiskRecord = { ...record, overcommitted: true };
     await this.measure(record, disk);
     const refit = refits.plan(record, this.space.dataBytes(marked));
     if (refit === null) return this.clearWayForRefit(record);
-    // The hosts of the new components then go by the disk's data, and not by its size.
-    if (!isOvercommitted(record))
-      await records.changeDisk(record.id, (current) => ({ ...current, overcommitted: true }));
+    await this.overcommit(record);
     await this.restripe(marked, disk, refit.places);
   }
 

@@ -207,6 +207,7 @@ export class Repair implements RepairStatus {
     if (all.some(isLost)) this.pending.add(record.id);
     else this.reportFailing(record);
     if (options.layoutChange.hasSlowReplica(record)) this.pending.add(record.id);
+    if (options.layoutChange.isLastCopyCrowded(record)) this.pending.add(record.id);
     if (options.refits.isWanted(record)) this.pending.add(record.id);
     // An idle disk does not notice that a replica is unreachable, and would keep it in the in-sync set.
     const isUnreachable = ({ id, host, store }: Component) =>

@@ -73,6 +73,10 @@ async function changeLayout(
     const text = `Copying ${objectName(record, vm)} to a second device of ${action.to.host}, because no other host can take a replica`;
     return context.emit('storage.rebuild', text, vm);
   }
+  if (action.kind === 'relieve') {
+    const text = `Moving a replica of ${objectName(record, vm)} from ${action.host} to another device, ${moveReasons.filling}`;
+    return context.emit('storage.moving', text, vm);
+  }
   if (action.kind !== 'evacuate') return;
   const { plan } = action;
   const to = plan.by === 'mirror' && plan.to.host !== plan.from ? plan.to.host : 'another device';

@@ -140,6 +140,35 @@ it('relieves the full drives of both replicas, although the first host is down',
   await filled;
 });
 
+it.each([
+  ['is down', 1],
+  ['has only full drives', 2],
+])('frees a guest on the last copy while the other host %s', async (what, stripes) => {
+  const { cluster, crowd, open, places, isSettled } = await site({
+    hosts: 3,
+    witnesses: ['host-3'],
+  });
+  await crowd(['a'], 30, { policy: { ...double, stripes } });
+  const other = cluster.machine('host-1');
+  if (what === 'is down') other.crash();
+  else for (const { disk } of [other.virtual, ...other.virtual.devices]) disk.isFull = true;
+  await cluster.run(4000);
+  const disk = await open('a');
+  await cluster.wait(disk.fillTo(1));
+  cluster.machine('host-2').virtual.device('d1').disk.isFull = true;
+  const filled = disk.fillTo(3);
+  await cluster.until(
+    () => disk.writtenMiB === 3 && !places('a').includes('host-2 d1'),
+    10_000,
+    500,
+  );
+  await filled;
+  expect(places('a')).toHaveLength(2 * stripes);
+  if (what !== 'is down') return;
+  await other.boot();
+  await cluster.until(isSettled, 10_000, 500);
+});
+
 it('moves replicas of several hosts at once, shows them, and keeps two copies throughout', async () => {
   const { cluster, asked, crowd, open, places, moves, isSettled } = await site({ hosts: 4 });
   await cluster.wait(asked().diskBalancing.setAutomatic(false));
