@@ -68,6 +68,8 @@ export interface ScenarioCluster {
   readonly secondPath?: true;
   /** The hosts' keepers work. Otherwise the other hosts treat a silent daemon like a dead host. */
   readonly keepers?: true;
+  /** Thin disks may be larger than the free space of their devices. */
+  readonly overcommit?: true;
   /** Votes do not retreat from absent hosts. */
   readonly voteRetreat?: false;
   /** Admission control. It begins at time 0, so the VMs that run then may break the reserve. */

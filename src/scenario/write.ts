@@ -79,6 +79,7 @@ function writeCluster(cluster: ScenarioCluster): Plain {
     balance,
     secondPath,
     keepers,
+    overcommit,
     voteRetreat,
     partialReplicas,
     ...rest
@@ -89,6 +90,7 @@ function writeCluster(cluster: ScenarioCluster): Plain {
     balance: balance && 'on',
     secondPath: secondPath && 'on',
     keepers: keepers && 'on',
+    overcommit: overcommit && 'on',
     voteRetreat: voteRetreat === false ? 'off' : undefined,
     partialReplicas: partialReplicas === false ? 'off' : undefined,
     options: unlessEmpty(

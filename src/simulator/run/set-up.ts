@@ -15,6 +15,7 @@ import {
 } from '../../scenario/cluster.ts';
 import { type Scenario, type ScenarioVm } from '../../scenario/scenario.ts';
 import { applySettings } from '../../scenario/steps/capacity.ts';
+import { defaultOvercommitRatio, defaultThresholds } from '../../storage/devices/fullness.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
 import { cephDefinition } from '../world/ceph/ceph.ts';
 import type { Workload } from '../world/guest/program.ts';
@@ -33,6 +34,11 @@ export interface SetUpOptions extends Omit<MachineOptions, 'seed' | 'timings' | 
 
 /** Like the guest of the demo: one write a second, to a few blocks. */
 export const defaultWorkload: Workload = { intervalMs: 1000, blocks: 8 };
+
+const overcommitting = {
+  ...defaultThresholds,
+  overcommit: { ratio: defaultOvercommitRatio, isStrict: false },
+};
 
 /** Number of VMs that are made, or started, at the same time. */
 const atOnce = 100;
@@ -70,6 +76,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
     }
     machine.software = virtualSoftware(machine, world.time);
     if (cluster.keepers) machine.installKeeper();
+    if (cluster.overcommit) machine.hostOptions = { thresholds: overcommitting };
     if (changesNetworks) void new VirtualHostNetwork(machine, world);
     const bridges = scenario.vms.flatMap(({ suitableHosts: hosts }) =>
       hosts?.includes(name) ? bridgeOf(hosts) : [],

@@ -48,6 +48,7 @@ import { withLiveRestore } from './live-restores.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
 import { withMixedOperations } from './mixed.ts';
+import { withOutgrownDisks } from './outgrown-disks.ts';
 import { drawPolicyChanges, possibleFailures, withExtraReplicas } from './policies.ts';
 import { withQualification } from './qualifications.ts';
 import { drawHostRemovals, drawRemovals } from './removals.ts';
@@ -75,6 +76,7 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   plan = withGuestConversion(random.stream('guest conversion'), plan);
   plan = withQualification(random.stream('qualification'), plan);
   plan = withFillingDrives(random.stream('filling drives'), plan);
+  plan = withOutgrownDisks(random.stream('refits'), plan);
   plan = withWrongClocks(random.stream('clocks'), plan);
   return withLiveRestore(random.stream('live restore'), plan);
 }

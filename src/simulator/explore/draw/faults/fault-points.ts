@@ -112,6 +112,15 @@ export function drawFaultPointsAtRequests(random: SeededRandom, steps: Step[]): 
   ];
 }
 
+/** Fault points in the restriping that follows one of these resizes. */
+export function drawRefitFaultPoints(random: SeededRandom, resizes: readonly Step[]): FaultPoint[] {
+  return drawFaultPointsFrom(
+    random,
+    resizes,
+    layoutPoints.filter(([at]) => at.startsWith('next.')),
+  );
+}
+
 /** Fault points while a disk is between two workers. */
 export function drawWorkerFaultPoints(random: SeededRandom, durationMs: number): FaultPoint[] {
   return Array.from({ length: random.pick([0, 1, 2]) }, (_, index) =>
