@@ -16,7 +16,7 @@ SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo package iso apt-repository check test bench lint format golden examples reference screenshots clean
-.PHONY: explore fuzz soak planted-bugs release-check rotation test-affected crash-test packages node24 minio tofu terraform guest debian-image package-root
+.PHONY: explore failure-matrix fuzz soak planted-bugs release-check rotation test-affected crash-test packages node24 minio tofu terraform guest debian-image package-root
 .PHONY: test-rest test-long test-qemu list-tests quick-files ansible-root kvm-root
 .DELETE_ON_ERROR:
 
@@ -93,6 +93,10 @@ test-affected: node_modules/.stamp ## run the longer suites that a change touche
 
 explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 60 --from 5000"
 	@bin/holdfast sim explore --seeds $(or $(SEEDS),1000) $(ARGS)
+
+failure-matrix: node_modules/.stamp ## each pair of failures in four layouts, for the manual's table; ARGS="--only on two-rooms", ARGS=--check
+	@$(RUN) --max-semi-space-size=64 scripts/failure-matrix.ts $(ARGS)
+	@$(if $(filter --check,$(ARGS)),:,$(MAKE) --no-print-directory reference)
 
 fuzz: node_modules/.stamp ## mutated input for the parsers; RUNS=100000 for each, SEED=7
 	@FUZZ_RUNS=$(or $(RUNS),30000) FUZZ_SEED=$(or $(SEED),$$(date +%s)) $(SANDBOX) $(TS_NODE) $(VITEST) --project machine test/machine/fuzz $(ARGS)

@@ -9,6 +9,7 @@ import { featureLevelsPage } from './feature-levels.ts';
 import { networkFilePage } from './network-file.ts';
 import { operationsPage } from './operations.ts';
 import { qemuPage } from './qemu.ts';
+import { secondFailuresPage } from './second-failures.ts';
 import { sizesPage } from './sizes.ts';
 import { terraformPage } from './terraform.ts';
 import { timingsPage } from './timings.ts';
@@ -28,6 +29,7 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'errors.md': errorsPage,
   'operations.md': operationsPage,
   'qemu.md': qemuPage,
+  'second-failures.md': secondFailuresPage,
   'sizes.md': sizesPage,
   'timings.md': timingsPage,
   'feature-levels.md': featureLevelsPage,

@@ -214,6 +214,11 @@ export const suites: readonly Suite[] = [
     rotation: [search('explore', 10, 'SEEDS=500', `${exploreFrom} --daemon-faults`)],
   },
   {
+    name: 'failure-matrix',
+    paths: [...store, 'src/ha/', 'src/manager/maintenance/', 'scripts/failure-matrix'],
+    rotation: [search('failure-matrix', 20, 'ARGS=--check')],
+  },
+  {
     name: 'terraform',
     limitMinutes: { test: 15, hook: 10 },
     hasSetUp: true,
