@@ -49,6 +49,7 @@ export class DirectorySync {
   readonly #askedAtMs = new Map<HostId, number>();
   /** Hosts with a new session, or with much to catch up with. These are compared with even while directories change. */
   readonly #fresh = new Set<HostId>();
+  readonly #compared = new Set<HostId>();
   #comparedInMotionAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: DirectorySyncOptions) {
@@ -99,7 +100,7 @@ export class DirectorySync {
   onDigest(host: HostId, digest: string): void {
     if (host === this.#peer.self || digest === this.#options.directory.digest()) {
       this.#suspicious.delete(host);
-      this.#fresh.delete(host);
+      this.#noteCaughtUp(host);
       return;
     }
     if (this.#options.isMember(host) && this.#isWorthComparing(host, digest))
@@ -110,8 +111,18 @@ export class DirectorySync {
   async caughtUp(): Promise<void> {
     const met = [...this.#fresh].filter(this.#options.isMember);
     await mapInPool(met.reverse(), maxComparisons, (host) =>
-      Promise.allSettled([this.#catchUp(host).then(() => this.#fresh.delete(host))]),
+      Promise.allSettled([this.#catchUp(host).then(() => this.#noteCaughtUp(host))]),
     );
+  }
+
+  /** Whether this daemon has, at some time, known all that the host knew. */
+  hasCompared(host: HostId): boolean {
+    return this.#compared.has(host);
+  }
+
+  #noteCaughtUp(host: HostId): void {
+    this.#fresh.delete(host);
+    this.#compared.add(host);
   }
 
   #take(entries: readonly DirectoryEntry[]): void {
@@ -201,7 +212,7 @@ export class DirectorySync {
     this.#comparing.add(host);
     this.#catchUp(host)
       .then(
-        () => this.#fresh.delete(host),
+        () => this.#noteCaughtUp(host),
         (error: unknown) => this.#log.debug(`directories not compared: ${String(error)}`, { host }),
       )
       .finally(() => this.#comparing.delete(host));

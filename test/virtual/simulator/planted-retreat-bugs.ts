@@ -91,6 +91,14 @@ export const retreatBugs: readonly PlantedBug[] = [
     ...ofTest('come back with an image', loneVote),
   },
   {
+    name: 'retreat: a lone vote is used before the directories are compared',
+    why: 'a restored host that hears only a witness which has forgotten it runs the VM a second time',
+    file: 'storage/repair/retreat/lone-vote.ts',
+    find: ' && awaited.length === 0',
+    replace: '',
+    ...ofTest('a witness that does not remember', loneVote),
+  },
+  {
     name: 'retreat: a tombstone is dropped without a former voter',
     why: 'the store of that voter still has the live record when it is put back',
     file: 'storage/directory/tombstones.ts',

@@ -53,6 +53,34 @@ it('does not use a lone vote that has come back with an image', async () => {
   await expect(own.startVm('web')).rejects.toMatchObject({ code: 'inaccessible' });
 });
 
+it('does not use a restored lone vote when it hears a witness that does not remember the device', async () => {
+  const { cluster, own, other, witness } = await loneNode();
+  await cluster.run(1000);
+  own.disk.takeImage();
+  await other.boot();
+  await cluster.until(() => cluster.ledger.disks()[0]?.inSync.length === 2, 20_000);
+  own.crash();
+  await cluster.until(() => other.isRunning('web'), 20_000);
+  // The witness has not saved the position of the journal yet.
+  witness.killDaemon();
+  await witness.boot();
+  cluster.world.isolate('both', own.name);
+  own.virtual.restoreDisk(own.virtual);
+  await own.boot();
+  await cluster.run(20_000);
+  cluster.world.heal('both');
+  cluster.world.block('both', own.name, other.name);
+  cluster.world.block('both', other.name, own.name);
+  const refusals = new Set<string>();
+  for (let turn = 0; turn < 40; turn += 1) {
+    await cluster.run(100);
+    refusals.add(await own.startVm('web').then(() => 'started', String));
+    expect(refusals).not.toContain('started');
+  }
+  expect([...refusals].join()).toContain('is still comparing its records with host-3');
+  expect(cluster.running('web')).toEqual([other.name]);
+});
+
 it('keeps a guest through a restart of the lone daemon, and starts it after a reboot once a host answers', async () => {
   const { cluster, own, witness } = await loneNode();
   witness.crash();
