@@ -121,6 +121,8 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
   const fullnessChecks = new Map<string, ReturnType<typeof watchFullness>>();
   /** Devices that were reported as not used. */
   const reportedFailed = new Set<Device>();
+  /** Devices of which the listeners know that they are not used. */
+  const closed = new Set<Device>();
   const only = soleDevice(main.disk, main.problem);
   const [mainDevice] = only.devices as [Device];
   const pooled: readonly PooledDevice[] = options.ports.map(
@@ -135,6 +137,7 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
         rollbacks,
         usage,
         onChange: changed,
+        onWriteProblem: tell,
       }),
   );
 
@@ -142,19 +145,28 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
     if (device.problem === null) {
       for (const other of pooled) if (other !== device && other.id === device.id) other.forget();
     }
+    const isUsed = device.problem === null;
+    // Another probe of a failed device may find another reason, which is no change.
+    if (!isUsed && !device.isRemoved && closed.has(device)) return;
+    if (isUsed) closed.delete(device);
+    else closed.add(device);
+    tell(device);
+    for (const listener of listeners) listener(device);
+  }
+
+  function tell(device: PooledDevice): void {
     const what = `The device ${device.name} of ${self}`;
+    const problem = device.problem ?? device.writeProblem;
     if (device.isRemoved) log.info(`${what} was removed`);
-    else if (device.problem !== null) {
-      // Another probe of a failed device may find another reason, which is not worth an event.
+    else if (problem !== null) {
       if (reportedFailed.has(device)) return;
       reportedFailed.add(device);
-      log.error(`${what} is not used: ${device.problem}`);
-      emit('storage.deviceFailed', `${what} is not used: ${device.problem}`);
+      log.error(`${what} is not used: ${problem}`);
+      emit('storage.deviceFailed', `${what} is not used: ${problem}`);
     } else if (reportedFailed.delete(device)) {
       log.info(`${what} is used again`);
       emit('storage.deviceBack', `${what} is used again`);
     }
-    for (const listener of listeners) listener(device);
   }
 
   function checkFullness(report: DeviceReport): void {

@@ -6,6 +6,9 @@
 // identity can no longer be read at its path: it was unplugged, unmounted or deleted. One bad sector is no reason: the
 // replica that has it deals with that. A failed device is polled, and used again when it works. Whatever was not synced
 // when it failed may be lost: its incarnation shows that.
+//
+// If the idle probes fail before any operation has, the device is reported as failed, so that its replicas are rebuilt.
+// But it stays open for salvage, because it may have the last copy of a block.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { type ComponentId, componentId, type HostId, type StoreId } from '../../model/ids.ts';
@@ -39,6 +42,8 @@ export interface PooledDeviceOptions {
   readonly usage: (id: StoreId | null) => StoreUsage;
   /** Called when the device is not used from now on (what is open on it has to be closed), or is used again. */
   readonly onChange: (device: PooledDevice) => void;
+  /** Called when `writeProblem` begins. The device stays open. */
+  readonly onWriteProblem: (device: PooledDevice) => void;
 }
 
 export class PooledDevice {
@@ -48,7 +53,9 @@ export class PooledDevice {
   isAway = false;
   /** Why the device is not used; null: it is used. */
   problem: string | null = 'it is being opened';
-  /** Null unless `problem` is the fault of the drive. */
+  /** Why the device fails its probes although it is open and can be read; null: it does not. */
+  writeProblem: string | null = null;
+  /** Null unless `problem` or `writeProblem` is the fault of the drive. */
   fault: DeviceFault | null = null;
   /** Until the first attempt to open the device has ended, nobody knows what is on it. */
   isNew = true;
@@ -102,7 +109,8 @@ export class PooledDevice {
       id,
       name: port.name,
       class: port.class,
-      problem: this.problem,
+      problem: this.problem ?? this.writeProblem,
+      ...(this.writeProblem !== null && { isReadable: true }),
       ...encryptionPart(this.#disk?.encryption()),
       ...spaceOf(currentSpace(this.#disk), port.capacityBytes, usage(id)),
       ...(latencyMs === null ? {} : { latencyMs: rounded(latencyMs) }),
@@ -244,20 +252,38 @@ export class PooledDevice {
     }
   }
 
-  /** A probe that fails counts like a failed operation, or a dead device with only idle replicas would go unnoticed. */
+  /** Without the verdict of this probe, a dead device with only idle replicas would go unnoticed. */
   #timeProbe(): void {
     const disk = this.#opened?.disk;
     if (disk === undefined || this.#stopped || this.#probeTimer?.isRunning !== false) return;
     this.#probeTimer
       .time(() => probeDevice(disk))
-      .catch((error: unknown) => {
-        if (error instanceof DiskError && this.#opened?.disk === disk) this.#onError(error);
-      });
+      .catch(() => (this.#opened?.disk === disk ? probeDevice(disk) : undefined)) // one error is not a failure
+      .then(
+        () => this.#noteProbe(disk, null),
+        (error: unknown) => this.#noteProbe(disk, error),
+      );
+  }
+
+  #noteProbe(disk: LocalDisk, error: unknown): void {
+    if (this.#opened?.disk !== disk || this.#stopped) return;
+    const before = this.writeProblem;
+    if (error instanceof DiskError && error.kind === 'failed') {
+      this.#noteFault(error);
+      this.writeProblem = `it takes no writes: ${error.message}`;
+      if (before === null) this.#options.onWriteProblem(this);
+    } else if (error === null && before !== null) {
+      // It works again but may have lost writes, so it is opened anew, with another incarnation.
+      this.fault = null;
+      this.#markFailed(before);
+    }
   }
 
   #onError(error: DiskError): void {
     const disk = this.#disk;
     if (error.kind !== 'failed' || disk === null || this.#isProbing) return;
+    // The rebuild tries to write to the replicas here, and must not close the device to salvage.
+    if (this.writeProblem !== null) return;
     this.#isProbing = true;
     probeDevice(this.#opened?.disk ?? disk)
       .catch((failure: unknown) => {
@@ -289,6 +315,7 @@ export class PooledDevice {
 
   #release(opened = this.#opened): void {
     this.#disk = null;
+    this.writeProblem = null;
     this.#probeTimer = null;
     this.#untrack?.();
     this.#untrack = null;

@@ -82,7 +82,7 @@ export class DeviceRemover implements Pick<StorageDevices, 'removeDevice'> {
     const [named, files] = [this.#namedOn(device), filesOn(device)];
     const drain = `\`holdfast host drain-device ${self} ${device.name}\``;
     if (device.isNew) return { text: `${what} is still being opened`, todo: 'Try again.' };
-    if (named > 0 && device.problem === null) {
+    if (named > 0 && device.report().problem === null) {
       return {
         text: `${what} still holds ${counted(named, 'component')}`,
         todo: `Empty it with ${drain}.`,

@@ -20,6 +20,8 @@ export interface DeviceReport extends SpaceOutlook {
   readonly problem: string | null;
   /** With `problem`: the time until its host takes it for dead; 0: it does. Absent: nothing says that the drive is at fault. */
   readonly deadInMs?: number;
+  /** With `problem`: it only takes no writes, and salvage can read it. */
+  readonly isReadable?: true;
   readonly totalBytes: number;
   readonly freeBytes: number;
   /** The part of `freeBytes` that replicas being built there may still take; absent: nothing. */

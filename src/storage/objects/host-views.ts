@@ -40,6 +40,15 @@ export function storeReachability(heartbeats: Heartbeats): StoreReachable {
   };
 }
 
+/** Like `storeReachability`, but for salvage, which also reads a device that takes no writes. */
+export function storeReadability(heartbeats: Heartbeats): StoreReachable {
+  return (host, store) => {
+    const last = heartbeats.isReachable(host) ? heartbeats.lastFrom(host) : null;
+    const device = last === null ? null : deviceWith(last.store, store);
+    return device?.problem === null || device?.isReadable === true;
+  };
+}
+
 export class HostViews {
   readonly #heartbeats: Heartbeats;
   readonly #usage: Usage;

@@ -15,7 +15,7 @@ const maxAttempts = 3;
 
 interface Options {
   readonly peer: TypedPeer<SalvageMessages>;
-  readonly isReachable: StoreReachable;
+  readonly isReadable: StoreReachable;
   /** From the register: the directory may still list a replica that failed while the image was written. */
   readonly readRecord: () => Promise<DiskRecord>;
 }
@@ -51,7 +51,7 @@ export async function openImageReader(options: Options): Promise<DiskReader> {
   };
 }
 
-async function inSyncReader({ peer, isReachable, readRecord }: Options): Promise<SurvivorReader> {
+async function inSyncReader({ peer, isReadable, readRecord }: Options): Promise<SurvivorReader> {
   const record = await readRecord();
   const distance = ({ component, facts }: Survivor): number =>
     facts?.isDamaged === true ? 2 : component.host === peer.self ? 0 : 1;
@@ -59,7 +59,7 @@ async function inSyncReader({ peer, isReachable, readRecord }: Options): Promise
     all
       .filter(
         ({ state, component }) =>
-          state === 'current' && isReachable(component.host, component.store),
+          state === 'current' && isReadable(component.host, component.store),
       )
       .sort((a, b) => distance(a) - distance(b)),
   );

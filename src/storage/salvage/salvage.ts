@@ -12,6 +12,7 @@ import { type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { SalvagedDisk, StorageSalvage, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
+import type { StoreReachable } from '../directory/accessibility.ts';
 import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
@@ -26,6 +27,7 @@ import { pieceReader, type Source, SurvivorReader } from './survivor-reader.ts';
 interface Options extends RemainsOptions {
   readonly self: HostId;
   readonly records: Records;
+  readonly isReadable: StoreReachable;
   readonly openDisk: (record: DiskRecord) => BlockDevice | null;
 }
 
@@ -119,12 +121,12 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
 }
 
 async function readImage(
-  { self, peer, directory, records, isReachable }: Omit<Options, 'openDisk'>,
+  { self, peer, directory, records, isReadable }: Omit<Options, 'openDisk'>,
   image: VmId,
 ) {
   const object = requireVm(directory, image, self).disks[0] as ObjectId;
   const readRecord = () => records.changeDisk(object, (current) => current);
-  return openImageReader({ peer: typedPeer<SalvageMessages>(peer), isReachable, readRecord });
+  return openImageReader({ peer: typedPeer<SalvageMessages>(peer), isReadable, readRecord });
 }
 
 /** The layers below the first that is missing show the disk at one instant. With those above it they would not. */

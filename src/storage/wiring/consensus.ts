@@ -13,7 +13,7 @@ import { Heartbeats } from '../lock/heartbeat.ts';
 import { LeaseHolder } from '../lock/holder.ts';
 import { Locks } from '../lock/locks.ts';
 import { LeaseVoter } from '../lock/voter.ts';
-import { type StoreMember, storeReachability } from '../objects/host-views.ts';
+import { type StoreMember, storeReachability, storeReadability } from '../objects/host-views.ts';
 import { createRegisters } from '../register/registers.ts';
 import { loneVoteRefusal } from '../repair/retreat/lone-vote.ts';
 import type { Local } from './local-state.ts';
@@ -119,6 +119,7 @@ export function addConsensus(parts: Local) {
     records,
     locks,
     isReachable,
+    isReadable: storeReadability(heartbeats),
     inForce,
     space,
   };

@@ -13,7 +13,7 @@ import {
 import type { Job, Jobs } from '../../../ports/jobs.ts';
 import type { Log } from '../../../ports/log.ts';
 import { forEachOf, type Work } from '../../../ports/slices.ts';
-import { objectAccessibility } from '../../directory/accessibility.ts';
+import { objectAccessibility, type StoreReachable } from '../../directory/accessibility.ts';
 import { isSupported } from '../../directory/needs.ts';
 import type { OpenDisk, RetiredReview } from '../../disk/open-disk.ts';
 import type { ServedDisks } from '../../export/served-disks.ts';
@@ -24,6 +24,7 @@ interface RetirementOptions extends ReinstatementOptions, RetiredSpaceOptions {
   readonly log: Log;
   readonly jobs: Jobs;
   readonly disks: Pick<ServedDisks, 'openDisk'>;
+  readonly isReadable: StoreReachable;
   readonly isMember: (host: HostId) => boolean;
 }
 
@@ -90,7 +91,7 @@ export class Retirement {
 
   /** A replica that is out of reach stays retired, because its disk may have lost the others by the time it returns. */
   #plan(record: DiskRecord): RetiredReview {
-    const { isReachable, isMember } = this.#options;
+    const { isReachable, isReadable, isMember } = this.#options;
     const { retired = [], blueprint, inSync, policy, unreadable } = record;
     const isHere = ({ host, store }: Component): boolean => isReachable(host, store);
     const isHealthy =
@@ -101,7 +102,7 @@ export class Retirement {
     );
     return {
       inSync,
-      sources: idsOf(retired.filter(isHere)),
+      sources: idsOf(retired.filter(({ host, store }) => isReadable(host, store))),
       release: idsOf(spare.filter((one) => isHere(one) || !isMember(one.host))),
       untrack: idsOf(spare.filter(({ isTracked }) => isTracked)),
     };

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { formatLevelFile } from '../../../../src/model/feature-level.ts';
+import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, type ClusterOptions, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
 
 const devices = ['d1', 'd2'].map((name) => ({ name, class: 'fast', diskBytes: GiB }) as const);
@@ -83,6 +84,42 @@ it('loses nothing if the source dies during the rebuild, and the dead device com
   await one.startVm('web');
   const writes = cluster.writes('web');
   await cluster.until(() => cluster.writes('web') > writes, 10_000, 1000);
+});
+
+const refuseWrites = ({ kind }: { readonly kind: string }) =>
+  ['open', 'read', 'seek'].includes(kind) ? null : new DiskError('failed', 'write-protected');
+
+it('rebuilds the idle replicas of a drive that takes no writes, and still reads it', async () => {
+  const { cluster, one, two, drive, isRebuilt } = await setUp();
+  // The creation of the disk has ended by then.
+  await cluster.run(5000);
+  drive.fault = refuseWrites;
+  await cluster.until(isRebuilt, 60_000, 1000);
+  await cluster.run(20_000);
+  const { disks } = await cluster.wait(one.manager.survivors('web'));
+  expect(disks[0].components.map(({ problem }) => problem)).toEqual([null, null, null]);
+  drive.fault = () => null;
+  await cluster.run(11_000);
+  const types = two.events
+    .map(({ type }) => type)
+    .filter((type) => /device(Failed|Back)/.test(type));
+  expect(types).toEqual(['storage.deviceFailed', 'storage.deviceBack']);
+});
+
+it('recovers a VM from its last copy on a drive that takes no writes', async () => {
+  const { cluster, one, two, drive } = await setUp();
+  await one.startVm('web');
+  await cluster.run(5000);
+  await cluster.wait(one.manager.stopVm('web', { force: true }));
+  await cluster.run(5000);
+  drive.fault = refuseWrites;
+  for (const { disk } of one.virtual.devices) disk.isFailed = true;
+  await cluster.run(45_000);
+  const { disks } = await cluster.wait(one.manager.survivors('web'));
+  const source = disks[0].components.find(({ isSource }) => isSource);
+  expect(source).toMatchObject({ host: two.name, state: 'current' });
+  const wanted = { name: 'web2', acceptDataLoss: true };
+  expect((await cluster.wait(one.manager.recoverVm('web', wanted))).vm.name).toBe('web2');
 });
 
 it('starts no rebuild when a controller takes all drives of a host for a minute', async () => {

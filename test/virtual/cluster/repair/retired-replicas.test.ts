@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
+import { DiskError } from '../../../../src/ports/disk.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
 import { Cluster, type ClusterOptions, GiB, MiB } from '../../../support/cluster.ts';
 import { takeSpace } from '../../../support/taken-space.ts';
@@ -216,6 +217,17 @@ describe('when the source of a rebuild dies', () => {
 });
 
 describe('a block that has rotted unnoticed', () => {
+  it('comes from the replica on a drive that takes no writes', async () => {
+    const devices = [{ name: 'd1', class: 'large', diskBytes: GiB }] as const;
+    const { cluster, one, two, disk, ...web } = await setUp({ devices });
+    web.rot(one.virtual.device('d1'));
+    two.virtual.device('d1').disk.fault = ({ kind }) =>
+      ['open', 'read', 'seek'].includes(kind) ? null : new DiskError('failed', 'write-protected');
+    const isRebuilt = () => disk().retired !== undefined && disk().inSync.length === 2;
+    await cluster.until(() => isRebuilt() && disk().unreadableBytes === 0, 60_000, 500);
+    expect(await web.holds()).toBe(true);
+  });
+
   it('makes the status name the host with the old replica, before a restore', async () => {
     const { cluster, one, two, manager, disk, ...web } = await setUp();
     const todo = () =>
