@@ -88,6 +88,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...createSalvage({ ...parts, found, openDisk: (record) => parts.disks.openDisk(record) }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
     quorums: (vm) => parts.vmViews.quorums(requireVm(parts.directory, vm, parts.self)),
+    isRetreatDue: () => parts.retreats.isRetreatDue(),
     ...lifecycle(parts, claims),
   };
 }

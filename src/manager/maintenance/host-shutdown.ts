@@ -29,7 +29,7 @@ const resyncCheckMs = 2000;
 type Phase =
   | { readonly name: 'migrating'; readonly untilMs: number; blockedSinceMs: number | null }
   | { readonly name: 'stopping'; readonly untilMs: number; readonly stop: OrderedStop }
-  | { readonly name: 'waiting'; readonly untilMs: number; checkAtMs: number }
+  | { readonly name: 'waiting'; readonly untilMs: number; checkAtMs: number; awaitsVotes: boolean }
   | { readonly name: 'done' };
 
 interface Run {
@@ -140,7 +140,7 @@ export class HostShutdown {
       return isLate || !this.#isNeeded(phase) ? { name: 'done' } : phase;
     const isEmpty = runner.running().length + runner.incoming().length === 0;
     if (isEmpty || (isLate && phase.name === 'stopping')) {
-      return { name: 'waiting', untilMs: nowMs + waitMs, checkAtMs: nowMs };
+      return { name: 'waiting', untilMs: nowMs + waitMs, checkAtMs: nowMs, awaitsVotes: true };
     }
     if (phase.name === 'stopping') {
       phase.stop.advance();
@@ -163,9 +163,9 @@ export class HostShutdown {
   }
 
   /** Whether this host has yet to step down as master, has votes and replicas that guests need which are shutting down
-   * elsewhere, is the source of a resynchronisation, awaits a partial replica, or is installing an update. */
+   * elsewhere, is the source of a resynchronisation, awaits a partial replica or the retreat of its votes, or is installing an update. */
   #isNeeded(phase: Extract<Phase, { name: 'waiting' }>): boolean {
-    const { self, ha, clock, timings } = this.#context;
+    const { self, ha, storage, clock, timings } = this.#context;
     if (installingHosts(this.#context).includes(self)) return true;
     const others = ha.hosts().filter((it) => it.host !== self && isOnHaNetwork(it, timings));
     const hasSuccessor = others.some((it) => it.memoryBytes > 0 && it.drain !== 'shutdown');
@@ -173,11 +173,15 @@ export class HostShutdown {
     const isStopping = ({ drain }: (typeof others)[number]) =>
       drain === 'shutdown' || drain === 'clusterShutdown';
     if (others.some((it) => isStopping(it) && it.running.length > 0)) return true;
+    const waitedMs = clock.now() - (phase.untilMs - waitMs);
+    // The host that moves the votes may see no gain in it, or hold the retreat back.
+    phase.awaitsVotes &&= waitedMs < timings.retreatDelayMs && storage.isRetreatDue();
+    if (phase.awaitsVotes) return true;
     if (others.every(({ running }) => running.length === 0)) return false;
     if (clock.now() < phase.checkAtMs) return true;
     phase.checkAtMs = clock.now() + resyncCheckMs;
     // A partial replica that has not appeared by then has no place to go.
-    const mayAppear = clock.now() - (phase.untilMs - waitMs) < 1.5 * timings.repairIntervalMs;
+    const mayAppear = waitedMs < 1.5 * timings.repairIntervalMs;
     if (awaitsPartialReplica(this.#context, mayAppear)) return true;
     return stopBlockers(this.#context, [self]).some(({ isResyncing }) => isResyncing);
   }

@@ -8,4 +8,6 @@ export interface StorageRedundancy {
   redundancy(vm: VmId): Redundancy;
   /** The conditions on all objects that the VM requires and that this host knows. Throws `unknown-vm`. */
   quorums(vm: VmId): Quorum[];
+  /** Whether votes have yet to retreat because this host is about to stop. Looks at all objects. */
+  isRetreatDue(): boolean;
 }

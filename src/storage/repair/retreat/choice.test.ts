@@ -20,6 +20,7 @@ function situation(all: string, home: string, away: string, isAnchored: boolean)
     current: seats(home),
     spares,
     isPresent,
+    isStillUp: () => false,
     siteOf: (host) => host.charAt(0),
     isWitness: (host) => host === 'w',
     anchor: isAnchored ? full : null,

@@ -3,7 +3,7 @@
 // docs/internals/protocols/vote-retreat.md.
 
 import type { HostId } from '../../../model/ids.ts';
-import { isMajority, type Seat } from '../../../model/record.ts';
+import { isMajority, majority, type Seat } from '../../../model/record.ts';
 
 export interface Situation {
   readonly home: readonly Seat[];
@@ -11,6 +11,8 @@ export interface Situation {
   /** Present hosts that could vote, the preferred ones first. */
   readonly spares: readonly Seat[];
   readonly isPresent: (seat: Seat) => boolean;
+  /** The voter counts as away because it is about to stop, but it still votes. */
+  readonly isStillUp: (seat: Seat) => boolean;
   readonly siteOf: (host: HostId) => string;
   readonly isWitness: (host: HostId) => boolean;
   /** Hosts whose joint failure stops the VM even if all others are up, because they have its only current data. */
@@ -34,7 +36,7 @@ export function bestGroup(situation: Situation): Choice | null {
   let best: (Choice & { readonly fatal: number }) | null = null;
   for (const seats of groups) {
     const choice = survives(seats, isPresent) ? judge(seats, situation) : null;
-    if (choice === null) continue;
+    if (choice === null || isPremature(seats, situation)) continue;
     const fatal = failures.filter((takes) => !survives(seats, isPresent, takes)).length;
     if (best === null || fatal < best.fatal) best = { ...choice, fatal };
   }
@@ -52,6 +54,14 @@ export function judge(seats: readonly Seat[], situation: Situation): Choice | nu
   );
   const stopsVmAnyway = (takes: Failure): boolean => anchor?.every(takes) === true;
   return lost.every(stopsVmAnyway) ? { seats, isOneSided: lost.length > 0 } : null;
+}
+
+/** Whether the group has fewer votes to spare than the home voters while the hosts that are about to stop are still up. It can
+ * wait until they have stopped, if the home voters keep their majority then. */
+function isPremature(seats: readonly Seat[], { home, isPresent, isStillUp }: Situation): boolean {
+  const toSpare = (group: readonly Seat[]): number =>
+    group.filter((seat) => isPresent(seat) || isStillUp(seat)).length - majority(group.length);
+  return home.some(isStillUp) && survives(home, isPresent) && toSpare(seats) < toSpare(home);
 }
 
 function survives(

@@ -24,7 +24,7 @@ const encoder = new TextEncoder();
 
 export interface RetreatView
   extends Pick<ClusterView, 'directory' | 'sites' | 'relocations' | 'isStoreReachable'> {
-  readonly presence: Pick<Presence, 'of'>;
+  readonly presence: Pick<Presence, 'of' | 'isStillUp'>;
   /** False: votes only return. */
   readonly isOn: boolean;
   /** Votes that are good enough stay where they are, unless all home voters are present. */
@@ -67,6 +67,8 @@ export function planMove(view: RetreatView, record: RepairableRecord, vm: Namesp
     current: record.voters,
     spares: sparesFor(view, record, vm),
     isPresent: (seat) => stateOf(seat) === 'present',
+    isStillUp: ({ host, store }) =>
+      view.presence.isStillUp(host) && view.isStoreReachable(host, store),
     siteOf: (host) => view.sites.of(host),
     isWitness: view.isWitness,
     anchor: isAnchored(view, vm) ? view.dataHosts : null,
@@ -75,15 +77,31 @@ export function planMove(view: RetreatView, record: RepairableRecord, vm: Namesp
   const isUnsettled = [...home, ...record.voters].some((seat) => stateOf(seat) === 'unsettled');
   if (isOptional && (isUnsettled || view.isPaused)) return { kind: 'wait' };
   const best = bestGroup(situation);
-  if (best === null || sameHosts(best.seats, record.voters)) return { kind: 'stay' };
+  if (best === null) return { kind: 'stay' };
+  if (sameHosts(best.seats, record.voters) && renewedSeat(view, record, best.seats) === undefined)
+    return { kind: 'stay' };
   return best.seats === home ? { kind: 'return' } : { kind: 'retreat', isOptional, ...best };
+}
+
+/** The seat that takes over from a voter whose host has another store now. A change may have only one such pair
+ * (docs/internals/protocols/register.md, "Keeping the object available"). */
+export function renewedSeat(
+  { isStoreReachable }: Pick<RetreatView, 'isStoreReachable'>,
+  record: RepairableRecord,
+  seats: readonly Seat[],
+): Seat | undefined {
+  return seats.find(
+    (seat) => votesWithOtherStore(record, seat) && isStoreReachable(seat.host, seat.store),
+  );
+}
+
+function votesWithOtherStore({ voters }: RepairableRecord, { host, store }: Seat): boolean {
+  return voters.some((voter) => voter.host === host && voter.store !== store);
 }
 
 /** Hosts that vote already come first, so that the objects of a VM share their voters. The VM's id spreads the rest. */
 function sparesFor(view: RetreatView, record: RepairableRecord, vm: NamespaceRecord): Seat[] {
-  const hasOtherStore = ({ host, store }: Seat): boolean =>
-    record.voters.some((voter) => voter.host === host && voter.store !== store);
-  const all = view.spares.filter((seat) => !hasOtherStore(seat));
+  const all = view.spares.filter((seat) => !votesWithOtherStore(record, seat));
   const first = crc32(encoder.encode(vm.vm)) % Math.max(1, all.length);
   const rank = ({ host }: Seat): number =>
     isVoter(record, host) ? 0 : isVoter(vm, host) ? 1 : view.isWitness(host) ? 3 : 2;

@@ -15,7 +15,7 @@ export interface PresenceOptions {
   readonly self: HostId;
   readonly clock: Clock;
   readonly timings: Timings;
-  readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'reachableSince'>;
+  readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'reachableSince' | 'isReachable'>;
   readonly memberHosts: () => readonly HostId[];
   /** The host is in maintenance or is shutting down. */
   readonly isAboutToStop: (host: HostId) => boolean;
@@ -40,6 +40,11 @@ export class Presence {
   awayInMs(host: HostId): number {
     const { clock, timings } = this.#options;
     return timings.retreatDelayMs - (clock.now() - (this.#missedSinceMs.get(host) ?? clock.now()));
+  }
+
+  /** The host is away only because it is about to stop. */
+  isStillUp(host: HostId): boolean {
+    return this.#states.get(host) === 'away' && !this.#missedSinceMs.has(host);
   }
 
   isAnyAway(): boolean {

@@ -24,9 +24,9 @@ import type { LeaseHolder } from '../../lock/holder.ts';
 import { firstReachableVoter } from '../idle-vms.ts';
 import { hasReachableQuorum } from '../plan.ts';
 import { objectName, type StepContext } from '../steps.ts';
-import { type ClusterView, hostsOf, type RepairableRecord } from '../targets.ts';
+import { type ClusterView, hostsOf, isVoter, type RepairableRecord } from '../targets.ts';
 import type { VoterChange } from '../voter-change.ts';
-import { type Move, planMove, type RetreatView } from './plan.ts';
+import { type Move, planMove, type RetreatView, renewedSeat } from './plan.ts';
 import { Presence, type PresenceOptions } from './presence.ts';
 
 /** How many VMs one host moves at once. */
@@ -76,6 +76,38 @@ export class Retreats {
     return isOn() && !isPaused() && ms > -timings.retreatDelayMs ? Math.max(0, ms) : Infinity;
   }
 
+  /** For a host that is about to stop: whether an object on which it votes is moving its votes, or has yet to. */
+  isRetreatDue(): boolean {
+    const { self, directory, heartbeats, isOn, isPaused } = this.#options;
+    if (!isOn() || isPaused()) return false;
+    this.#presence.refresh();
+    // The heartbeat that announces the stop may not have been sent yet. A host that has just returned is waited for.
+    const soon = (host: HostId) => {
+      const state = this.#presence.of(host);
+      return state === 'unsettled' && heartbeats.isReachable(host) ? 'present' : state;
+    };
+    const view = this.#view({
+      of: (host) => (host === self ? 'away' : soon(host)),
+      isStillUp: (host) => host === self || this.#presence.isStillUp(host),
+    });
+    const isDue = (record: RepairableRecord, vm: NamespaceRecord): boolean => {
+      if (!isVoter(record, self) || !isSupported(record)) return false;
+      if (!hasReachableQuorum(this.#options, record)) return false;
+      if (record.nextVoters !== undefined) return record.retreat !== undefined;
+      const { kind } = planMove(view, record, vm);
+      return kind === 'retreat' || kind === 'return';
+    };
+    return directory.namespaces().some((vm) => {
+      const hasMover = vm.lifecycle === 'ready' && heartbeats.isReachable(vm.lock.holder ?? self);
+      return hasMover && this.#objectsOf(vm).some((record) => isDue(record, vm));
+    });
+  }
+
+  #objectsOf(vm: NamespaceRecord): RepairableRecord[] {
+    const { directory } = this.#options;
+    return [vm, ...vm.disks.flatMap((disk) => directory.disk(disk) ?? [])];
+  }
+
   #track(record: ObjectRecord): void {
     if (record.retreat === undefined) this.#retreated.delete(record.id);
     else this.#retreated.set(record.id, record.vm);
@@ -98,9 +130,8 @@ export class Retreats {
     await mapInPool(due, maxRunning, async (vm) => job.contain(vm, () => this.#move(vm)));
   }
 
-  #view(): RetreatView {
+  #view(presence: RetreatView['presence'] = this.#presence): RetreatView {
     const { members, heartbeats, placementHosts, isStoreReachable, isOn } = this.#options;
-    const presence = this.#presence;
     const witnesses = new Set(hostsOf(members().filter(({ kind }) => kind !== 'full')));
     const reportOf = (host: HostId) => heartbeats.lastFrom(host)?.store;
     const hasDevice = (host: HostId): boolean => {
@@ -128,7 +159,7 @@ export class Retreats {
     const vm = directory.namespace(id);
     if (vm?.lifecycle !== 'ready' || !this.#isResponsible(vm)) return null;
     if (!withDisks(directory, vm).every(isSupported)) return null;
-    for (const record of [vm, ...vm.disks.flatMap((disk) => directory.disk(disk) ?? [])]) {
+    for (const record of this.#objectsOf(vm)) {
       const isBusy = record.nextVoters !== undefined || !hasReachableQuorum(this.#options, record);
       const move: Move = isBusy ? { kind: 'wait' } : planMove(view, record, vm);
       const isHeldBack = move.kind === 'retreat' && move.isOptional && !mayRetreat;
@@ -181,11 +212,14 @@ export class Retreats {
   #begin(record: RepairableRecord, move: Step): Promise<void> {
     const home = homeVoters(record);
     const joined = nextJoined(record);
+    const seats = move.kind === 'retreat' ? move.seats : home;
+    const renewed = renewedSeat(this.#options, record, seats);
+    const staying = record.voters.filter(({ host }) => host !== renewed?.host);
     // A host that votes now stays the voter that it is. Any other joins anew, also if it has voted before.
     const seated = ({ host, store }: Seat): Voter =>
-      record.voters.find((voter) => voter.host === host) ?? { host, store, joined };
+      staying.find((voter) => voter.host === host) ?? { host, store, joined };
     const isOneSided = move.kind === 'retreat' ? move.isOneSided : record.retreat?.isOneSided;
-    const next = (move.kind === 'retreat' ? move.seats : home).map(seated);
+    const next = seats.map(seated);
     const retreat = isOneSided ? { home, isOneSided } : { home };
     return this.#options.voterChange.begin(record, next, retreat);
   }

@@ -130,10 +130,38 @@ it('moves a vote at once for maintenance, and back at its end', async () => {
   await untilVoters(cluster, home);
 });
 
-it('moves a vote at once from a host that shuts down', async () => {
-  const [cluster, , second] = await fourHosts({ retreatDelayMs: 30_000 });
-  await cluster.wait(second.manager.shutdown.host({}));
-  await untilVoters(cluster, substituted, 3000);
+it('keeps five voters until two hosts in maintenance have stopped', async () => {
+  const cluster = await started({ hosts: 5 });
+  const policy = { failuresToTolerate: 2, stripes: 1 };
+  const hosts = cluster.machines.map(({ name }) => name);
+  await cluster.runWeb({ disks: [{ ...disks[0], policy }], hosts });
+  const leaving = cluster.machines.slice(3);
+  for (const { name, manager } of leaving)
+    await cluster.wait(manager.maintenance.set(name, { on: true }));
+  await cluster.run(4000);
+  expect(votersOf(cluster)).toEqual([`${home} host-4 host-5`]);
+  for (const machine of leaving) machine.crash();
+  await untilVoters(cluster, home);
+});
+
+it('ends the shutdown of a host only when its votes have moved', async () => {
+  const [cluster, , , third] = await fourHosts({ retreatDelayMs: 30_000, repairIntervalMs: 5000 });
+  await cluster.wait(third.manager.shutdown.host({}));
+  expect(votersOf(cluster)).toEqual(['host-1 host-2 host-4']);
+});
+
+it('replaces a voter whose host comes back with another store during the retreat', async () => {
+  const [cluster, first, second, third, fourth] = await fourHosts();
+  second.crash();
+  await untilVoters(cluster, substituted);
+  third.crash();
+  third.virtual.replaceDisk();
+  await third.boot();
+  await cluster.run(10_000);
+  expect(votersOf(cluster)).toEqual([substituted]);
+  fourth.crash();
+  await expectWriting(cluster);
+  expect(first.isRunning('web')).toBe(true);
 });
 
 it('retreats only a few times from a flapping host', async () => {
