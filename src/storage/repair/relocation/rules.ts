@@ -5,7 +5,6 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
 import {
   type Component,
-  components,
   type DiskRecord,
   type NamespaceRecord,
   votersOf,
@@ -14,7 +13,6 @@ import type { StoreReachable } from '../../directory/accessibility.ts';
 import { type ReplicaShape, shapeOf } from '../../placement/offers.ts';
 import { hasSpace, type PlacementHost, placeAnother } from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
-import { hasPolicyLayout } from '../layout-step.ts';
 
 /** The components of one replica, which are all on `host`. */
 export interface ReplicaAt {
@@ -47,12 +45,6 @@ export function replicaShape(record: DiskRecord): ReplicaShape {
     isCopy: false,
     stripes: record.blueprint.mirrors[0]?.stripes.length ?? 1,
   };
-}
-
-/** Whether the disk has the layout of its policy, with all replicas in sync. */
-function isSettled(record: DiskRecord): boolean {
-  const { blueprint, inSync } = record;
-  return hasPolicyLayout(record) && components(blueprint).every(({ id }) => inSync.includes(id));
 }
 
 /** Whether the replicas would be spread over the sites at least as well. A gathered disk stays at its sites. */
