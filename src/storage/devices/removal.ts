@@ -95,6 +95,13 @@ export class DeviceRemover implements Pick<StorageDevices, 'removeDevice'> {
       const text = `${what} is not in use, but disks still count on ${counted(named, 'component')} there`;
       return { text, todo: `${rebuild}, or give them up with --force.` };
     }
+    const partials = this.#options.usage.partialsOn(device.id);
+    if (partials > 0) {
+      return {
+        text: `${what} has ${counted(partials, 'partial replica')}, which may be the only second copy of a disk's latest writes`,
+        todo: `${drain} names the disks, and what each waits for. --force removes the device and leaves the files on it.`,
+      };
+    }
     const found = this.#options.foundOn(device.id);
     if (found > 0) {
       return {

@@ -27,6 +27,8 @@ export interface Usage {
   of(store: StoreId | null): StoreUsage;
   /** How many retired replicas on the store wait for their release. Those of disks with unreadable blocks do not count. */
   retiredOn(store: StoreId | null): number;
+  /** How many partial replicas the store has. */
+  partialsOn(store: StoreId | null): number;
   /** The stores that hold anything, each with its host. */
   places(): Iterable<readonly [StoreId, HostId]>;
 }
@@ -37,6 +39,7 @@ export function trackUsage(directory: Directory): Usage {
   const stores = new Map<StoreId, StoreUsage>();
   const hosts = new Map<StoreId, HostId>();
   const retired = new Map<StoreId | null, number>();
+  const partials = new Map<StoreId | null, number>();
 
   function count(record: ObjectRecord, sign: 1 | -1): void {
     if (record.kind === 'tombstone') return;
@@ -60,6 +63,8 @@ export function trackUsage(directory: Directory): Usage {
     if (record.kind !== 'disk') return;
     for (const { store } of awaitingRelease(record))
       retired.set(store, (retired.get(store) ?? 0) + sign);
+    for (const { store } of record.partials ?? [])
+      partials.set(store, (partials.get(store) ?? 0) + sign);
     // A thick component took its space when it was made. One of the target layout is in the record before it is made.
     const thick = record.blueprint.thick === true ? components(record.blueprint) : [];
     const goesByData = record.overcommitted === true && record.policy.thick !== true;
@@ -81,6 +86,7 @@ export function trackUsage(directory: Directory): Usage {
   return {
     of: (store) => (store === null ? nothing : (stores.get(store) ?? nothing)),
     retiredOn: (store) => retired.get(store) ?? 0,
+    partialsOn: (store) => partials.get(store) ?? 0,
     places: () => hosts,
   };
 }
@@ -95,5 +101,6 @@ function placedAlike(a: ObjectRecord, b: ObjectRecord): boolean {
   if (a.kind !== 'disk' || b.kind !== 'disk') return true;
   if (a.overcommitted !== b.overcommitted || a.policy.thick !== b.policy.thick) return false;
   if (a.retired !== b.retired || a.unreadable !== b.unreadable) return false;
+  if (a.partials !== b.partials) return false;
   return a.blueprint === b.blueprint && a.next === b.next && a.inSync === b.inSync;
 }

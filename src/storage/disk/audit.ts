@@ -150,6 +150,7 @@ export class DiskAudit {
           'diverged',
           `The replica of ${name} on ${host} differs from the others, and is repaired from them`,
         );
+        replica.isOutvoted = true;
         this.#inSync.evict(replica, 'it differs from the other replicas');
       },
       onUndecided: (offset, replicas) => {

@@ -42,6 +42,8 @@ export class DiskState {
   readonly additions = new WeakMap<Replica, number>();
   /** The replicas that this writer has created, each with the time at which it was complete. Null: it is not yet. */
   readonly filledAtMs = new WeakMap<Replica, number | null>();
+  /** The replicas that have once had all data. A new one has not until it joins. */
+  readonly wereWhole = new WeakSet<Replica>();
   /** The absent replicas that were equal to the others when this writer evicted them, each with its durable version. */
   readonly leftWhole = new WeakMap<Replica, number>();
   /** A resync skips what is equal, and leaves no mark there. So a replica's marks cover only the writes after this version. */

@@ -4,7 +4,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
-import type { DiskRecord } from '../../model/record.ts';
+import { type DiskRecord, withPartials } from '../../model/record.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { LossDecision, Replica, ReplicaFault } from '../mirror/replica.ts';
 import { isDeviceError } from '../mirror/replica-errors.ts';
@@ -80,10 +80,13 @@ export class InSyncSet {
     });
   }
 
-  /** The record without these replicas in its in-sync set. Without a client, one that was only out of reach misses nothing. */
+  /** The record without these replicas in its in-sync set. Without a client, one that was only out of reach misses nothing.
+   * One that is not sound takes its partial replica along, because no later writer would know that it must not be merged. */
   private evicted(current: DiskRecord, gone: readonly Replica[]): DiskRecord {
     const { options, fence, mirrors, isProven } = this.state;
-    const next = without(current, fence, idsOf(gone));
+    const unsound = idsOf(gone.filter(({ isSound }) => !isSound));
+    const partials = (current.partials ?? []).filter(({ base }) => !unsound.has(base));
+    const next = withPartials(without(current, fence, idsOf(gone)), partials);
     if (options.isOnlyRepair !== true || !isProven) return next;
     const added = mirrors.flatMap(({ replicas, versions }) =>
       replicas
@@ -475,6 +478,7 @@ export class InSyncSet {
 
   private dropped(replica: Replica): void {
     const { onEvent, name } = this.state.options;
+    this.state.wereWhole.add(replica);
     this.cancelResync(replica);
     onEvent('copyLost', `The replica of ${name} on ${replica.component.host} is out of sync`);
   }

@@ -237,6 +237,7 @@ export class Resyncer {
       replica.refusedAtMs = null;
       replica.isSuspect = false;
       replica.hasGoneBack = false;
+      replica.isOutvoted = false;
       this.state.additions.delete(replica);
       mirror.onJoined();
       // It may have blocks that the others have lost.

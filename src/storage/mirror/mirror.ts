@@ -162,6 +162,8 @@ export class Mirror {
     this.lockBlocks(offset, length, false, (release) => {
       this.readLocked(offset, length, defaultSources, (bytes, bad) => {
         release();
+        const again = () => this.read(offset, length, done);
+        if (bad.length === 0 && this.partial?.skipped.copy(offset, length, again) === true) return;
         done(bad[0]?.error ?? null, bytes);
       });
     });

@@ -91,6 +91,8 @@ export class Replica {
   isSuspect = false;
   /** Its files have gone back since it last joined, so it may lack writes that no mark names. */
   hasGoneBack = false;
+  /** An audit has found it different from a majority of the replicas since it last joined. */
+  isOutvoted = false;
   /** The disk is being opened, and an operator has accepted all of it as this replica has it. */
   isAccepted = false;
   /** This writer has sent it versions. */
@@ -102,6 +104,7 @@ export class Replica {
   private faultSinceMs: number | null = null;
   private isRetryingForever = false;
   private isReopening = false;
+  private isPaused = false;
   private ended = false;
   private timer: Timer | null = null;
 
@@ -165,6 +168,11 @@ export class Replica {
 
   get isLocal(): boolean {
     return this.component.host === this.options.peer.self;
+  }
+
+  /** As far as this writer knows, it lacks only what the marks name. */
+  get isSound(): boolean {
+    return !this.isSuspect && !this.hasGoneBack && !this.isOutvoted;
   }
 
   /** See `StripeVersions`. */
@@ -523,6 +531,16 @@ export class Replica {
     this.reopenAfter(lastReplicaRetryMs);
   }
 
+  /** Sends nothing until the returned function is called, so that another link can open the component meanwhile. */
+  pause(): () => void {
+    this.isPaused = true;
+    this.isReady = false;
+    return () => {
+      this.isPaused = false;
+      this.reopen();
+    };
+  }
+
   /**
    * Detaches a replica that has left the in-sync set: no write waits for it any more. Reads in flight still complete.
    */
@@ -582,7 +600,7 @@ export class Replica {
   }
 
   private reopen(): void {
-    if (this.isReopening || this.timer !== null || this.ended) return;
+    if (this.isReopening || this.timer !== null || this.ended || this.isPaused) return;
     const { clock, timings } = this.options;
     const faultMs = clock.now() - (this.faultSinceMs ?? clock.now());
     if (faultMs >= timings.componentTimeoutMs && !this.isRetryingForever) {
@@ -593,7 +611,7 @@ export class Replica {
     const sentAtMs = clock.now();
     this.openAndFence((error, mayHaveLost, { active, isUnsettled }) => {
       this.isReopening = false;
-      if (this.isOut()) {
+      if (this.isOut() || this.isPaused) {
         this.isReady = false;
         return;
       }

@@ -140,7 +140,8 @@ export class HostViews {
 
   #device(device: DeviceReport, report: StoreReport): DeviceView {
     const { components, votes } = this.#usage.of(device.id);
-    const retired = device.problem === null ? this.#usage.retiredOn(device.id) : 0;
+    const kept = this.#usage.retiredOn(device.id) + this.#usage.partialsOn(device.id);
+    const awaited = device.problem === null ? kept : 0;
     const isDrained = device.id !== null && this.#isDrained(device.id);
     return {
       store: device.id,
@@ -156,7 +157,7 @@ export class HostViews {
       latencyMs: device.latencyMs ?? null,
       probeMs: device.probeMs ?? null,
       slow: device.slow !== undefined,
-      drain: !isDrained ? null : components + retired > 0 ? 'draining' : 'drained',
+      drain: !isDrained ? null : components + awaited > 0 ? 'draining' : 'drained',
       encryption: device.encryption ?? 'unknown',
       excluded: device.id !== null && this.#exclusions.now.stores.has(device.id),
       components,

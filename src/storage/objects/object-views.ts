@@ -167,16 +167,19 @@ export class ObjectViews {
       device: this.#deviceName(one),
       reachable: this.#options.isReachable(one.host, one.store),
     }));
-    const partials = record.partials?.map((one) => ({
-      component: one.id,
-      host: one.host,
-      stripe: one.stripe,
-      device: this.#deviceName(one),
-      baseHost: (namedComponents(record).find(({ id }) => id === one.base) ?? one).host,
-      state:
-        this.#outageOf(one.host, one.store) ??
-        (one.isComplete ? ('active' as const) : ('incomplete' as const)),
-    }));
+    const partials = record.partials?.map((one) => {
+      const base = namedComponents(record).find(({ id }) => id === one.base) ?? one;
+      const isBaseLost = this.#outageOf(base.host, base.store) === 'degraded';
+      const state = one.isComplete ? ('active' as const) : ('incomplete' as const);
+      return {
+        component: one.id,
+        host: one.host,
+        stripe: one.stripe,
+        device: this.#deviceName(one),
+        baseHost: base.host,
+        state: isBaseLost ? ('degraded' as const) : (this.#outageOf(one.host, one.store) ?? state),
+      };
+    });
     const targetState = ({ host, store }: Component) => this.#outageOf(host, store) ?? 'resyncing';
     return {
       components: this.#components(record.blueprint, (one) => this.#stateOf(record, one)),

@@ -28,6 +28,7 @@ import { BadBlocks } from './bad-blocks.ts';
 import { firstReachableVoter, IdleVms, type IdleVmsOptions } from './idle-vms.ts';
 import {
   disksOf,
+  hasNeedlessPartial,
   hasWork,
   isDegraded,
   OfflineSession,
@@ -134,6 +135,7 @@ export class OfflineRepair {
       this.hasBadBlocks(disk) ||
       audits.isDue(disk) ||
       isDegraded(disk) ||
+      hasNeedlessPartial(disk) ||
       refits.isOutgrown(disk) ||
       relocations.hasLeavingReplica(disk);
     this.idleVms.update(vm, record);

@@ -4,7 +4,12 @@
 import { asHoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  type NamespaceRecord,
+} from '../../model/record.ts';
 import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
@@ -135,7 +140,11 @@ export class OfflineSession {
       if (
         isIdle &&
         !disks.some(
-          (disk) => isDegraded(disk) || relocations.plan(disk) !== null || refits.isDue(disk),
+          (disk) =>
+            isDegraded(disk) ||
+            hasNeedlessPartial(disk) ||
+            relocations.plan(disk) !== null ||
+            refits.isDue(disk),
         ) &&
         !open.some((disk) => disk.isDirty)
       )
@@ -166,6 +175,11 @@ export function isDegraded(disk: DiskRecord): boolean {
   );
 }
 
+/** Whether a partial replica is left although all whole ones are in sync. Only a writer removes it. */
+export function hasNeedlessPartial(disk: DiskRecord): boolean {
+  return disk.partials !== undefined && !isDegraded(disk);
+}
+
 /** Whether opening the disk now could improve it. */
 export function hasWork(
   options: Pick<
@@ -177,6 +191,8 @@ export function hasWork(
   const { absence, audits, isStoreReachable, relocations } = options;
   if (audits.isDue(disk) || !hasPolicyLayout(disk) || relocations.plan(disk) !== null) return true;
   if (options.refits.isDue(disk)) return true;
+  const isHere = ({ host, store }: Component): boolean => isStoreReachable(host, store);
+  if (hasNeedlessPartial(disk) && components(disk.blueprint).every(isHere)) return true;
   // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.
   return components(disk.blueprint).some(
     ({ id, host, store }) =>

@@ -108,7 +108,7 @@ export function addRepair(parts: WithVmObjects) {
     repair,
     relocation,
     offlineRepair,
-    partialRepair: wirePartials(parts),
+    partialRepair: wirePartials(parts, view),
     tombstones,
   };
 }
@@ -143,7 +143,10 @@ function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>
   });
 }
 
-function wirePartials(parts: WithVmObjects): PartialRepair {
+function wirePartials(
+  parts: WithVmObjects,
+  { absence }: ReturnType<typeof clusterView>,
+): PartialRepair {
   const { settings, level } = parts.options;
   return new PartialRepair({
     ...parts,
@@ -153,6 +156,7 @@ function wirePartials(parts: WithVmObjects): PartialRepair {
     isOn: () =>
       hasFeature(level?.() ?? supportedLevel, 'partialReplicas') && hasPartialReplicas(settings),
     isStopping: (host) => isAboutToStop(parts, host),
+    isDead: ({ host, store }) => parts.heartbeats.isReachable(host) && absence.isGone(host, store),
   });
 }
 
@@ -165,10 +169,10 @@ function wireDrains(
   directory.onChange((_record, previous) => {
     if (previous?.kind !== 'disk') return;
     const isWorking = ({ store }: { store: StoreId }): boolean => parts.isReachable(self, store);
-    const retired = awaitingRelease(previous).filter(isWorking);
-    if (retired.length === 0 && !view.relocations.hasDrainedReplica(previous)) return;
-    for (const store of new Set([...allComponents(previous), ...retired].map((one) => one.store))) {
-      if (isWorking({ store }) && usage.retiredOn(store) > 0) continue;
+    const kept = [...awaitingRelease(previous), ...(previous.partials ?? [])].filter(isWorking);
+    if (kept.length === 0 && !view.relocations.hasDrainedReplica(previous)) return;
+    for (const store of new Set([...allComponents(previous), ...kept].map((one) => one.store))) {
+      if (isWorking({ store }) && usage.retiredOn(store) + usage.partialsOn(store) > 0) continue;
       const name = devices.named(store)?.name;
       const isAsked = parts.options.settings?.get('deviceDrain', store) != null;
       const isDone = isAsked && usage.of(store).components === 0;

@@ -5,7 +5,7 @@ import type { Component } from '../../../model/record.ts';
 import { isDamage } from '../../block/messages.ts';
 import type { Marks } from '../../mirror/marks.ts';
 import { openOne } from '../../mirror/open-replicas.ts';
-import { mergeInto } from '../../mirror/partial/merge-copy.ts';
+import { mergeInto, readAll } from '../../mirror/partial/merge-copy.ts';
 import type { Replica } from '../../mirror/replica.ts';
 import { mayBeInSet } from '../../mirror/replica-states.ts';
 import type { LayoutBuilder } from '../build-layout.ts';
@@ -36,39 +36,57 @@ export class Merge {
   }
 
   /** For a disk that is being opened, and has to be opened anew afterwards. `isGuestAhead`: a running guest has seen writes
-   * that the partial replica may have lost. It is given up only once the base fits, and waits for its replicas until then. */
+   * that the partial replica may have lost. It is given up only once a merge is possible, and waits for its replicas until then. */
   async beforeOpening(isGuestAhead: boolean): Promise<'merged' | 'lost'> {
-    try {
-      await this.#openBase();
-      if (isGuestAhead) return 'lost';
+    await this.#withBase(async () => {
+      if (isGuestAhead) return;
+      await this.#partial.allowWritesTo(this.#base);
       await this.#copyAndCommit();
-      return 'merged';
-    } finally {
-      this.#base.end();
-    }
+    });
+    return isGuestAhead ? 'lost' : 'merged';
   }
 
-  /** For a disk whose requests wait. Those that the partial replica has got complete with the merge. */
-  async whileOpen(): Promise<void> {
-    const { inSync } = this.#context;
+  /** For a disk whose requests wait. The writes in flight complete with the merge. */
+  whileOpen(): Promise<void> {
     const { mirror, base: absent } = this.#partial;
+    return this.#ofOpenDisk(async (mayHaveLost) => {
+      // The paused link finds out whether it has.
+      if (mayHaveLost) throw this.#context.state.conflict('its partial replica may lack writes');
+      await this.#withBase(async (marks) => {
+        await this.#partial.allowWritesTo(this.#base);
+        const resume = this.#freeze();
+        try {
+          await this.#copyAndCommit();
+          this.#takeOver(marks, absent);
+        } finally {
+          this.#thaw();
+          resume();
+          mirror.retryReads();
+        }
+      });
+    });
+  }
+
+  /** For an open disk whose partial replica has lost unflushed writes. Gives the guest up, if the next opening can merge. */
+  giveGuestUp(): Promise<void> {
+    return this.#ofOpenDisk(() =>
+      this.#withBase(async () => {
+        this.#assertLost();
+        this.#context.inSync.writesLost();
+      }),
+    );
+  }
+
+  /** Keeps the disk's own requests away from the partial replica and the base. */
+  async #ofOpenDisk(work: (mayHaveLost: boolean) => Promise<void>): Promise<void> {
+    const absent = this.#partial.base;
     if (absent !== undefined) {
-      inSync.cancelResync(absent);
+      this.#context.inSync.cancelResync(absent);
       absent.isLeaving = true;
     }
     try {
-      const marks = await this.#openBase();
-      const resume = this.#freeze();
-      try {
-        await this.#copyAndCommit();
-        this.#takeOver(marks, absent);
-      } finally {
-        this.#thaw();
-        resume();
-        mirror.retryReads();
-      }
+      await this.#partial.whilePaused(work);
     } finally {
-      this.#base.end();
       if (absent !== undefined) {
         absent.isLeaving = false;
         absent.isStamped ||= this.#base.isStamped;
@@ -76,27 +94,40 @@ export class Merge {
     }
   }
 
-  async #openBase(): Promise<Marks> {
-    const { options } = this.#context.state;
+  /** Runs `work` once the base fits and all of the partial replica has been read. So a refusal leaves the base as it was. */
+  async #withBase(work: (marks: Marks) => Promise<void>): Promise<void> {
     const partial = this.#partial;
-    const { error, marks } = await openOne(this.#base, options);
     const base = `the replica on ${this.#component.host}`;
-    if (error !== null) throw isDamage(error) ? await partial.refuse(`${base} is damaged`) : error;
-    if (!(await partial.fits(this.#base, marks)))
-      throw await partial.refuse(`${base} is not as its partial replica expects it`);
-    await partial.allowWritesTo(this.#base);
-    return marks;
+    try {
+      const { error, marks } = await openOne(this.#base, this.#context.state.options);
+      if (error !== null)
+        throw isDamage(error) ? await partial.refuse(`${base} is damaged`) : error;
+      if (!(await partial.fits(this.#base, marks)))
+        throw await partial.refuse(`${base} is not as its partial replica expects it`);
+      await partial.during(readAll(partial.reader), this.#base);
+      await work(marks);
+    } catch (error) {
+      throw partial.isSettled && partial.reader.hasLostBlock
+        ? await partial.refuseAsDamaged()
+        : error;
+    } finally {
+      this.#base.end();
+    }
+  }
+
+  /** Returns the in-sync set. */
+  #assertLost(): Replica[] {
+    const inSet = this.#partial.mirror.replicas.filter((one) => mayBeInSet(one.state));
+    const isLost = (one: Replica): boolean =>
+      this.#lost.includes(one) && one.state === 'inSync' && !one.isReady;
+    if (!inSet.every(isLost)) throw this.#context.state.conflict('an in-sync replica is back');
+    return inSet;
   }
 
   /** From here on nothing is sent to the in-sync replicas, and no further write begins. */
   #freeze(): () => void {
-    const { state } = this.#context;
     const { mirror } = this.#partial;
-    const inSet = mirror.replicas.filter((one) => mayBeInSet(one.state));
-    const isLost = (one: Replica): boolean =>
-      this.#lost.includes(one) && one.state === 'inSync' && !one.isReady;
-    if (!inSet.every(isLost)) throw state.conflict('an in-sync replica is back');
-    for (const replica of inSet) {
+    for (const replica of this.#assertLost()) {
       replica.isLeaving = true;
       replica.fail();
     }
@@ -113,7 +144,7 @@ export class Merge {
     const { state, changes } = this.#context;
     const { name, onEvent, probe, object } = state.options;
     const partial = this.#partial;
-    const { copy, entry, mirror } = partial;
+    const { copy, reader, entry, mirror } = partial;
     const base = this.#base;
     const lost = this.#lost.map(({ component }) => component.id);
     const from = `its partial replica on ${entry.host}`;
@@ -122,10 +153,10 @@ export class Merge {
       'resync',
       `No in-sync replica of ${name} responds. Completing the one on ${host} from ${from}`,
     );
-    await partial.during(copy.landed(), base);
     mirror.versions.advance();
     probe.reached({ at: 'partial.merging', object, component });
-    await partial.during(mergeInto(base, copy, state.layout.blueprint.thick !== true), base);
+    const unmap = state.layout.blueprint.thick !== true;
+    await partial.during(mergeInto(base, reader, unmap, copy.unlanded()), base);
     if (base.lacksVersion) throw state.conflict(`the device of its replica on ${host} is full`);
     const record = await changes.commit((current) => merged(current, state.fence, entry, lost));
     const { inSync } = record;

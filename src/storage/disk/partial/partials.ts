@@ -68,7 +68,7 @@ export class Partials {
   async mergeBeforeOpening(stripe: number): Promise<'merged' | 'lost' | 'impossible'> {
     const found = this.#of(stripe);
     if (found?.isSettled === true && isDamage(this.#opened.get(found)?.error))
-      await found.refuse(`its partial replica on ${found.entry.host} is damaged`);
+      await found.refuseAsDamaged();
     const one = this.#usable(stripe);
     const base = one && this.#absentBase(one);
     if (one === undefined || base === undefined) return 'impossible';
@@ -79,7 +79,6 @@ export class Partials {
     } catch (error) {
       if (isError(error, 'fenced')) throw error;
       this.#logFailure(error);
-      await one.refuseIfDamaged();
       return 'impossible';
     }
   }
@@ -111,6 +110,7 @@ export class Partials {
       void new BackFill(mirror.stripe, copy, budget).catchUp(active);
     }
     this.#opened.clear();
+    this.#noteWholeOnes();
     this.#schedulePoll();
   }
 
@@ -135,10 +135,9 @@ export class Partials {
     const isSteady = inSet.every((one) => one.state === 'inSync' && one.isReady);
     if (!isSteady || !mirror.stripe.closed.isEmpty || this.#of(stripe) !== undefined) return null;
     const isWhole = (one: Replica): boolean =>
-      one.state === 'inSync' ||
-      (!state.resyncs.has(one.component.id) && state.filledAtMs.get(one) !== null);
+      one.state === 'inSync' || (!state.resyncs.has(one.component.id) && state.wereWhole.has(one));
     const [best] = mirror.replicas
-      .filter((one) => candidates.includes(one.component.id) && isWhole(one) && isSound(one))
+      .filter((one) => candidates.includes(one.component.id) && isWhole(one) && one.isSound)
       .sort((a, b) => (state.leftWhole.get(b) ?? -1) - (state.leftWhole.get(a) ?? -1));
     return best?.component.id ?? null;
   }
@@ -197,6 +196,15 @@ export class Partials {
       one.isBusy = false;
     }
     await this.remove(one.entry.id, 'its base is back, and has changed');
+  }
+
+  /** Of the replicas that were absent before this writer, those of a rebuild or a move may never have been filled. */
+  #noteWholeOnes(): void {
+    const { mirrors, additions, wereWhole } = this.#context.state;
+    for (const [stripe, { replicas }] of mirrors.entries()) {
+      if (this.#record?.retired?.some((one) => one.isTracked && one.stripe === stripe)) continue;
+      for (const one of replicas) if (!additions.has(one)) wereWhole.add(one);
+    }
   }
 
   #of(stripe: number): StripePartial | undefined {
@@ -316,6 +324,7 @@ export class Partials {
   #poll(): void {
     const { state, changes } = this.#context;
     for (const one of this.#all) {
+      if (one.isRefused && !one.isBusy) void this.#evict(one, 'it cannot be merged');
       const work = one.isBusy || !one.isSettled ? null : this.#workOf(one);
       if (work === null) continue;
       one.isBusy = true;
@@ -327,19 +336,23 @@ export class Partials {
   }
 
   #workOf(one: StripePartial): Promise<void> | null {
-    const { state, inSync } = this.#context;
+    const { state } = this.#context;
     const { base, mirror, copy, entry } = one;
     const inSet = mirror.replicas.filter((replica) => mayBeInSet(replica.state));
     const isLost = (replica: Replica) => replica.state === 'inSync' && replica.isUnresponsive;
     const polls = inSet.every(isLost) ? (this.#unservedPolls.get(one) ?? 0) + 1 : 0;
     this.#unservedPolls.set(one, polls);
-    if (base !== undefined && !isSound(base)) return this.#evict(one, 'its base is damaged');
+    if (base?.isSound === false) return this.#evict(one, 'its base is damaged');
     const absent = base?.isLeaving === true ? undefined : this.#absentBase(one);
     if (absent === undefined) return null;
     if (polls >= pollsBefore.merge && state.options.peer.isConnected(absent.host)) {
-      if (copy.replica.isReady) return this.#mergeWhileOpen(one, absent);
-      // It still has all flushed writes, so the next opening can merge it.
-      if (copy.replica.lostSinceMs !== null && polls >= pollsBefore.restart) inSync.writesLost();
+      if (copy.replica.lostSinceMs === null) {
+        if (copy.replica.isReady || one.isRefusing) return this.#mergeWhileOpen(one, absent);
+      } else if (polls >= pollsBefore.restart) {
+        this.#unservedPolls.set(one, pollsBefore.restart - pollsBefore.merge);
+        // It still has all flushed writes, so the next opening can merge it.
+        return new Merge(this.#context, one, absent).giveGuestUp();
+      }
     }
     const isAway = (base?.state ?? 'absent') === 'absent';
     return isAway && entry.isBaseWritten === true ? one.noteBaseLeft() : null;
@@ -349,20 +362,11 @@ export class Partials {
     const attempts = this.#merges.get(one) ?? 0;
     this.#merges.set(one, attempts + 1);
     this.#unservedPolls.set(one, pollsBefore.merge - Math.min(pollsBefore.retry, 2 ** attempts));
-    try {
-      await new Merge(this.#context, one, base).whileOpen();
-    } catch (error) {
-      await one.refuseIfDamaged();
-      throw error;
-    }
+    await new Merge(this.#context, one, base).whileOpen();
   }
 
   #logFailure(error: unknown): void {
     const { log, name, object } = this.#context.state.options;
     log.debug(`the partial replica of ${name}: ${asHoldfastError(error).message}`, { object });
   }
-}
-
-function isSound({ isSuspect, hasGoneBack }: Replica): boolean {
-  return !isSuspect && !hasGoneBack;
 }

@@ -4,11 +4,14 @@
 import type { HoldfastError } from '../../../model/errors.ts';
 import type { Component, PartialReplica } from '../../../model/record.ts';
 import { pause } from '../../../ports/clock.ts';
+import { isDamage } from '../../block/messages.ts';
 import type { Marks } from '../../mirror/marks.ts';
 import type { Mirror } from '../../mirror/mirror.ts';
+import { openOne } from '../../mirror/open-replicas.ts';
 import { PartialCopy } from '../../mirror/partial/partial-copy.ts';
 import { hasProof } from '../../mirror/partial/proof.ts';
 import { Replica } from '../../mirror/replica.ts';
+import { isRefusal } from '../../mirror/replica-errors.ts';
 import type { DiskState } from '../disk-state.ts';
 import type { RecordChanges } from '../record-changes.ts';
 import { withPartialAs } from './partial-steps.ts';
@@ -25,6 +28,8 @@ export interface PartialContext {
 export class StripePartial {
   readonly mirror: Mirror;
   readonly copy: PartialCopy;
+  /** The link through which it is read: `copy`, except within `whilePaused`. */
+  reader: PartialCopy;
   /** As this writer has last committed it. */
   entry: PartialReplica;
   /** The record is known to say `isBaseWritten`, and no change that removes it is under way. */
@@ -35,6 +40,10 @@ export class StripePartial {
   isSettled: boolean;
   /** The record may call it complete, or has done so. */
   isReliedOn: boolean;
+  /** The record has stopped calling it complete, because no merge can succeed. */
+  isRefused = false;
+  /** Its last fault was a write that its device refused, so it may still be readable. */
+  isRefusing = false;
   readonly #context: PartialContext;
 
   constructor(context: PartialContext, entry: PartialReplica, onFault: (why: string) => void) {
@@ -45,17 +54,45 @@ export class StripePartial {
     this.isSettled = entry.isComplete === true;
     this.isReliedOn = this.isSettled;
     this.mirror = state.mirror(entry.stripe);
-    const isBehind = () => !this.copy.behind.isEmpty;
-    const replica = this.beside(entry, { isThick: false, isBehind }, (error) => {
+    const onLinkFault = (error: HoldfastError | null): void => {
+      this.isRefusing = error !== null && isRefusal(error);
       onFault(error?.message ?? 'it does not respond, or has lost writes');
-    });
-    replica.isCatchingUp = !this.isSettled;
-    this.copy = new PartialCopy(replica, {
-      clock: state.options.clock,
+    };
+    this.copy = this.#link(onLinkFault, () => onFault('it has a bad block'));
+    this.copy.replica.isCatchingUp = !this.isSettled;
+    this.reader = this.copy;
+  }
+
+  #link(onFault: (error: HoldfastError | null) => void, onDamage = () => {}): PartialCopy {
+    const isBehind = () => !this.copy.behind.isEmpty;
+    return new PartialCopy(this.beside(this.entry, { isThick: false, isBehind }, onFault), {
+      clock: this.#context.state.options.clock,
       dataBytes: this.mirror.stripe.sizeBytes(),
-      salt: entry.salt,
-      onDamage: () => onFault('it has a bad block'),
+      salt: this.entry.salt,
+      onDamage,
     });
+  }
+
+  /** Holds the requests of `copy` back, and opens `reader` anew. So `work` can read a partial replica that refuses writes or
+   * has lost some, and no write lands meanwhile. */
+  async whilePaused(work: (mayHaveLost: boolean) => Promise<void>): Promise<void> {
+    const { replica } = this.copy;
+    const resume = replica.pause();
+    const reader: PartialCopy = this.#link(() => reader.end());
+    try {
+      const { options } = this.#context.state;
+      const { error, marks, mayHaveLost } = await openOne(reader.replica, options);
+      if (error !== null && !isDamage(error)) throw error;
+      if (error !== null || reader.replica.openedVersion < replica.durableVersion)
+        throw await this.refuseAsDamaged();
+      reader.opened(marks);
+      this.reader = reader;
+      await work(mayHaveLost);
+    } finally {
+      reader.end();
+      this.reader = this.copy;
+      resume();
+    }
   }
 
   /** Undefined: the base is retired. */
@@ -105,7 +142,7 @@ export class StripePartial {
     const { baseVersion = 0, proof } = this.entry;
     if (base.openedVersion < baseVersion) return false;
     return (
-      proof === undefined || (await this.during(hasProof(base, marks, this.copy, proof), base))
+      proof === undefined || (await this.during(hasProof(base, marks, this.reader, proof), base))
     );
   }
 
@@ -115,20 +152,22 @@ export class StripePartial {
     const { isComplete: _, ...entry } = this.entry;
     await this.commit(entry);
     this.isSettled = false;
+    this.isRefused = true;
     const { name, onEvent } = state.options;
     onEvent('partialRefused', `${name} cannot continue without an in-sync replica, because ${why}`);
     return state.conflict(why);
   }
 
-  /** Call this after a merge has failed. */
-  async refuseIfDamaged(): Promise<void> {
-    if (this.isSettled && this.copy.hasLostBitmap)
-      await this.refuse(`its partial replica on ${this.entry.host} is damaged`);
+  refuseAsDamaged(): Promise<HoldfastError> {
+    return this.refuse(`its partial replica on ${this.entry.host} is damaged`);
   }
 
   /** Call this before a base that `fits` gets its first write, which voids the proof. */
   async allowWritesTo(base: Replica): Promise<void> {
     if (this.mayWriteBase) return;
+    // What was checked may be only in its host's cache. A probe fails if that host has restarted since.
+    if (!(await new Promise<boolean>((done) => base.probe(done))))
+      throw this.#context.state.conflict('the base of its partial replica does not respond');
     const { proof: _, ...entry } = this.entry;
     await this.commit({ ...entry, baseVersion: base.openedVersion, isBaseWritten: true });
     this.mayWriteBase = true;
@@ -146,10 +185,16 @@ export class StripePartial {
   /** The requests of `work` wait for ever for a replica that fails. So this rejects as soon as one does. */
   async during<Result>(work: Promise<Result>, base: Replica): Promise<Result> {
     const { state } = this.#context;
-    const { copy } = this;
+    const { copy, reader } = this;
     let isOver = false;
     const watch = async (): Promise<Result> => {
-      while (!isOver && base.isReady && copy.replica.isReady && !copy.hasLostBitmap)
+      while (
+        !isOver &&
+        base.isReady &&
+        reader.replica.isReady &&
+        !reader.hasLostBlock &&
+        !copy.isEnded
+      )
         await pause(state.options.clock, watchMs);
       throw state.conflict('its partial replica or the base of that does not respond');
     };

@@ -1,6 +1,8 @@
 // Copies from an in-sync replica to a partial one, while requests continue: what the base had missed before the partial
 // replica was made, and what an earlier writer may have left different.
 
+import { HoldfastError } from '../../../model/errors.ts';
+import { limits } from '../../../model/limits.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import { ProgressMeter } from '../../api/progress.ts';
 import type { EmptyQuery } from '../../block/hole-skipper.ts';
@@ -37,7 +39,8 @@ export class BackFill {
   }
 
   /** Call this in the step in which the partial replica begins to get writes. When it resolves, the partial replica has
-   * all marked pieces durably, and takes part in every flush. `source`: the replica for a proof, if one is needed. */
+   * all marked pieces durably, and takes part in every flush. `source`: the replica for a proof, if one is needed.
+   * Rejects if a block cannot be read, because no merge could succeed without it. */
   async fill(emptyBytes: EmptyQuery, source: Replica | null): Promise<number | undefined> {
     const partial = this.#partial;
     const { dirty } = this.#stripe;
@@ -54,6 +57,8 @@ export class BackFill {
         void partial.zeroed.add([{ offset, length: bytes }]).then(() => done(bytes));
       }),
     );
+    if (!partial.skipped.isEmpty)
+      throw new HoldfastError('bad-block', 'the in-sync replica has an unreadable block');
     partial.replica.isCatchingUp = false;
     await new Promise<void>((done) => partial.flush(done));
     return missed.proof;
@@ -113,7 +118,7 @@ export class BackFill {
     return new Promise((done) => passes.run(done));
   }
 
-  /** Calls back with the blocks that could not be read. They are bad on the partial replica. */
+  /** Calls back with the blocks that could not be read. The partial replica keeps what it has there. */
   #copy(ranges: readonly Range[], done: (unread: readonly Range[]) => void): void {
     const stripe = this.#stripe;
     const sources = { also: [], first: null, flags: this.#budget.flagsOf(this.#job) };
@@ -122,6 +127,7 @@ export class BackFill {
       stripe.lock(range, (release) =>
         stripe.read(range, sources, (bytes, bad) => {
           unread.push(...bad);
+          for (const block of bad) this.#skip(block);
           this.#write(range.offset, bytes, bad, () => {
             releaseBuffer(bytes);
             release();
@@ -129,7 +135,24 @@ export class BackFill {
           });
         }),
       );
-    toAll(ranges, copy, () => done(unread));
+    toAll(ranges, copy, () => {
+      const { skipped } = this.#partial;
+      const isUnread = ({ offset }: Range) => unread.some((block) => block.offset === offset);
+      const copied = ranges.flatMap((range) => skipped.within(range)).filter((it) => !isUnread(it));
+      if (copied.length === 0) return done(unread);
+      this.#partial.flush(() => {
+        for (const { offset } of copied) skipped.delete(offset);
+        done(unread);
+      });
+    });
+  }
+
+  #skip({ offset, length }: Range): void {
+    const { skipped, isEnded } = this.#partial;
+    if (isEnded || skipped.has(offset)) return;
+    const region = Math.floor(offset / limits.regionBytes);
+    const retry = (done: () => void) => this.#copy([{ offset, length }], done);
+    skipped.add({ offset, length, retry, finished: this.#stripe.dirty.write(region, region) });
   }
 
   #write(offset: number, bytes: Uint8Array, bad: readonly Range[], done: () => void): void {
@@ -148,7 +171,6 @@ export class BackFill {
     let from = offset;
     for (const block of bad) {
       copyUpTo(from, block.offset);
-      requests.push((landed) => partial.writeBad(block.offset, block.length, landed));
       from = block.offset + block.length;
     }
     copyUpTo(from, offset + bytes.length);

@@ -14,9 +14,10 @@ import { isBlockError } from '../replica-errors.ts';
 import { toAll } from '../to-all.ts';
 import { type BitmapStore, PieceBitmap, pieceBitmapBytes } from './piece-bitmap.ts';
 import { encodeSectors, markerOf, sectorBytes } from './sectors.ts';
+import { SkippedBlocks } from './skipped-blocks.ts';
 
 const retryMs = 100;
-/** A bitmap counts as lost when so many attempts to read it have found a bad block. */
+/** A block counts as lost when so many attempts to read it have failed. */
 const maxBadReads = 3;
 
 /** What a change of the stripe is submitted to. */
@@ -25,6 +26,9 @@ export type WriteTarget = Pick<Replica, 'write' | 'zero' | 'writeBad'>;
 /** The present content of the blocks in which a change begins or ends within a sector, by offset. Null: it is bad. */
 export type Edges = ReadonlyMap<number, Uint8Array | null>;
 
+/** Submits a change once more, to a whole replica. */
+export type Replay = (target: WriteTarget, unmap: boolean, done: () => void) => void;
+
 const noEdges: Edges = new Map();
 
 interface PartialCopyOptions {
@@ -32,7 +36,7 @@ interface PartialCopyOptions {
   /** The size of the stripe. */
   readonly dataBytes: number;
   readonly salt: string;
-  /** A block of a bitmap is bad. */
+  /** One of its blocks is bad. */
   readonly onDamage: () => void;
 }
 
@@ -57,11 +61,12 @@ export class PartialCopy implements WriteTarget {
   readonly written = new RegionSet();
   /** The regions in which an earlier writer may have left it different from the in-sync replicas. Reads wait for them. */
   readonly behind = new ClosedRegions();
+  readonly skipped = new SkippedBlocks();
   isEnded = false;
-  /** A bitmap cannot be read, so the requests that need it never end. */
-  hasLostBitmap = false;
+  /** A block cannot be read, so the requests that need it never end. */
+  hasLostBlock = false;
   readonly #options: PartialCopyOptions;
-  readonly #outstanding = new Set<() => void>();
+  readonly #outstanding = new Map<() => void, Replay | null>();
   /** Counts the beginnings and ends of the bitmaps' writes. The others are its values at the last flush and the last `markEqual`. */
   readonly #bitmapWrites = { inFlight: 0, count: 0, flushed: 0, settled: 0 };
 
@@ -72,7 +77,7 @@ export class PartialCopy implements WriteTarget {
     this.marker = markerOf(options.salt);
     this.dataBytes = dataBytes;
     const store: BitmapStore = {
-      read: (offset, length) => this.#readBitmap({ offset, length }),
+      read: (offset, length) => this.read({ offset, length }),
       write: (offset, bytes) => this.#writeBitmap(offset, bytes),
       emptyBytes: (offset, length) =>
         new Promise((done) => replica.emptyBytes(offset, length, done)),
@@ -101,7 +106,10 @@ export class PartialCopy implements WriteTarget {
   write(offset: number, bytes: Uint8Array, fua: boolean, done: () => void): void {
     if (this.isEnded) return done();
     this.#noteWritten(offset, bytes.length);
-    this.replica.write(offset, encodeSectors(bytes, this.marker), fua, this.#tracked(done));
+    // A late answer of the partial replica may end the request, whose buffer is then reused.
+    const replay: Replay = (target, _unmap, landed) =>
+      target.write(offset, new Uint8Array(bytes), false, landed);
+    this.replica.write(offset, encodeSectors(bytes, this.marker), fua, this.#tracked(done, replay));
   }
 
   zero(offset: number, length: number, { fua }: ZeroOptions, done: () => void): void {
@@ -111,7 +119,12 @@ export class PartialCopy implements WriteTarget {
   writeBad(offset: number, length: number, done: () => void): void {
     if (this.isEnded) return done();
     this.#noteWritten(offset, length);
-    this.replica.writeBad(offset, length, this.#tracked(done));
+    const replay: Replay = (target, _unmap, landed) => target.writeBad(offset, length, landed);
+    const marked = (): void => {
+      this.#options.onDamage();
+      done();
+    };
+    this.replica.writeBad(offset, length, this.#tracked(marked, replay));
   }
 
   flush(done: () => void): void {
@@ -137,15 +150,24 @@ export class PartialCopy implements WriteTarget {
 
   /** Resolves when all that has been submitted so far has landed. */
   async landed(): Promise<void> {
-    const earlier = [...this.#outstanding];
+    const earlier = [...this.#outstanding.keys()];
     while (earlier.some((one) => this.#outstanding.has(one)))
       await pause(this.#options.clock, retryMs / 10);
+  }
+
+  /** The changes that have not landed. One that lands before its turn replays nothing. */
+  unlanded(): Replay[] {
+    return [...this.#outstanding].map(([landed, replay]) => (target, unmap, done) => {
+      if (replay !== null && this.#outstanding.has(landed)) replay(target, unmap, done);
+      else done();
+    });
   }
 
   /** The record no longer calls it complete, so nothing waits for it. */
   release(): void {
     this.end();
-    for (const landed of [...this.#outstanding]) landed();
+    this.skipped.clear();
+    for (const landed of [...this.#outstanding.keys()]) landed();
     this.behind.openAll(this.behind.regions.copy());
   }
 
@@ -204,14 +226,16 @@ export class PartialCopy implements WriteTarget {
       if (from > offset) requests.push(zeros(offset, from - offset));
       if (to < end) requests.push(zeros(to, end - to));
     }
-    toAll(requests, (request, landed) => request(landed), this.#tracked(done));
+    const replay: Replay = (target, unmap, landed) =>
+      from === to ? landed() : target.zero(from, to - from, { unmap, fua: false }, landed);
+    toAll(requests, (request, landed) => request(landed), this.#tracked(done, replay));
   }
 
-  #tracked(done: () => void): () => void {
+  #tracked(done: () => void, replay: Replay | null = null): () => void {
     const landed = (): void => {
       if (this.#outstanding.delete(landed)) done();
     };
-    this.#outstanding.add(landed);
+    this.#outstanding.set(landed, replay);
     return landed;
   }
 
@@ -230,14 +254,15 @@ export class PartialCopy implements WriteTarget {
     return regions;
   }
 
-  /** Like any request, it waits for the replica, and never ends if that is given up. */
-  #readBitmap(range: Range): Promise<Uint8Array> {
+  /** Like any request, it waits for the replica, and never ends if that is given up. A block that a crash has torn is
+   * taken as it is: each of its sectors is old or new. */
+  read(range: Range): Promise<Uint8Array> {
     const { clock, onDamage } = this.#options;
     let badReads = 0;
     return new Promise((resolve) => {
       const again = (): void => void (this.isEnded || clock.after(retryMs, attempt));
       const found = (bytes: Uint8Array): void => {
-        if (badReads >= maxBadReads) this.hasLostBitmap = false;
+        if (badReads >= maxBadReads) this.hasLostBlock = false;
         resolve(bytes);
       };
       const attempt = (): void => {
@@ -245,7 +270,7 @@ export class PartialCopy implements WriteTarget {
         readFrom(this.replica, range, 'adopt').then(found, (error) => {
           if (!isBlockError(error)) return again();
           badReads += 1;
-          this.hasLostBitmap ||= badReads >= maxBadReads;
+          this.hasLostBlock ||= badReads >= maxBadReads;
           onDamage();
           again();
         });

@@ -2,7 +2,15 @@
 
 import type { HostId, StoreId } from '../../../model/ids.ts';
 import type { Timings } from '../../../model/limits.ts';
-import type { Component, DiskRecord, PartialReplica } from '../../../model/record.ts';
+import {
+  type Component,
+  type DiskRecord,
+  type NamespaceRecord,
+  namedComponents,
+  type PartialReplica,
+} from '../../../model/record.ts';
+import { dormantObjects } from '../../../model/snapshots/dependence.ts';
+import { diskName, specOf } from '../../../model/vm/vm.ts';
 import { availableBytesOn, devicesAt, type PlacementHost } from '../../placement/offers.ts';
 import { placeAnother } from '../../placement/placement.ts';
 import { isVoter, type Target } from '../targets.ts';
@@ -16,6 +24,8 @@ export interface PartialView {
   readonly isStopping: (host: HostId) => boolean;
   /** For how long the device has been out of reach. Null: it is not. */
   readonly awayMs: (place: Target) => number | null;
+  /** The device does not come back. A silent host may, however long it has been away. */
+  readonly isDead: (place: Target) => boolean;
   readonly placementHosts: () => PlacementHost[];
 }
 
@@ -35,16 +45,23 @@ export function wantedBases(view: PartialView, record: DiskRecord, stripe: numbe
     return inSync.length - stopping.length === 1 ? stopping : [];
   }
   return replicasOf(record, stripe).filter((one) => {
-    const awayMs = inSync.includes(one) ? null : view.awayMs(one);
+    const awayMs = inSync.includes(one) || view.isDead(one) ? null : view.awayMs(one);
     return awayMs !== null && (awayMs >= view.timings.partialDelayMs || view.isStopping(one.host));
   });
 }
 
-/** Why the partial replica should go. Null: it stays. */
+/** Whether a guest or another client has the disk open. Otherwise it gets no new partial replica. */
+export function hasClient(vm: NamespaceRecord | null, { id }: DiskRecord): boolean {
+  if (vm === null || vm.lock.holder === null || vm.lock.use === 'repair') return false;
+  return !dormantObjects(specOf(vm)).includes(diskName(vm, id));
+}
+
+/** Why the partial replica should go. Null: it stays. `isReplaceable`: another one can be made. */
 export function reasonToRemove(
   view: PartialView,
   record: DiskRecord,
   partial: PartialReplica,
+  isReplaceable: boolean,
 ): string | null {
   const inSync = inSyncOf(record, partial.stripe);
   const base = inSync.find(({ id }) => id === partial.base);
@@ -56,10 +73,12 @@ export function reasonToRemove(
       : view.isStopping(base.host) &&
         others.filter(({ host }) => !view.isStopping(host)).length < 2;
   if (!isAwaited) return 'new writes have two whole replicas';
+  if (namedComponents(record).some((one) => one.id === partial.base && view.isDead(one)))
+    return 'its base is on a dead device';
   const awayMs = view.awayMs(partial);
   if (awayMs !== null) return awayMs < view.timings.partialDelayMs ? null : 'it is out of reach';
   const device = deviceOf(view.placementHosts(), partial.store);
-  if (device === undefined) return 'its device is to be emptied';
+  if (device === undefined) return isReplaceable ? 'its device is to be emptied' : null;
   return availableBytesOn(device) > 0 ? null : 'its device is full';
 }
 

@@ -18,7 +18,13 @@ import type { Heartbeats } from '../../lock/heartbeat.ts';
 import { partialBytes } from '../../mirror/partial/partial-copy.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from '../remote-components.ts';
 import type { Target } from '../targets.ts';
-import { type PartialView, partialTarget, reasonToRemove, wantedBases } from './partial-plan.ts';
+import {
+  hasClient,
+  type PartialView,
+  partialTarget,
+  reasonToRemove,
+  wantedBases,
+} from './partial-plan.ts';
 
 const maxRunning = 32;
 /** Between two creations for one stripe. Each copies what the base has missed, so one that keeps failing must slow down. */
@@ -91,7 +97,10 @@ export class PartialRepair {
     return (record.blueprint.mirrors[0]?.stripes ?? []).flatMap((_, stripe) => {
       const partial = record.partials?.find((one) => one.stripe === stripe);
       if (partial !== undefined) {
-        const why = isOn ? reasonToRemove(this.#view, record, partial) : 'they are turned off';
+        const isReplaceable = hasClient(this.#options.directory.namespace(record.vm), record);
+        const why = isOn
+          ? reasonToRemove(this.#view, record, partial, isReplaceable)
+          : 'they are turned off';
         return why === null ? [] : () => disk.removePartial(partial.id, why);
       }
       const bases = isOn ? wantedBases(this.#view, record, stripe) : [];

@@ -18,6 +18,7 @@ import { awaitingRelease } from '../../directory/usage.ts';
 import type { Excluded } from '../../placement/exclusions.ts';
 import { devicesAt } from '../../placement/offers.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
+import { hasClient } from '../partial/partial-plan.ts';
 import { isOvercommitted } from '../replica-space.ts';
 import { objectName } from '../steps.ts';
 import type { RelocationContext } from './context.ts';
@@ -69,7 +70,10 @@ function* leaversOf(
   const unblocked = disks.filter((record) => obstacles.get(record) === null);
   const shares = yield* usedShares(context, disks);
   const shortages = yield* shortagesOf(context, unblocked, shares, isDrained, excluded.hosts);
-  const retired = yield* flatMapOf(records, (record) => retiredOn(context, record, stores));
+  const retired = yield* flatMapOf(
+    records,
+    (record) => partialOn(context, record, stores) ?? retiredOn(context, record, stores),
+  );
   const moving = yield* flatMapOf(disks, (record) => {
     const here = allComponents(record).filter((one) => stores.has(one.store));
     if (here.length === 0) return [];
@@ -89,6 +93,23 @@ function* leaversOf(
     ];
   });
   return [...moving, ...retired];
+}
+
+/** The partial replica of a disk that is in use is made anew elsewhere. Any other has to stay. Null: the disk has none here. */
+function partialOn(
+  { directory, isStoreReachable }: RelocationContext,
+  record: ObjectRecord,
+  stores: ReadonlySet<StoreId>,
+): Leaver[] | null {
+  const isHere = ({ host, store }: Component) => stores.has(store) && isStoreReachable(host, store);
+  if (record.kind !== 'disk' || record.partials?.some(isHere) !== true) return null;
+  if (allComponents(record).some(isHere)) return null;
+  const vm = directory.namespace(record.vm);
+  const problem = hasClient(vm, record)
+    ? null
+    : 'its partial replica is kept until two whole replicas are in sync, or the disk is in use again';
+  const disk = vm === null ? record.id : objectName(record, vm);
+  return [{ object: record.id, disk, sizeBytes: 0, to: null, problem, lacksSpace: false }];
 }
 
 /** A replica that has been copied still counts as moving until its successor is verified. */

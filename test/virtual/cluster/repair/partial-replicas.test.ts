@@ -134,6 +134,59 @@ it('merges the disk of a stopped VM', async () => {
   await writes();
 });
 
+it('merges each layer of a disk with snapshots', async () => {
+  const { cluster, one, two, three, writes, merges, removed } = await setUp();
+  const covered = () =>
+    three.manager.objects({}).filter((it) => it.partials?.[0].state === 'active');
+  await writes();
+  await cluster.wait(one.manager.snapshots.create('web', { name: 'one' }, null));
+  await cluster.run(3000);
+  await writes();
+  two.crash();
+  await cluster.run(25_000);
+  const layers = covered().length;
+  one.crash();
+  await two.boot();
+  await writes(40_000);
+  expect([layers, merges()]).toEqual([2, 2]);
+  await one.boot();
+  await removed();
+});
+
+it('gives up one whose base is on a dead drive', async () => {
+  const devices = [{ name: 'd1', class: 'fast', diskBytes: GiB }] as const;
+  const { cluster, one, two, disk, active, covered } = await setUp({ devices });
+  const { device } = disk().components.find(({ host }) => host === 'host-2');
+  two.crash();
+  await covered();
+  two.virtual.device(device).disk.isFailed = true;
+  await two.boot();
+  await cluster.run(3000);
+  expect(active()).toEqual([]);
+  await cluster.until(() => disk().partials === undefined, 200_000, 1000);
+  expect(one.events.map(({ text }) => text).join()).toContain('its base is on a dead device');
+});
+
+it('keeps that of a stopped VM on a drained device, which cannot be removed', async () => {
+  const devices = [{ name: 'd1', class: 'fast', diskBytes: GiB }] as const;
+  const { cluster, one, two, three, active, covered, removed } = await setUp({ devices });
+  const { deviceDrains } = three.manager;
+  const status = () => cluster.wait(deviceDrains.status('host-3', 'd1'));
+  two.crash();
+  await covered();
+  await cluster.wait(one.manager.stopVm('web', { force: true }));
+  expect(active()).toMatchObject([{ host: 'host-3', device: 'd1' }]);
+  await expect(cluster.wait(deviceDrains.start('host-3', 'd1'))).rejects.toThrow(/partial replica/);
+  await cluster.wait(deviceDrains.start('host-3', 'd1', { force: true }));
+  await cluster.run(5000);
+  expect(await status()).toMatchObject({ state: 'draining', replicas: [{ state: 'blocked' }] });
+  const removal = deviceDrains.remove('host-3', 'd1');
+  await expect(cluster.wait(removal, 30_000)).rejects.toThrow(/has 1 partial replica/);
+  await two.boot();
+  await removed();
+  expect((await status()).state).toBe('drained');
+});
+
 it('restarts the VM after a merge that takes longer than HA waits for a start', async () => {
   const { cluster, one, two, covered, writes, merges } = await setUp({ timings: slowHeartbeats });
   two.crash();

@@ -2,6 +2,7 @@
 // and host 4 writes.
 
 import { describe, expect, it } from 'vitest';
+import { componentId, storeId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { DiskInHand } from '../../../support/disk-in-hand.ts';
 import { addPartial } from '../../../support/partial-replicas.ts';
@@ -105,6 +106,34 @@ class Degraded {
 
   has(event: string): boolean {
     return this.world.trace.some((line) => line.includes(event));
+  }
+
+  /** Flips a bit in the data of the host's component. */
+  rot(host: number, at: number): void {
+    const device = this.world.disk(this.disk.host(host));
+    this.world.isDamaged = true;
+    device.damage([...device.files.keys()].find((file) => file.endsWith('.data')) as string, at);
+  }
+
+  /** Makes an empty component on the host, which is to get all data. */
+  async create(host: number, id: string) {
+    const { world, disk } = this;
+    const { sizeBytes } = world.record;
+    const request = { component: id, object: 'disk', sizeBytes, mustCopyAll: true, format: 2 };
+    const { peer } = world.running.get(disk.host(writer));
+    await peer.ask(disk.host(host), 'component.create', request, 1000);
+    return {
+      id: componentId(id),
+      host: disk.host(host),
+      store: storeId(disk.host(host)),
+      sizeBytes,
+    };
+  }
+
+  baseFor(host: number): Promise<unknown> {
+    const all = this.world.record.blueprint.mirrors.flatMap(({ stripes }) => stripes);
+    const ids = all.filter((one) => one.host === this.disk.host(host)).map(({ id }) => id);
+    return this.disk.wait(this.disk.opened?.baseForPartial(0, ids) as Promise<unknown>);
   }
 
   /** Makes the host's device take so long for writes of data. */
@@ -242,12 +271,63 @@ describe('when the last whole replica dies and the absent one returns', () => {
     },
   );
 
-  it('a block that has rotted in the partial replica is unreadable, not old', async () => {
+  it('a block that has rotted on the last replica is not caught up over the good one', async () => {
     const it = await Degraded.covered();
-    it.world.isDamaged = true;
-    it.world.disk(it.disk.host(spare)).damage(`components/${it.partial?.id}.data`, 5);
-    await it.failOver();
-    expect(await it.read(0, 4 * KiB)).toEqual(['bad-block', 1]);
+    await it.disk.writeAndFlush(3, MiB, block);
+    await it.disk.run(1000);
+    await it.dieWriting(last, 4, MiB + 4 * KiB);
+    it.rot(last, MiB + 5);
+    await it.open();
+    expect(await it.read(MiB, MiB + 4 * KiB)).toEqual(['bad-block', 4]);
+    expect(await it.failOver()).toBe(true);
+    expect(await it.read(MiB, MiB + 4 * KiB)).toEqual([3, 4]);
+  });
+
+  it('a block that the catch-up could not read is as the guest has read it later', async () => {
+    const it = await Degraded.covered();
+    await it.dieWriting(last, 3, MiB);
+    const heal = it.disk.unreadable(it.disk.host(last), [MiB]);
+    await it.open();
+    await it.disk.run(12_000);
+    heal();
+    expect(await it.read(MiB)).toEqual([3]);
+    expect(await it.failOver()).toBe(true);
+    expect(await it.read(MiB)).toEqual([3]);
+  });
+
+  it('a guest goes on with the requests that a full partial replica has refused', async () => {
+    const it = await Degraded.covered();
+    it.world.disk(it.disk.host(spare)).fault = ({ kind, file }) =>
+      kind === 'write' && file.endsWith('.data') ? new DiskError('full', 'injected') : null;
+    it.crash(last);
+    const requests = [it.disk.write(3, MiB), it.zero(2 * MiB, 65 * KiB), it.disk.flush()];
+    await it.start(base);
+    await it.disk.wait(Promise.all(requests));
+    expect(it.disk.hasLostWrites).toBe(false);
+    it.crash(base);
+    await it.start(base);
+    await it.open();
+    const zeroed = [0, 64 * KiB, 65 * KiB].map((at) => 2 * MiB + at);
+    expect(await it.read(0, MiB, ...zeroed)).toEqual([2, 3, 0, 0, 1]);
+  });
+
+  it('a disk that is being restriped is merged, and then gets its new layout', async () => {
+    const it = await Degraded.covered();
+    const { world, disk } = it;
+    world.record = { ...world.record, policy: { failuresToTolerate: 0, stripes: 1 } };
+    const part = await disk.wait(it.create(writer, 'disk.m0.s0.n1'));
+    it.slowWrites(writer, 500);
+    const next = { stripeBytes: MiB, mirrors: [{ stripes: [part] }] };
+    await disk.wait(disk.opened?.restripe(next, async () => {}) as Promise<void>);
+    it.crash(last);
+    const write = disk.write(3, 3 * MiB);
+    await it.start(base);
+    await world.clock.until(() => it.has('partialMerged'));
+    expect(world.record.next).toBeDefined();
+    await disk.wait(write);
+    await world.clock.until(() => world.record.next === undefined);
+    expect(world.record.inSync).toEqual([part.id]);
+    expect(await it.read(0, MiB, 3 * MiB)).toEqual([2, 1, 3]);
   });
 });
 
@@ -301,6 +381,52 @@ describe('a base that has old data where a resync has skipped a hole', () => {
 });
 
 describe('when a merge is impossible', () => {
+  it.each(['open', 'being opened'])(
+    'because of a rotten block, a disk that is %s waits for its last replica',
+    async (how) => {
+      const it = await Degraded.covered();
+      await it.disk.writeAndFlush(3, MiB);
+      await it.disk.run(500);
+      it.rot(spare, 5);
+      it.crash(last);
+      const write = how === 'open' ? it.disk.write(4, 3 * MiB) : it.world.endSession();
+      await it.start(base);
+      if (write === undefined) expect(await it.open()).toBe(false);
+      await it.disk.run(10_000);
+      expect([it.has('partialRefused'), it.has('Completing')]).toEqual([true, false]);
+      await it.start(last);
+      await (write === undefined ? it.open() : it.disk.wait(write));
+      await it.world.clock.until(() => it.world.isWhole());
+      expect(await it.read(0, MiB)).toEqual([2, 3]);
+    },
+  );
+
+  it.each([
+    ['nothing', true],
+    ['a foreign write on the base', false],
+    ['a rotten block', false],
+  ])('because of %s, an open disk gives its guest up: %s', async (obstacle, isGivenUp) => {
+    const it = await Degraded.healthy();
+    await it.dieWriting(obstacle.includes('foreign') ? base : last, 3, 2 * MiB);
+    it.crash(base);
+    await it.open(true);
+    await it.disk.writeAndFlush(2, 0, block);
+    await it.disk.run(500);
+    await it.cover();
+    await it.disk.wait(it.disk.write(4, MiB));
+    it.world.network.cutBothWays(it.disk.host(writer), it.disk.host(last));
+    it.crash(spare);
+    if (obstacle.includes('rotten')) it.rot(spare, 5);
+    const write = it.disk.write(5, 3 * MiB);
+    for (const host of [spare, base]) await it.start(host);
+    await it.disk.run(80_000);
+    expect([it.disk.hasLostWrites, it.has('partialRefused')]).toEqual([isGivenUp, !isGivenUp]);
+    it.world.network.healBothWays(it.disk.host(writer), it.disk.host(last));
+    if (isGivenUp) return expect(await it.read(0)).toEqual([2]);
+    await it.disk.wait(write);
+    expect(await it.read(0, MiB, 3 * MiB)).toEqual([2, 4, 5]);
+  });
+
   it.each(['open', 'being opened'])(
     'because of a bad bitmap, a disk that is %s goes on with its last replica',
     async (how) => {
@@ -512,6 +638,49 @@ describe('a partial replica', () => {
     expect(await it.failOver()).toBe(false);
   });
 
+  it('is not completed without a block that the last replica cannot read', async () => {
+    const it = await Degraded.healthy();
+    it.crash(base);
+    await it.disk.writeAndFlush(2, 0, block);
+    await it.disk.run(500);
+    it.rot(last, 5);
+    await it.disk.wait(addPartial(it.world, it.disk.host(spare), it.disk.host(base)));
+    await it.disk.run(15_000);
+    expect([it.partial, it.has('partialAdded')]).toEqual([undefined, false]);
+  });
+
+  it('is not made for a rebuild that an earlier writer has left unfinished', async () => {
+    const it = await Degraded.healthy();
+    const { world, disk } = it;
+    const [old] = world.record.blueprint.mirrors[0].stripes;
+    it.crash(base);
+    await disk.writeAndFlush(2, 0);
+    const added = await disk.wait(it.create(spare, 'disk.m0.s0.n1'));
+    it.crash(spare);
+    await disk.wait(disk.opened?.replaceReplica(old.id, added) as Promise<void>);
+    const retired = { ...old, stripe: 0, stripes: 1, stripeBytes: MiB, isTracked: true } as const;
+    world.record = { ...world.record, retired: [retired] };
+    await it.open();
+    await disk.run(1000);
+    expect(await it.baseFor(spare)).toBeNull();
+  });
+
+  it('leaves the record together with a base that the audit has outvoted', async () => {
+    const it = await Degraded.healthy(8 * MiB, 3);
+    const { world, disk } = it;
+    await it.cover(writer);
+    // A write that has gone to one replica alone, and whose mark is lost.
+    const { replicas } = disk.opened.state.mirrors[0];
+    const bytes = new Uint8Array(4 * KiB).fill(9);
+    await disk.wait(new Promise<void>((done) => replicas[0].write(0, bytes, true, done)));
+    void disk.opened?.audit(false);
+    await world.clock.until(() => world.record.inSync.length === 2);
+    expect(it.partial).toBeUndefined();
+    it.crash(base);
+    await disk.run(3000);
+    expect(await it.baseFor(base)).toBeNull();
+  });
+
   it('is removed when the disk grows', async () => {
     const it = await Degraded.covered();
     await it.disk.wait(it.disk.opened?.grow(16 * MiB, false) as Promise<void>);
@@ -540,6 +709,51 @@ describe('a base that went away together with its writer', () => {
     const it = await after((one) => one.dieWriting(last, 3, MiB));
     expect(await it.failOver()).toBe(true);
     expect(await it.read(0, MiB, 2 * MiB, 3 * MiB)).toEqual([2, 3, 4, 1]);
+  });
+
+  it('has durably what its proof has passed on, before the proof is dropped', async () => {
+    const it = await Degraded.healthy();
+    const { world, disk } = it;
+    const device = world.disk(disk.host(base));
+    const file = `components/${world.record.inSync[0]}.data`;
+    const durable = (): number => {
+      const sector = new Uint8Array(512);
+      device.readDurable(file, 2 * MiB, sector);
+      return sector[0] as number;
+    };
+    await it.dieWriting(base, 3, 2 * MiB);
+    it.crash(base, false);
+    await it.open();
+    // A resync undoes the foreign write, but only in the cache.
+    const link = [disk.host(writer), disk.host(base)] as const;
+    let isWritten = false;
+    device.latencyMs = (one) => {
+      isWritten ||= one.kind === 'write' && one.file === file;
+      if (isWritten) world.network.cutBothWays(...link);
+      return 0.1;
+    };
+    await it.start(base);
+    await world.clock.until(() => isWritten);
+    await disk.run(20);
+    it.crash(base, false);
+    device.latencyMs = () => 0.1;
+    await it.open();
+    await disk.writeAndFlush(2, 0);
+    await it.cover();
+    expect([durable(), typeof it.partial?.proof]).toEqual([3, 'number']);
+    world.endSession();
+    it.crash(last);
+    world.network.healBothWays(...link);
+    it.slowWrites(base, 300);
+    // At once, because the host syncs a component that it closes for lack of a writer.
+    world.startHost(disk.host(base));
+    world.open(disk.host(writer), false, false);
+    await world.clock.until(() => it.partial?.proof === undefined);
+    expect(durable()).toBe(1);
+    it.crash(base);
+    await it.start(base);
+    expect(await it.open()).toBe(true);
+    expect(await it.read(0, 2 * MiB)).toEqual([2, 1]);
   });
 
   it('is refused if it has a write that no other replica has got', async () => {
