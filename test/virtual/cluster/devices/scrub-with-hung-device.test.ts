@@ -22,7 +22,8 @@ it.each(firstOf(1, [true, false]))(
       policy: fast,
       hosts: [two],
     });
-    await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], whenHung: 'leave' });
+    const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'large' } as const;
+    await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], policy, whenHung: 'leave' });
     expect(cluster.running('web')).toEqual([one]);
     const { virtual } = cluster.machine(two);
     if (hangs) virtual.device('nvme').disk.slowerByMs = 1e12;

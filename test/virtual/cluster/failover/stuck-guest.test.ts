@@ -17,7 +17,9 @@ import {
 const [a, b] = [hostId('host-1'), hostId('host-2')];
 /** Longer than a handover takes. */
 const patienceMs = 30_000;
-const onMainDevice = [{ sizeBytes: 4 * MiB }];
+const onMainDevice = [
+  { sizeBytes: 4 * MiB, policy: { ...fastPolicy, deviceClass: 'large' } as const },
+];
 
 /** The VMs run on host-1, whose fast drive has failed. */
 async function withoutLocalReplica(

@@ -158,10 +158,11 @@ describe('another policy for a disk whose guest writes', () => {
     cluster.machine(away).crash();
     await cluster.until(() => begins() === 2, 60_000);
     for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 400;
+    const isPartial = (file: string) => /n\d+p\.data$/.test(file);
     const made = () =>
       cluster.machines
         .flatMap(({ virtual }) => [...virtual.disk.files.keys()])
-        .filter((file) => file.endsWith('.data'));
+        .filter((file) => file.endsWith('.data') && !isPartial(file));
     const before = made();
     await cluster.run(25_000);
     expect(disk().next).not.toEqual([]);

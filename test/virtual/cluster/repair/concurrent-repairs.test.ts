@@ -159,7 +159,8 @@ it('repairs a thin disk beside thick ones whose copies take hours to make', asyn
     await cluster.wait(manager.createVm({ name, memoryBytes: 96 * MiB, disks, policy, hosts }));
     await cluster.wait(manager.startVm(name, { on: hostId('host-1') }));
   }
-  await cluster.runWeb({ disks: [{ sizeBytes: 2 * MiB }] });
+  const onMainDevice = { failuresToTolerate: 1, stripes: 1, deviceClass: 'large' } as const;
+  await cluster.runWeb({ disks: [{ sizeBytes: 2 * MiB }], policy: onMainDevice });
   for (const host of ['host-3', 'host-4', 'host-5', 'host-6']) {
     cluster.machine(host).virtual.device('nvme').disk.slowerByMs = 1500;
   }
