@@ -735,8 +735,9 @@ describe('a base that went away together with its writer', () => {
     await it.start(base);
     await world.clock.until(() => isWritten);
     await disk.run(20);
-    it.crash(base, false);
+    for (const host of [base, writer]) it.crash(host, false);
     device.latencyMs = () => 0.1;
+    await it.start(writer);
     await it.open();
     await disk.writeAndFlush(2, 0);
     await it.cover();
@@ -744,9 +745,10 @@ describe('a base that went away together with its writer', () => {
     world.endSession();
     it.crash(last);
     world.network.healBothWays(...link);
-    it.slowWrites(base, 300);
-    // At once, because the host syncs a component that it closes for lack of a writer.
-    world.startHost(disk.host(base));
+    // A scrub would sync the file.
+    device.latencyMs = (one) =>
+      one.file === 'scrub' ? 5000 : one.kind === 'write' && one.file === file ? 300 : 0.1;
+    await it.start(base);
     world.open(disk.host(writer), false, false);
     await world.clock.until(() => it.partial?.proof === undefined);
     expect(durable()).toBe(1);
