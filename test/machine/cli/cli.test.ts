@@ -205,10 +205,10 @@ describe('exit status 1', () => {
 web/disk0
 ├─ mirror 0
 │  └─ stripe 0
-│     └─ ${first?.component} on host-1, device main: active
+│     └─ ${first?.component} on host-1, device /mnt/nvme1: active
 ├─ mirror 1
 │  └─ stripe 0
-│     └─ ${second?.component} on host-2, device main: absent
+│     └─ ${second?.component} on host-2, device /mnt/nvme1: absent
 └─ voters, 2 of 3 needed
    ├─ host-1 (data): reachable
    ├─ host-2 (data): absent

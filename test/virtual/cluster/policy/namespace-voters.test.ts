@@ -22,6 +22,7 @@ it('the VM survives them, too', async () => {
   const cluster = await Cluster.started({ hosts: 7, writeIntervalMs: slowWrites(1000), devices });
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false }],
+    policy: { ...fastPolicy, deviceClass: 'large' },
   });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.setDiskPolicy('web', 'disk1', fastPolicy));
