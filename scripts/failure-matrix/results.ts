@@ -19,7 +19,7 @@ export interface Result {
 type Results = Map<string, Result>;
 
 /** The cells of one pair. */
-export const columns = [false, true].flatMap((hasReturned) =>
+const columns = [false, true].flatMap((hasReturned) =>
   [...runningVms, 'off'].map((vm) => ({ vm, hasReturned })),
 );
 

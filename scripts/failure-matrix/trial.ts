@@ -160,16 +160,18 @@ class Trial implements Observer {
     yield* advance(time, lastMs);
   }
 
-  #apply(...steps: StepKind[]) {
-    return steps.map((step) => {
-      this.#steps.push({ ...step, atMs: Math.round(this.#world.nowMs()) });
-      return apply(this.#world, step, this.#scenario.vms);
-    });
+  #apply(...steps: StepKind[]): void {
+    for (const step of steps) void this.#start(step);
+  }
+
+  #start(step: StepKind): ReturnType<typeof apply> {
+    this.#steps.push({ ...step, atMs: Math.round(this.#world.nowMs()) });
+    return apply(this.#world, step, this.#scenario.vms);
   }
 
   /** Returns whether the request was carried out. */
   *#request(step: StepKind): Script<boolean> {
-    const [request] = this.#apply(step);
+    const request = this.#start(step);
     let isDone: boolean | null = null;
     void request?.then(({ isError }) => (isDone = !isError));
     if (request) yield* advanceUntil(this.#world.time, () => isDone !== null, patienceMs, 100);

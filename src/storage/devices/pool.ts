@@ -184,11 +184,7 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
   /** Resolves when `action` has ended for all data devices, or some take too long. */
   function withEach(action: (device: PooledDevice) => Promise<void>): Promise<void> {
     if (pooled.length === 0) return Promise.resolve();
-    const all = Promise.all(pooled.map(action));
-    return new Promise<void>((resolve) => {
-      const timer = clock.after(openCloseTimeoutMs, resolve);
-      void all.finally(() => timer.cancel()).then(() => resolve());
-    });
+    return untilTimeout(clock, Promise.all(pooled.map(action)));
   }
 
   await withEach((device) => device.start());
@@ -215,6 +211,13 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
       await others;
     },
   };
+}
+
+function untilTimeout(clock: PoolOptions['clock'], work: Promise<unknown>): Promise<void> {
+  return new Promise<void>((resolve) => {
+    const timer = clock.after(openCloseTimeoutMs, resolve);
+    void work.finally(() => timer.cancel()).then(() => resolve());
+  });
 }
 
 function reportOf(options: PoolOptions, pooled: readonly PooledDevice[]): StoreReport {

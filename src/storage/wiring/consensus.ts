@@ -109,7 +109,6 @@ export function addConsensus(parts: Local) {
     isReachable: (host) => heartbeats.isReachable(host),
     commitLatency: () => commitLatency(journal),
   });
-  const isReachable = storeReachability(heartbeats);
   return {
     ...parts,
     voter,
@@ -118,7 +117,7 @@ export function addConsensus(parts: Local) {
     registers,
     records,
     locks,
-    isReachable,
+    isReachable: storeReachability(heartbeats),
     isReadable: storeReadability(heartbeats),
     inForce,
     space,

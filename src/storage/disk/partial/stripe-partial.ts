@@ -82,7 +82,8 @@ export class StripePartial {
     try {
       const { options } = this.#context.state;
       const { error, marks, mayHaveLost } = await openOne(reader.replica, options);
-      if (error !== null && !isDamage(error)) throw error;
+      const isDamaged: boolean = isDamage(error);
+      if (error !== null && !isDamaged) throw error;
       if (error !== null || reader.replica.openedVersion < replica.durableVersion)
         throw await this.refuseAsDamaged();
       reader.opened(marks);
