@@ -161,17 +161,17 @@ class Trial implements Observer {
   }
 
   #apply(...steps: StepKind[]): void {
-    for (const step of steps) void this.#start(step);
+    for (const step of steps) void this.#take(step);
   }
 
-  #start(step: StepKind): ReturnType<typeof apply> {
+  #take(step: StepKind): ReturnType<typeof apply> {
     this.#steps.push({ ...step, atMs: Math.round(this.#world.nowMs()) });
     return apply(this.#world, step, this.#scenario.vms);
   }
 
   /** Returns whether the request was carried out. */
   *#request(step: StepKind): Script<boolean> {
-    const request = this.#start(step);
+    const request = this.#take(step);
     let isDone: boolean | null = null;
     void request?.then(({ isError }) => (isDone = !isError));
     if (request) yield* advanceUntil(this.#world.time, () => isDone !== null, patienceMs, 100);

@@ -214,7 +214,7 @@ it('gives a data device that is not unlocked yet the usual time to return', asyn
   ).toEqual(['extra', 'extra']);
 });
 
-const single = { disks: [{ sizeBytes: 2 * MiB, policy: { failuresToTolerate: 0 } }] };
+const single = { disks: [{ sizeBytes: 2 * MiB, policy: { failuresToTolerate: 0, stripes: 1 } }] };
 
 it('counts no excluded host as a voter of a new VM, and takes no voter from an old one', async () => {
   const { cluster, asked, create, require } = await site([3], { hosts: 3 });
