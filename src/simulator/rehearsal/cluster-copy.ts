@@ -4,6 +4,7 @@ import { isBroken } from '../../ha/capacity/failure-model.ts';
 import { haLimits } from '../../ha/limits.ts';
 import { isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { majority } from '../../model/record.ts';
 import type { Scenario, Step, StepKind } from '../../scenario/scenario.ts';
 import type { ClusterModel, ModelVm } from '../../schema/cluster/model.ts';
 import { Invariants } from '../checkers/invariants.ts';
@@ -42,11 +43,16 @@ function meetsPolicy({ objects, quorums }: ModelVm): boolean {
   );
 }
 
-function hasRetreated({ objects }: ModelVm): boolean {
-  return objects.some(
-    ({ voters, replicas, failuresToTolerate }) =>
-      voters.length !== 2 * failuresToTolerate + 1 ||
-      replicas.some((host) => !voters.includes(host)),
+/** An object lists its home voters, and its quorum the voters that decide now. */
+function hasRetreated({ objects, quorums }: ModelVm): boolean {
+  return objects.some(({ disk, voters }) =>
+    quorums.some(
+      ({ disk: other, of, hosts, spare }) =>
+        other === disk &&
+        of === 'voters' &&
+        (hosts.length - spare !== majority(voters.length) ||
+          hosts.some((host) => !voters.includes(host))),
+    ),
   );
 }
 

@@ -39,7 +39,7 @@ it.each(firstOf(1, [true, false]))(
     const { manager } = cluster.machine('host-1');
     const disks = [{ sizeBytes: 8 * MiB }];
     const names = ['a', 'b', 'c', 'd'];
-    const policy = { failuresToTolerate: 0, stripes: 1 } as const;
+    const policy = { failuresToTolerate: 0, stripes: 1, deviceClass: 'large' } as const;
     for (const name of names) {
       const objectHosts = { disk0: [hostId('host-1')] };
       await cluster.wait(
@@ -47,7 +47,7 @@ it.each(firstOf(1, [true, false]))(
       );
       await cluster.wait(manager.startVm(name, { on: hostId('host-1') }));
     }
-    await cluster.runWeb({ disks });
+    await cluster.runWeb({ disks, policy: { ...policy, failuresToTolerate: 1 } });
     if (isTheirs)
       cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire(({ kind, file }) =>
         kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
