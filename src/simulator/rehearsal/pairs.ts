@@ -9,7 +9,7 @@ import { formatDuration, readDuration } from '../../model/quantities.ts';
 import type { ClusterModel, ModelVm } from '../../schema/cluster/model.ts';
 import type { Case, Fault } from './case.ts';
 
-/** By then the cluster has prepared for the next failure. */
+/** The time between the two failures of a pair. It is long enough for the cluster to prepare for the second. */
 export const defaultGapMs = 120_000;
 /** Longer than repair waits by default, even for a host in maintenance. */
 const maxGapMs = 12 * 3_600_000;

@@ -279,7 +279,7 @@ export interface VmOutlook {
   /** Empty if it is inaccessible. */
   readonly exposures: readonly Exposure[];
   readonly disks: readonly DiskRepair[];
-  /** One for each of its objects that lacks a vote. */
+  /** What repair waits for, with one entry for each of the VM's objects that lacks a vote. */
   readonly votes: readonly RepairWait[];
 }
 

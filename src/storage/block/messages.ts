@@ -235,7 +235,8 @@ export interface ZeroComponent extends MayBeRepair, Partial<Stamp> {
   readonly length: number;
   readonly fua: boolean;
   readonly unmap: boolean;
-  /** Only the intent bits are set. An older release would zero the range, so this is for partial replicas alone. */
+  /** Sets the range's write-intent marks, and leaves its data unchanged. Only partial replicas get this flag, because an
+   * older release would ignore it and zero the range. */
   readonly isOnlyMark?: true;
 }
 

@@ -48,7 +48,7 @@ function isAccessible(record: ObjectRecord, reachable: StoreReachable): boolean 
   return true;
 }
 
-/** Whether an opening can complete an absent replica from a partial one. */
+/** Whether the stripe's complete partial replica and its base are both reachable, so that a writer can merge them. */
 function isMergeable(record: DiskRecord, stripe: number, reachable: StoreReachable): boolean {
   return mergeablePair(record, stripe)?.every(({ host, store }) => reachable(host, store)) === true;
 }

@@ -46,7 +46,8 @@ export class DiskState {
   readonly wereWhole = new WeakSet<Replica>();
   /** The absent replicas that were equal to the others when this writer evicted them, each with its durable version. */
   readonly leftWhole = new WeakMap<Replica, number>();
-  /** A resync skips what is equal, and leaves no mark there. So a replica's marks cover only the writes after this version. */
+  /** The version at which each resynchronised replica joined the in-sync set. Its write-intent marks cover only later
+   * writes, because a resync sets no mark where it skips equal data. */
   readonly joinedAtVersion = new WeakMap<Replica, number>();
   onRecord: (record: DiskRecord) => void = () => {};
   /** A retired replica is tracked, so no write-intent mark is cleared. */

@@ -73,7 +73,8 @@ export interface Refit {
   readonly fillableBytes: number;
 }
 
-/** The layout that holds the most of the disk, on its present hosts if they are as good as any. Null: there is no room. */
+/** The layout in which the largest part of the disk could be written. The disk stays on its present hosts unless other
+ * hosts hold clearly more. Null if no layout has room. */
 export function bestLayout(
   record: DiskRecord,
   hosts: readonly PlacementHost[],

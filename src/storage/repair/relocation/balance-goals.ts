@@ -7,7 +7,7 @@ import type { RelocationOrder } from './messages.ts';
 /** How far below `fullAtPercent` a device counts as filling, and as critical. By default at 80% and 90%. */
 const fillingBelowFull = 0.15;
 const criticalBelowFull = 0.05;
-/** A target stays this far below the level that a filling source had. */
+/** A move off a filling device leaves the target device less full than the source was, by this share of its capacity. */
 const fillingMargin = 0.03;
 /** Devices that are not filling may differ by this much. */
 export const toleratedGap = 0.2;
