@@ -1,6 +1,7 @@
 // The lab, as the steps of a scenario see it.
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { directionsBetween } from '../scenario/cluster.ts';
 import type { ScenarioVm } from '../scenario/scenario.ts';
 import type { Stage, StageGuests, StageHost } from '../scenario/steps/stage.ts';
 import type { LabCluster } from './cluster.ts';
@@ -18,6 +19,7 @@ interface World {
 export function labStage(world: World): Stage {
   const { cluster } = world;
   const { linkFaults } = cluster;
+  const { hosts } = cluster.scenario.cluster;
   const filtered = (change: () => void): Promise<void> => {
     change();
     return cluster.filter();
@@ -27,8 +29,14 @@ export function labStage(world: World): Stage {
       partition: (network, groups) => filtered(() => linkFaults.partition(network, groups)),
       block: (network, from, to) => filtered(() => linkFaults.block(network, from, to)),
       isolate: (network, host) => filtered(() => linkFaults.isolate(network, host)),
+      setLink: (network, sites, isUp) =>
+        filtered(() => {
+          for (const [from, to] of directionsBetween(hosts, sites))
+            linkFaults[isUp ? 'unblock' : 'block'](network, from, to);
+        }),
       heal: (network) => filtered(() => linkFaults.heal(network)),
     },
+    hostsAt: (site) => hosts.filter((it) => it.site === site).map(({ name }) => name),
     ceph() {
       if (cluster.ceph === null) throw new Error('the lab has no Ceph');
       return cluster.ceph;

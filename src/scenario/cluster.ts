@@ -131,6 +131,20 @@ export interface ScenarioVm extends DeviceSettings {
 
 export type NetworkChoice = Network | 'both';
 
+/** The two ends of a link between sites. */
+export type SitePair = readonly [string, string];
+
+/** Each direction between a host at one of the sites and a host at the other. */
+export function directionsBetween<Name extends string>(
+  hosts: readonly { readonly name: Name; readonly site?: string | null }[],
+  sites: SitePair,
+): [from: Name, to: Name][] {
+  const ends = hosts.filter(({ site }) => site != null && sites.includes(site));
+  return ends.flatMap((from) =>
+    ends.flatMap((to): [Name, Name][] => (from.site === to.site ? [] : [[from.name, to.name]])),
+  );
+}
+
 /** The rules that HA follows for the VM, in the form in which a request to make the VM has them. */
 function haRulesOf(vm: ScenarioVm): HaRules {
   const { priority, after, ...others } = vm;

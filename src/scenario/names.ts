@@ -21,6 +21,8 @@ export interface HostNames {
   readonly fullHost: Field<string>;
   /** Lists of hosts, without duplicates across them. */
   readonly groups: Field<string[][]>;
+  /** A site that some host is at. */
+  readonly site: Field<string>;
   /** Says why there is no such host; null: there is one. */
   problemOf(name: string): string | null;
 }
@@ -48,7 +50,15 @@ export function createHostNames(known: readonly ScenarioHost[] | null): HostName
 
   const groups: Field<string[][]> = (place) => list(list(distinct(host, new Set()), 1), 1)(place);
 
-  return { hosts, host, fullHost, groups, problemOf };
+  const site: Field<string> = (place) => {
+    const name = place.text();
+    if (typeof name !== 'string') return place.expected('the name of a site');
+    const sites = new Set(known?.flatMap((one) => one.site ?? []));
+    if (known === null || sites.has(name)) return name;
+    return place.report(`no host is at the site ${JSON.stringify(name)}${hint(name, sites)}`);
+  };
+
+  return { hosts, host, fullHost, groups, site, problemOf };
 }
 
 export interface VmNames {

@@ -310,6 +310,17 @@ describe('steps', () => {
     ],
     ['block: ha, from: h1, to: h1', 'to: a host always reaches itself'],
     ['isolate: h1', 'network: is missing'],
+    [
+      'slowLink: [east], by: 5ms, rate: 2MiB',
+      'slowLink[0]: no host is at the site "east"',
+      'slowLink: expected a list of 2 to 2, found 1',
+      'rate: expected a rate such as 2Mbit or 0.5Mbit, found "2MiB"',
+    ],
+    [
+      'cutLink: [east, west]',
+      'cutLink[0]: no host is at the site "east"',
+      'cutLink[1]: no host is at the site "west"',
+    ],
     ['heal: both', 'heal: expected ha, storage or all, found "both"'],
     ['freeze: h1', 'for: is missing'],
     ['freeze: h1, for: 0s', 'for: expected at least 1ms, found "0s"'],

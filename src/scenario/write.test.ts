@@ -255,7 +255,17 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
           { kind: 'partition', network, groups: drawGroups(draw, hosts) },
           { kind: 'block', network, from: names[0] as string, to: names[1] as string },
         ];
+  const [one, other] = new Set(hosts.flatMap(({ site }) => site ?? []));
+  const ofLinks: StepKind[] =
+    one === undefined || other === undefined
+      ? []
+      : [
+          { kind: draw(fc.constantFrom('cutLink', 'restoreLink')), sites: [one, other], network },
+          { kind: 'slowLink', sites: [other, one], network, delayMs: 5 },
+          { kind: 'slowLink', sites: [one, other], network, delayMs: 0, bitsPerSecond: 1_500_000 },
+        ];
   const kinds: StepKind[] = [
+    ...ofLinks,
     ...ofHosts,
     ...ofDevices,
     ...ofVms,

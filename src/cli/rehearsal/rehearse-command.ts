@@ -18,7 +18,7 @@ export function addRehearse(cluster: Command, shell: Session): void {
     .description('Try failures on a simulated copy of this cluster')
     .argument(
       '[cases...]',
-      'host:NAME, site:NAME, maintenance:NAME, vm:NAME, split:ha, split:storage, split:both, split:crossed or reboot; a kind alone, such as host, means all of that kind; FIRST+SECOND is two failures in a row, and pairs is all such pairs that differ (default: all single failures but maintenance and vm)',
+      'host:NAME, site:NAME, site-link:SITE/SITE, delay:SITE/SITE=TIME, maintenance:NAME, vm:NAME, split:ha, split:storage, split:both, split:crossed or reboot; a kind alone, such as host, means all of that kind; FIRST+SECOND is two failures in a row, and pairs is all such pairs that differ (default: all single failures but delay, maintenance and vm)',
     )
     .option('--check', 'exit with status 1 if a protected VM would stay down')
     .option(
@@ -33,6 +33,7 @@ export function addRehearse(cluster: Command, shell: Session): void {
       'holdfast cluster rehearse',
       'holdfast cluster rehearse host site --check',
       'holdfast cluster rehearse host:h1+host:h2@30s',
+      'holdfast cluster rehearse site-link:east/west delay:east/west=5ms+host@0s',
       'holdfast cluster rehearse pairs',
       'holdfast cluster rehearse host:h1 --export h1.yaml',
     )

@@ -44,6 +44,10 @@ export class LinkFaults {
     this.#set(choice, from, to, true);
   }
 
+  unblock(choice: NetworkChoice, from: string, to: string): void {
+    this.#set(choice, from, to, false);
+  }
+
   isolate(choice: NetworkChoice, host: string): void {
     this.#pairs((from, to) => {
       if (from === host || to === host) this.#set(choice, from, to, true);

@@ -1,8 +1,10 @@
 // Steps that break and heal the storage and HA networks.
 
-import type { NetworkChoice } from '../cluster.ts';
+import type { NetworkChoice, SitePair } from '../cluster.ts';
+import { distinct, list } from '../fields.ts';
 import { itsHost, simulatorStep, step } from './definition.ts';
-import { host, meaning, reference, word } from './keys.ts';
+import { duration, host, key, meaning, named, optional, reference, word } from './keys.ts';
+import type { Stage } from './stage.ts';
 
 const network = word('ha', 'storage', 'both');
 
@@ -14,6 +16,36 @@ const groups = reference<readonly (readonly string[])[]>((names) => (place) => {
   const rest = [...(names.hosts?.keys() ?? [])].filter((name) => !grouped.has(name));
   return rest.length === 0 ? given : [...given, rest];
 });
+
+const sites = reference<SitePair>((names) => (place) => {
+  const [one, other] = list(distinct(names.site, new Set()), 2, 2)(place) ?? [];
+  return one === undefined || other === undefined ? undefined : [one, other];
+});
+
+const megabit = 1e6;
+
+/** In bits per second. */
+const rate = key<number>(
+  (place) => {
+    const megabits = Number(/^(\d+(?:\.\d+)?) ?Mbit(?:\/s)?$/.exec(place.text() ?? '')?.[1]);
+    const bits = Math.round(megabits * megabit);
+    return bits > 0 ? bits : place.expected('a rate such as 2Mbit or 0.5Mbit');
+  },
+  (bits) => `${bits / megabit}Mbit`,
+);
+
+const linkKeys = { sites, network: optional(network, 'both') };
+
+interface OfLink {
+  readonly sites: SitePair;
+  readonly network: NetworkChoice;
+}
+
+const linkText = ({ sites, network }: OfLink): string =>
+  `the link between ${sites.join(' and ')}${network === 'both' ? '' : ` on ${nameOf[network]}`}`;
+
+const itsHosts = ({ sites }: OfLink, stage: Stage): string[] =>
+  sites.flatMap((site) => stage.hostsAt(site));
 
 const nameOf = { ha: 'the HA network', storage: 'the storage network', both: 'both networks' };
 
@@ -54,6 +86,28 @@ export const networkSteps = {
       `${does(network, 'carries', 'carry')} no large frames to or from ${host}`,
     affects: itsHost,
     apply: ({ host, network }, stage) => stage.network.dropLargeFrames(network, host),
+  }),
+  cutLink: step({
+    keys: linkKeys,
+    text: (link) => `${linkText(link)} is cut`,
+    affects: itsHosts,
+    apply: ({ sites, network }, stage) => stage.network.setLink(network, sites, false),
+  }),
+  restoreLink: step({
+    keys: linkKeys,
+    text: (link) => `${linkText(link)} is restored`,
+    apply: ({ sites, network }, stage) => stage.network.setLink(network, sites, true),
+  }),
+  slowLink: simulatorStep({
+    keys: {
+      ...linkKeys,
+      delayMs: named('by', duration()),
+      bitsPerSecond: named('rate', optional(rate)),
+    },
+    text: ({ delayMs, bitsPerSecond: bits, ...link }) =>
+      `${linkText(link)} delays by ${delayMs} ms${bits === undefined ? '' : `, and carries ${bits / megabit} Mbit/s`}`,
+    affects: itsHosts,
+    apply: ({ sites, network, ...line }, stage) => stage.network.slowLink(network, sites, line),
   }),
   heal: step({
     keys: { network: meaning({ ha: 'ha', storage: 'storage', all: 'both' }) },

@@ -6,7 +6,7 @@ import type { HostId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { Reserve } from '../../model/settings/settings.ts';
 import type { TimingProfile } from '../../model/settings/timing-profile.ts';
-import type { NetworkChoice } from '../cluster.ts';
+import type { NetworkChoice, SitePair } from '../cluster.ts';
 
 /** The simulator acts at once; the lab may take time. */
 export type Done = void | Promise<unknown>;
@@ -16,8 +16,10 @@ export interface Stage {
     partition(network: NetworkChoice, groups: readonly (readonly string[])[]): Done;
     block(network: NetworkChoice, from: string, to: string): Done;
     isolate(network: NetworkChoice, host: string): Done;
+    setLink(network: NetworkChoice, sites: SitePair, isUp: boolean): Done;
     heal(network: NetworkChoice): Done;
   };
+  hostsAt(site: string): string[];
   ceph(): StageCeph;
   host(name: string): StageHost;
   freezeDaemon(host: string, forMs: number, thread?: 'control' | number): void;
@@ -30,6 +32,11 @@ export interface Stage {
 export interface SimulatedStage extends Stage {
   readonly network: Stage['network'] & {
     dropLargeFrames(network: NetworkChoice, host: string): void;
+    slowLink(
+      network: NetworkChoice,
+      sites: SitePair,
+      line: { readonly delayMs: number; readonly bitsPerSecond?: number },
+    ): void;
   };
   host(name: string): StageHost & { freezeFor(ms: number): void; setClock(aheadMs: number): void };
   device(on: OnDevice): SimulatedDevice;

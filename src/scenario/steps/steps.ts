@@ -75,7 +75,9 @@ export function keepsHostsInTouch(step: StepKind): boolean {
     )
   )
     return true;
-  return ['fillDisk', 'freeDisk', 'heal', 'createProject', 'backupJob'].includes(step.kind);
+  return ['fillDisk', 'freeDisk', 'heal', 'restoreLink', 'createProject', 'backupJob'].includes(
+    step.kind,
+  );
 }
 
 /** Who sends the step's request, and to which host; null: to the first that responds. */

@@ -338,6 +338,8 @@ export function hasLostData({ isFailed, isRestored }: VirtualDisk): boolean {
 function isDisturbance({ kind }: StepKind): boolean {
   const mends = [
     'heal',
+    'restoreLink',
+    'slowLink',
     'repairUplink',
     'boot',
     'startDaemon',

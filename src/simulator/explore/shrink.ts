@@ -149,7 +149,7 @@ function withoutVm(plan: Plan, vm: ScenarioVm): Plan {
   return withScenario(plan, { vms, steps });
 }
 
-/** Null if a VM is on that host, names it in its affinity, or may have components there. */
+/** Null if a VM is on that host, names it in its affinity, or may have components there, or if a step needs its site. */
 function withoutHost(plan: Plan, host: string): Plan | null {
   const { scenario } = plan;
   const isNeeded = scenario.vms.some(
@@ -159,6 +159,8 @@ function withoutHost(plan: Plan, host: string): Plan | null {
       vm.affinity?.hosts.includes(host) === true,
   );
   const hosts = scenario.cluster.hosts.filter((one) => one.name !== host);
+  const sites = scenario.steps.flatMap((step) => ('sites' in step ? step.sites : []));
+  if (sites.some((site) => hosts.every((one) => one.site !== site))) return null;
   if (isNeeded || hosts.length <= (scenario.cluster.admission?.hostFailures ?? 0)) return null;
   const { [host]: _, ...drift } = scenario.cluster.drift;
   const rest = withScenario(plan, { steps: stepsWithout(scenario.steps, host) });

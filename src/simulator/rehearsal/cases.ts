@@ -1,12 +1,16 @@
 // The faults that a rehearsal tries on a cluster.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { SitePair } from '../../scenario/cluster.ts';
 import type { NetworkChoice, StepKind } from '../../scenario/scenario.ts';
 import type { ClusterModel, ModelHost } from '../../schema/cluster/model.ts';
 import type { Case, Fault } from './case.ts';
-import { type Chosen, choosePairs, isPairWord } from './pairs.ts';
+import { type Chosen, choosePairs, isPairWord, timeMsOf } from './pairs.ts';
 
 const escapeMs = 30_000;
+const maxDelayMs = 10_000;
+/** The number of links grows with the square of the number of sites. With more links, they are tried only by name. */
+const maxUsualLinks = 3;
 
 /**
  * Each of `wanted` is an id, the part before its colon, or two of these in a row (pairs.ts). Without any: all single
@@ -14,8 +18,11 @@ const escapeMs = 30_000;
  */
 export function chooseCases(model: ClusterModel, wanted: readonly string[] = []): Case[] {
   if (wanted.length === 0) return usualCases(model);
-  const chosen = choose(model, wanted).flatMap(({ cases }) => cases);
-  return [...new Map(chosen.map((it) => [it.id, it])).values()];
+  return distinct(choose(model, wanted).flatMap(({ cases }) => cases));
+}
+
+function distinct(cases: readonly Case[]): Case[] {
+  return [...new Map(cases.map((it) => [it.id, it])).values()];
 }
 
 /** One sentence for each of `wanted` that has more pairs than are tried. */
@@ -29,14 +36,17 @@ export function omissions(model: ClusterModel, wanted: readonly string[]): strin
 
 /** The failures of hosts and networks that can be one of two. */
 export function pairableCases(model: ClusterModel): Case[] {
-  return [...usualCases(model).filter(({ id }) => id !== 'reboot'), ...maintenances(model)];
+  const usual = usualCases(model).filter(({ id }) => id !== 'reboot');
+  return distinct([...usual, ...siteLinks(model), ...maintenances(model)]);
 }
 
 function usualCases(model: ClusterModel): Case[] {
   const up = model.hosts.filter(({ isUp }) => isUp);
+  const links = siteLinks(model);
   return [
     ...losses(up),
     ...splits(up),
+    ...(links.length <= maxUsualLinks ? links : []),
     ...storageFaults(model, up),
     ...uplinkFaults(model, up),
     rollingReboot(up),
@@ -45,8 +55,15 @@ function usualCases(model: ClusterModel): Case[] {
 
 function choose(model: ClusterModel, wanted: readonly string[]): Chosen[] {
   const usual = usualCases(model);
-  const all = [...usual, ...maintenances(model), ...guestDeaths(model)];
+  const all = distinct([
+    ...usual,
+    ...siteLinks(model),
+    ...maintenances(model),
+    ...guestDeaths(model),
+  ]);
   const find = (word: string, isOptional = false): Case[] => {
+    const ofLink = linkCase(model, word);
+    if (ofLink !== null) return [ofLink];
     const found = all.filter(({ id }) => id === word || id.startsWith(`${word}:`));
     if (found.length > 0 || isOptional) return found;
     throw new HoldfastError('bad-request', `There is no case ${word}`, {
@@ -127,6 +144,57 @@ function splits(up: readonly ModelHost[]): Case[] {
     split('both', `Both networks split into ${text(sides)}`, part('both')),
     ...(up.length < 3 ? [] : [split('crossed', crossed, part('storage'), part('ha', shifted))]),
   ];
+}
+
+function siteLinks({ hosts }: ClusterModel): Case[] {
+  const sites = sitesOf(hosts.filter(({ isUp }) => isUp));
+  return sites.flatMap((one, index) =>
+    sites.slice(index + 1).map((other) => cutLink([one, other])),
+  );
+}
+
+function cutLink(sites: SitePair): Case {
+  const link = { sites, network: 'both' } as const;
+  const fault: Fault = {
+    steps: [{ kind: 'cutLink', ...link }],
+    end: [{ kind: 'restoreLink', ...link }],
+    forMs: escapeMs,
+  };
+  return {
+    id: `site-link:${sites.join('/')}`,
+    title: `The link between ${sites.join(' and ')} is cut`,
+    faults: [fault],
+  };
+}
+
+function slowLink(sites: SitePair, delayMs: number): Case {
+  const step = { kind: 'slowLink', sites, network: 'both' } as const;
+  const steps = [{ ...step, delayMs }];
+  return {
+    id: `delay:${sites.join('/')}=${delayMs}ms`,
+    title: `The link between ${sites.join(' and ')} delays by ${delayMs} ms`,
+    faults: [{ steps, end: [{ ...step, delayMs: 0 }], forMs: escapeMs }],
+  };
+}
+
+/** `site-link:A/B` or `delay:A/B=TIME`, with the sites in any order. Null for a word of another kind. */
+function linkCase({ hosts }: ClusterModel, word: string): Case | null {
+  if (!/^(site-link:|delay(:|$))/.test(word)) return null;
+  const [, one = '', other = '', time] =
+    /^site-link:([^/]+)\/([^/]+)$/.exec(word) ?? /^delay:([^/]+)\/([^/]+)=(.*)$/.exec(word) ?? [];
+  const known = sitesOf(hosts);
+  if (one === other || !known.includes(one) || !known.includes(other)) {
+    const example = known.slice(0, 2).join('/');
+    throw new HoldfastError('bad-request', `There is no case ${word}`, {
+      hint:
+        known.length < 2
+          ? 'A link joins two sites, and this cluster has fewer.'
+          : `Name two of the sites ${known.join(', ')}, as in site-link:${example} or delay:${example}=5ms.`,
+    });
+  }
+  const sites: SitePair = one < other ? [one, other] : [other, one];
+  if (time === undefined) return cutLink(sites);
+  return slowLink(sites, timeMsOf(time, maxDelayMs, 'The delay of a link'));
 }
 
 /** None if there is only one network. */

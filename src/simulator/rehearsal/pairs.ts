@@ -38,7 +38,8 @@ export const isPairWord = (word: string): boolean => /^pairs$|[+@]/.test(word);
 export function choosePairs(model: ClusterModel, word: string, find: Finder): Chosen {
   const [, first, second, gap] =
     /^(?:pairs|([^+@]+)\+([^+@]+))(?:@(.*))?$/.exec(word) ?? refuse(word);
-  const afterMs = gap === undefined ? defaultGapMs : gapMsOf(gap);
+  const afterMs =
+    gap === undefined ? defaultGapMs : timeMsOf(gap, maxGapMs, 'The time between two failures');
   const named = (one: string | undefined, usual: readonly string[]) =>
     one === undefined ? usual.flatMap((it) => find(it, true)) : find(one);
   const seconds = named(second, usualSeconds);
@@ -64,14 +65,12 @@ function refuse(word: string): never {
   });
 }
 
-function gapMsOf(text: string): number {
+/** Reads a time in the name of a case. `what` begins the error. */
+export function timeMsOf(text: string, mostMs: number, what: string): number {
   const { value, problem } = readDuration(text);
-  if (value !== null && value <= maxGapMs) return value;
-  const why = problem ?? `the most is ${formatDuration(maxGapMs)}`;
-  throw new HoldfastError(
-    'bad-request',
-    `The time between two failures cannot be "${text}": ${why}`,
-  );
+  if (value !== null && value <= mostMs) return value;
+  const why = problem ?? `the most is ${formatDuration(mostMs)}`;
+  throw new HoldfastError('bad-request', `${what} cannot be "${text}": ${why}`);
 }
 
 function has({ faults }: Case, ...kinds: string[]): boolean {
@@ -86,7 +85,7 @@ function obstacle(first: Case, second: Case): string | null {
   const shared = first.hosts?.find((host) => second.hosts?.includes(host));
   if (shared !== undefined) return `both failures hit ${shared}`;
   // A partition heals all links that it does not cut.
-  if (has(second, 'partition') && has(first, 'partition', 'isolate'))
+  if (has(second, 'partition') && has(first, 'partition', 'isolate', 'cutLink'))
     return `${second.id} cannot follow another fault of the networks`;
   return null;
 }

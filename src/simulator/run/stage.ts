@@ -15,6 +15,7 @@ export function simulatedStage(world: World, vms: readonly ScenarioVm[]): Simula
   };
   return {
     network: world,
+    hostsAt: (site) => world.members.filter((it) => it.site === site).map(({ name }) => name),
     kept: world.kept,
     ceph: () => world.ceph.rados,
     host: (name) => world.machine(name),

@@ -31,3 +31,25 @@ it('a session delivers its frames in order, also after its link was cut for a mo
     expect(got.length).toBeGreaterThan(100);
   }
 });
+
+it('a line delays the frames of its direction, and queues them at its rate', () => {
+  const [a, b] = [hostId('a'), hostId('b')];
+  const receiver = { isFrozen: false, receive: (callback: () => void) => callback() };
+  const time = new VirtualTime(() => {});
+  const network = new VirtualNetwork(time, new SeededRandom('line'));
+  const arrivals: string[] = [];
+  const [atA, atB] = [a, b].map((host) => {
+    const transport = network.attach(host, receiver);
+    const frame = () => arrivals.push(`${host} at ${Math.floor(time.now() - 500)}`);
+    transport.start({ up: () => {}, down: () => {}, frame });
+    transport.setPeers(new Map([[host === a ? b : a, '']]));
+    return transport;
+  });
+  time.advance(500);
+  network.setLine(a, b, { delayMs: 200, bitsPerSecond: 2e6 });
+  atA?.send(b, [new Uint8Array(25_000)]);
+  atA?.send(b, [new Uint8Array(25_000)]);
+  atB?.send(a, [new Uint8Array(25_000)]);
+  time.advance(1000);
+  expect(arrivals).toEqual(['a at 0', 'b at 300', 'b at 400']);
+});

@@ -38,6 +38,14 @@ export interface NetworkProfile {
   readonly dropsWhileCut: boolean;
 }
 
+/** A long or narrow line between two hosts. */
+export interface Line {
+  /** Added in each direction. */
+  readonly delayMs: number;
+  /** Of each connection, in each direction; absent: frames take no time by their size. */
+  readonly bitsPerSecond?: number;
+}
+
 const manners: NetworkProfile = {
   minDelayMs: 0.2,
   maxDelayMs: 0.5,
@@ -96,6 +104,8 @@ function newEndpoint(host: HostId, receiver: Listener, level: number): Endpoint 
 interface Direction {
   /** When the last frame under way arrives. No later frame arrives before it, which keeps the order. */
   lastArrivalMs: number;
+  /** When the last frame will have entered a line with a rate. */
+  lastSentMs: number;
   /** Frames that ran into a cut link and are sent again when it is healed. */
   stuck: Uint8Array[];
   /** The receiving process has been notified of the session. */
@@ -105,8 +115,8 @@ interface Direction {
 class Session {
   readonly a: Endpoint;
   readonly b: Endpoint;
-  readonly toA: Direction = { lastArrivalMs: 0, stuck: [], isTold: false };
-  readonly toB: Direction = { lastArrivalMs: 0, stuck: [], isTold: false };
+  readonly toA: Direction = { lastArrivalMs: 0, lastSentMs: 0, stuck: [], isTold: false };
+  readonly toB: Direction = { lastArrivalMs: 0, lastSentMs: 0, stuck: [], isTold: false };
   isBroken = false;
 
   constructor(a: Endpoint, b: Endpoint) {
@@ -148,6 +158,8 @@ export class VirtualNetwork {
   readonly #endpoints = new Map<HostId, Endpoint>();
   /** From -> to, for links that carry nothing. */
   readonly #cut = new Map<HostId, Set<HostId>>();
+  /** From -> to, for links that are slower than the usual. Healing the links does not end that. */
+  readonly #lines = new Map<HostId, Map<HostId, Line>>();
   /** Hosts whose own set-up cuts them off. Healing the links does not end that. */
   readonly #unplugged = new Set<HostId>();
   /** Connections between workers. */
@@ -333,6 +345,10 @@ export class VirtualNetwork {
     for (const lane of this.#lanesOf(from, to)) this.#sendAgain(lane, from, to);
   }
 
+  setLine(from: HostId, to: HostId, line: Line): void {
+    this.#lines.set(from, (this.#lines.get(from) ?? new Map()).set(to, line));
+  }
+
   dropLargeFrames(host: HostId): void {
     this.#blackHoles.add(host);
   }
@@ -454,6 +470,7 @@ export class VirtualNetwork {
   #sink(session: Session, from: HostId, to: HostId, chunks: readonly Uint8Array[]): true {
     const [head, payload] = chunks as [Uint8Array, Uint8Array];
     const rates = [from, to].map((it) => this.portBytesPerSecond.get(it) ?? usualBytesPerSecond);
+    this.#lineMs(session.to(to), from, to, payload.length); // the head follows the payload
     const queuedMs = Math.max(this.#delayMs(), session.to(to).lastArrivalMs - this.#time.now());
     const frame = head.fill(0, 16, 20); // the length of the payload
     this.#deliver(
@@ -491,9 +508,20 @@ export class VirtualNetwork {
 
   #deliver(session: Session, from: HostId, to: HostId, frame: Uint8Array, delayMs: number): void {
     const direction = session.to(to);
-    const atMs = Math.max(this.#time.now() + delayMs, direction.lastArrivalMs);
+    const lineMs = this.#lineMs(direction, from, to, frame.length);
+    const atMs = Math.max(this.#time.now() + delayMs + lineMs, direction.lastArrivalMs);
     if (!this.manners.reorder) direction.lastArrivalMs = atMs;
     this.#time.at(atMs, this.#arrival(session, from, to, frame));
+  }
+
+  /** Queues the bytes on the hosts' line, if they have one, and returns how much later they arrive. */
+  #lineMs(direction: Direction, from: HostId, to: HostId, bytes: number): number {
+    const line = this.#lines.size === 0 ? undefined : this.#lines.get(from)?.get(to);
+    if (line?.bitsPerSecond === undefined) return line?.delayMs ?? 0;
+    const nowMs = this.#time.now();
+    const sendMs = (8000 * bytes) / line.bitsPerSecond;
+    direction.lastSentMs = Math.max(nowMs, direction.lastSentMs) + sendMs;
+    return direction.lastSentMs - nowMs + line.delayMs;
   }
 
   /** Returns what happens when the frame arrives. */

@@ -13,7 +13,7 @@ import { hasSecondPath } from '../../model/settings/settings.ts';
 import { isPathDisk, specOf } from '../../model/vm/vm.ts';
 import { poisonFreeBuffers } from '../../ports/buffers.ts';
 import type { Point } from '../../ports/probe.ts';
-import type { NetworkChoice } from '../../scenario/cluster.ts';
+import { directionsBetween, type NetworkChoice, type SitePair } from '../../scenario/cluster.ts';
 import { VirtualCeph } from './ceph/ceph.ts';
 import type { PoolShape } from './ceph/rados.ts';
 import { Copies } from './copies/copies.ts';
@@ -35,7 +35,7 @@ import {
   type Observer,
   type Surroundings,
 } from './machine.ts';
-import { VirtualNetwork } from './network.ts';
+import { type Line, VirtualNetwork } from './network.ts';
 import { SeededRandom } from './random.ts';
 import { VirtualTime } from './time.ts';
 import { Names } from './trace.ts';
@@ -261,6 +261,22 @@ export class World implements Surroundings {
   /** Cuts one direction only. */
   block(choice: NetworkChoice, from: string, to: string): void {
     for (const network of this.networks(choice)) network.cut(hostId(from), hostId(to));
+  }
+
+  /** Cuts or restores all paths between the hosts of two sites. */
+  setLink(choice: NetworkChoice, sites: SitePair, isUp: boolean): void {
+    for (const network of this.networks(choice)) {
+      for (const [from, to] of directionsBetween(this.members, sites))
+        if (isUp) network.heal(from, to);
+        else network.cut(from, to);
+    }
+  }
+
+  slowLink(choice: NetworkChoice, sites: SitePair, line: Line): void {
+    for (const network of this.networks(choice)) {
+      for (const [from, to] of directionsBetween(this.members, sites))
+        network.setLine(from, to, line);
+    }
   }
 
   /** Makes the host's port an MTU black hole. */

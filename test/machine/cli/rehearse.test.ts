@@ -43,6 +43,22 @@ async function cure({ run, cluster }: Served, { vms }: RehearsedCase): Promise<s
   return [...commands];
 }
 
+it('cuts the link between two sites, or gives it a delay before another failure', async () => {
+  const sites = ['east', 'west', 'third'];
+  const api = await served(new Cluster({ hosts: 3, sites, witnesses: ['host-3'] }));
+  await api.runVm('db', 'host-2');
+  const cut = await rehearsed(api, 'site-link:west/east');
+  expect([cut.id, outcomes(cut)]).toEqual(['site-link:east/west', { db: 'unaffected' }]);
+  const timeOf = async (delay: string) =>
+    (await rehearsed(api, `delay:east/third=${delay}+site:west@5s`)).vms[0]?.runsAfterMs ?? 0;
+  expect(await timeOf('200ms')).toBeGreaterThan((await timeOf('0s')) + 400);
+  for (const word of ['site-link:east/east', 'site-link:east/north', 'delay', 'delay:east/west'])
+    expect((await api.run(`cluster rehearse ${word}`)).err).toContain(
+      'Name two of the sites east, third, west',
+    );
+  expect((await api.run('cluster rehearse delay:east/west=1h')).err).toContain('the most is 10s');
+});
+
 it('finds both replicas at one site, exports the case, and cures it', async () => {
   const sites = ['west', 'east', 'east', 'third'];
   const api = await served(
