@@ -6,6 +6,7 @@ import { wantedCaKeyHolders } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import { isFromOlderRelease } from '../model/older-releases.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
+import { siteMapOf, siteWithAllCopies } from '../storage/placement/sites.ts';
 import type { MemberMessages } from './messages.ts';
 import type { Base } from './modules.ts';
 import type { CaKeyStore } from './options.ts';
@@ -34,7 +35,8 @@ export class CaKeySharing {
     });
   }
 
-  /** Gives the key to the hosts named; without names, to as many reachable hosts as it takes to have three holders. */
+  /** Gives the key to the hosts named; without names, to as many reachable hosts as it takes to have three holders, not all
+   * at one site. */
   async share(names: readonly string[]): Promise<CaKeyShare> {
     const holders = this.#base.options.caKey?.holders() ?? [];
     const named = [...new Set(names)].map((name) => this.#member(name));
@@ -57,18 +59,22 @@ export class CaKeySharing {
     const members = this.#base.options.members.list();
     const lacking = members.filter(({ name }) => !holders.includes(name));
     const left = lacking.filter(({ name }) => this.#peer.isConnected(name));
-    const sites = members.filter((one) => !lacking.includes(one)).map(({ site }) => site);
+    const sites = siteMapOf(members.map((one) => ({ ...one, host: one.name })));
     const chosen: HostId[] = [];
-    while (holders.length + chosen.length < wantedCaKeyHolders) {
-      const cost = ({ site, kind }: (typeof left)[number]) =>
-        2 * Number(sites.includes(site)) + Number(kind === 'witness');
+    const isTooFew = (): boolean => holders.length + chosen.length < wantedCaKeyHolders;
+    while (isTooFew() || siteWithAllCopies(sites, [...holders, ...chosen]) !== null) {
+      const used = [...holders, ...chosen].map(sites.of);
+      const cost = ({ name, kind }: (typeof left)[number]) =>
+        2 * Number(used.includes(sites.of(name))) + Number(kind === 'witness');
       const best = left.sort((a, b) => cost(a) - cost(b)).shift();
-      if (best === undefined) break;
+      if (best === undefined || (!isTooFew() && used.includes(sites.of(best.name)))) break;
       chosen.push(best.name);
-      sites.push(best.site);
     }
-    if (chosen.length > 0 || lacking.length === 0 || holders.length >= wantedCaKeyHolders)
-      return chosen;
+    if (chosen.length > 0 || lacking.length === 0) return chosen;
+    const site = siteWithAllCopies(sites, holders);
+    if (site !== null && !isTooFew())
+      throw new HoldfastError('unreachable', `No host outside site ${site} is reachable`);
+    if (!isTooFew()) return chosen;
     const names = lacking.map(({ name }) => name).join(', ');
     throw new HoldfastError('unreachable', `No host without the CA key is reachable: ${names}`);
   }

@@ -138,6 +138,7 @@ export const features = {
   voteRetreat: { level: 6, subject: 'The retreat of votes' },
   spaceBalancing: { level: 6, subject: 'Balancing disks by their used space' },
   partialReplicas: { level: 6, subject: 'A second copy of new writes while a replica is away' },
+  prevailingSite: { level: 6, subject: 'Moving replicas to the site that has the majority' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
 } as const;
 

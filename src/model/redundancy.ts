@@ -35,6 +35,19 @@ export interface Quorum {
 export const failureCosts = ['lost', 'unavailable', 'stopped'] as const;
 export type FailureCost = (typeof failureCosts)[number];
 
+/** Why something would not survive the loss of a site, in the order of the status. */
+export const siteRiskReasons = [
+  'degraded',
+  'space',
+  'hosts',
+  'pinned',
+  'noSite',
+  'moving',
+  'twoSites',
+  'caKey',
+] as const;
+export type SiteRiskReason = (typeof siteRiskReasons)[number];
+
 /** What one more failure would cost a VM. */
 export interface Exposure {
   readonly host: HostId;

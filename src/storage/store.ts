@@ -31,6 +31,7 @@ import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { acceptBlocks } from './repair/accept.ts';
 import { repairOutlook, vmOutlooks } from './repair/outlook.ts';
+import { siteOutlook } from './repair/site-outlook.ts';
 import { unpin } from './repair/unpin.ts';
 import { createSalvage } from './salvage/salvage.ts';
 import { serveSalvage } from './salvage/server.ts';
@@ -246,6 +247,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     conversion: () => objectViews.conversion(),
     repairs: () => repairOutlook(parts),
     vmOutlooks: () => vmOutlooks(parts),
+    siteOutlook: () => siteOutlook(parts),
   };
 }
 

@@ -1,7 +1,8 @@
 // A `Sites` fixture in which every host has been online for a long time.
 
 import { hostId } from '../../src/model/ids.ts';
-import { createSites, type Sites } from '../../src/storage/placement/sites.ts';
+import { createSites } from '../../src/storage/placement/site-watch.ts';
+import type { Sites } from '../../src/storage/placement/sites.ts';
 import { VirtualClock } from './virtual-ports.ts';
 
 /** `sites`: by host; none: there are no sites. */
@@ -9,10 +10,13 @@ export function sitesOf(sites: Readonly<Record<string, string>> = {}): Sites {
   const members = Object.entries(sites).map(([name, site]) => {
     return { host: hostId(name), kind: 'full' as const, site };
   });
-  return createSites({
+  const watch = createSites({
     clock: new VirtualClock(),
     members: () => members,
-    isReachable: () => true,
+    isAvailable: () => true,
+    mayMoveForMajority: () => true,
     settledMs: 0,
   });
+  watch.refresh();
+  return watch;
 }

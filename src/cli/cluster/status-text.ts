@@ -60,7 +60,21 @@ function summary(io: Io, cluster: ClusterReply, hasDetails: boolean): string {
     ['Storages', storagesText(io, cluster)],
     ['Tolerates', toleranceText(io, cluster)],
     ['Readiness', readinessLines(io, cluster, hasDetails)],
+    ['Sites', siteLines(io, cluster, hasDetails)],
   ]);
+}
+
+function siteLines(io: Io, { readiness }: ClusterReply, hasDetails: boolean): string[] {
+  if (readiness?.sites === undefined) return [];
+  const { survivesAny, text, risks } = readiness.sites;
+  const shown = hasDetails ? risks : risks.slice(0, maxListedRisks);
+  return [
+    survivesAny ? text : io.style('yellow', text),
+    ...shown.map((risk) => risk.text),
+    ...(shown.length < risks.length
+      ? [`and ${risks.length - shown.length} more; see --details`]
+      : []),
+  ];
 }
 
 function readinessLines(io: Io, { readiness }: ClusterReply, hasDetails: boolean): string[] {

@@ -67,7 +67,7 @@ function addShareCaKey(host: Command, session: Session): void {
     )
     .argument(
       '[hosts...]',
-      'hosts that get the key (default: as many as it takes for three to have it)',
+      'hosts that get the key (default: as many as it takes for three to have it, not all at one site)',
     )
     .examples('holdfast host share-ca-key', 'holdfast host share-ca-key h4')
     .action(async (hosts) => {

@@ -34,6 +34,7 @@ import {
 } from '../../platform/net/pki.ts';
 import { isSignedBy } from '../../platform/net/trust.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
+import { siteMapOf, siteWithAllCopies } from '../../storage/placement/sites.ts';
 import { readNextCa } from '../ca/next-ca.ts';
 import { assertNoCaRotation, readCaKey } from '../ca-key.ts';
 import { type HostConfig, statePaths } from '../config.ts';
@@ -177,7 +178,7 @@ async function admit(
   );
   const known = members.get(name);
   const numbered = installation > 1 ? { installation } : {};
-  const sendsKey = version >= 2 && needsCaKey(context, name);
+  const sendsKey = version >= 2 && needsCaKey(context, described.member);
   const caMark = members.get(config.name)?.ca;
   const member: Member = {
     ...described.member,
@@ -238,13 +239,26 @@ function levelsFor(context: Issuer, name: HostId, supportedLevel: number): Level
   throw new HoldfastError('upgrade-required', text);
 }
 
-/** A host that has missed a rotation has the key of another CA. */
-function needsCaKey({ members, config }: Issuer, joining: HostId): boolean {
+/** The first three hosts get the key, and the first full host of a second site. A host that has missed a rotation has the
+ * key of another CA. */
+function needsCaKey(
+  { members, config }: Issuer,
+  joining: Pick<Member, 'name' | 'kind' | 'site'>,
+): boolean {
   const own = members.get(config.name)?.ca;
   const holders = members
     .list()
     .filter(
-      ({ name, issuer, caKeySent, ca }) => name !== joining && (issuer || caKeySent) && ca === own,
+      ({ name, issuer, caKeySent, ca }) =>
+        name !== joining.name && (issuer || caKeySent) && ca === own,
     );
-  return holders.length < wantedCaKeyHolders;
+  const sites = siteMapOf(
+    [...holders, joining].map(({ name, kind, site = null }) => ({
+      host: name,
+      kind: kind === 'full' ? kind : 'witness',
+      site,
+    })),
+  );
+  const names = holders.map(({ name }) => name);
+  return holders.length < wantedCaKeyHolders || siteWithAllCopies(sites, names) !== null;
 }

@@ -11,6 +11,7 @@ import type { VmOutlook } from '../../storage/api/inventory.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { remediesOf, secondsLeftOf } from './remedies.ts';
+import { siteReadinessOf } from './site-readiness.ts';
 
 type Risk = Readiness['risks'][number];
 
@@ -21,7 +22,7 @@ const maxNames = { listed: 20, inText: 3 };
 export interface ReadinessOptions {
   /** Absent: whether other hosts could run the VMs is not judged. */
   readonly tolerance?: Tolerance | undefined;
-  /** The members of projects see no devices. */
+  /** The members of projects see no devices, and nothing else that is not their VMs'. */
   readonly hidesDevices?: boolean;
 }
 
@@ -31,7 +32,7 @@ interface Hit extends Exposure {
 
 /** It tells nothing about other VMs than `vms`. */
 export function* readinessOf(
-  context: Pick<ManagerContext, 'storage' | 'isWitness'>,
+  context: Pick<ManagerContext, 'storage' | 'isWitness' | 'caKeyHolders'>,
   vms: readonly Pick<VmInfo, 'id' | 'name'>[],
   { tolerance, hidesDevices = false }: ReadinessOptions,
 ): Work<Readiness> {
@@ -63,6 +64,9 @@ export function* readinessOf(
   ];
   const exception =
     counts.unmirrored > 0 ? `, except that ${vmsAre(counts.unmirrored)} not mirrored` : '';
+  const ofSites = context.storage.siteOutlook();
+  const whole = hidesDevices ? {} : { cluster: { caKeyHolders: context.caKeyHolders() ?? [] } };
+  const sites = ofSites && (yield* siteReadinessOf(ofSites, { vms, counts, ...whole }));
   return {
     isReady,
     text: isReady
@@ -73,6 +77,7 @@ export function* readinessOf(
     risks: risks.slice(0, maxRisks),
     moreRisks: Math.max(0, risks.length - maxRisks),
     remedies,
+    ...(sites && { sites }),
   };
 }
 

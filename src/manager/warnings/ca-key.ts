@@ -1,15 +1,25 @@
-// Warns when the loss of one more host would leave no copy of the CA key, without which no host can join, and
+// Warns when the loss of one more host or site would leave no copy of the CA key, without which no host can join, and
 // while a rotation of the CA is unfinished.
 
 import { action, advise } from '../../model/facts/action.ts';
 import { hostSubject } from '../../model/facts/subject.ts';
-import type { HostId } from '../../model/ids.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostContext } from '../context/host.ts';
 
-/** `holders` is null for a cluster without a CA. A single host has nobody to share the key with. */
-export function caKeyWarnings(holders: readonly HostId[] | null, hostCount: number): Warning[] {
-  if (holders === null || holders.length >= Math.min(2, hostCount)) return [];
+/** A single host has nobody to share the key with. */
+export function caKeyWarnings(
+  { caKeyHolders, storage }: Pick<HostContext, 'caKeyHolders' | 'storage'>,
+  hostCount: number,
+): Warning[] {
+  const holders = caKeyHolders();
+  if (holders === null) return [];
+  if (holders.length >= Math.min(2, hostCount)) {
+    const site = storage.siteOutlook()?.siteWithAllCopies(holders) ?? null;
+    if (site === null) return [];
+    const text = `Only hosts of site ${site} have the CA key; if that site is lost, no host can join`;
+    const fix = advise`Copy it to another site: ${action('POST /v1/cluster/ca-key/share')}.`;
+    return [warning('ca-key', text, fix)];
+  }
   const [only] = holders;
   if (only === undefined) {
     const fix = advise`Restore \`ca.key\` into a host's dataDir, restart its daemon, and run ${action('POST /v1/cluster/ca-key/share')}. Without a backup, rotate the CA.`;

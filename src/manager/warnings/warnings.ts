@@ -95,7 +95,7 @@ export function* clusterWarnings(
     ...ruleWarnings(ha.migrations.violations()),
     ...firewallWarnings(context.groupCopies.lagging()),
     ...backupWarnings(scheduleInfos(context)),
-    ...caKeyWarnings(context.caKeyHolders(), hosts.length),
+    ...caKeyWarnings(context, hosts.length),
     ...caRotationWarnings(context),
     ...jobWarnings(yield* jobInfos(context)),
     ...updateWarnings(context),

@@ -30,7 +30,7 @@ export const CaKeyShareRequestSchema = closed({
   hosts: optional(
     Type.Array(Type.String({ minLength: 1 }), { minItems: 1, description: 'a list of hosts' }),
     'Hosts that get the key.',
-    'as many as it takes for three to have it',
+    'as many as it takes for three to have it, not all at one site',
   ),
 });
 

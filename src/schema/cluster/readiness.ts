@@ -1,7 +1,7 @@
 // The schema of what the next failure would cost, and of when the cluster is ready for it.
 
 import { Type } from 'typebox';
-import { failureCosts, repairWaitReasons } from '../../model/redundancy.ts';
+import { failureCosts, repairWaitReasons, siteRiskReasons } from '../../model/redundancy.ts';
 import {
   boolean,
   closed,
@@ -11,10 +11,33 @@ import {
   integerOrNull,
   nullable,
   objects,
+  optional,
   text,
   textOrNull,
   texts,
 } from '../common.ts';
+
+const SiteReadinessSchema = closed({
+  survivesAny: boolean(
+    'The mirrored VMs, the images, the cluster address and the CA key would be accessible after the loss of any one site. Memory is not judged.',
+  ),
+  text: text('The same in words. The wording may change between releases.'),
+  prevailing: textOrNull('Of only two sites, the one that gets the majority of the votes.'),
+  hostsWithoutSite: texts('The full hosts that have no site. They may fail with any.'),
+  risks: objects('What would not survive, by site and reason.', {
+    site: textOrNull('Null for a witness without a site, and for the full hosts without one.'),
+    hosts: texts('The hosts of the site.'),
+    reason: field(
+      Type.Enum([...siteRiskReasons]),
+      '`degraded`: hosts are away, or replicas out of date. `space`, `hosts`: the other sites lack them. `pinned`: a user chose the hosts. `noSite`: hosts have no site. `moving`: a move is due. `twoSites`: this site has the majority. `caKey`: it has every copy of the CA key.',
+    ),
+    vms: integer('The number of VMs and templates.'),
+    names: texts('The first 20 of them.'),
+    others: texts('The first 20 other records: `image:NAME` and `cluster:address`.'),
+    text: text('The same as a clause.'),
+  }),
+});
+export type SiteReadiness = Infer<typeof SiteReadinessSchema>;
 
 export const ReadinessSchema = closed({
   isReady: boolean(
@@ -61,5 +84,9 @@ export const ReadinessSchema = closed({
     ),
     text: text('The same as a clause.'),
   }),
+  sites: optional(
+    SiteReadinessSchema,
+    'What the loss of a site would cost; absent with fewer than two sites. It does not affect `isReady`.',
+  ),
 });
 export type Readiness = Infer<typeof ReadinessSchema>;

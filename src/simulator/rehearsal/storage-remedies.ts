@@ -77,7 +77,8 @@ function objectRemedies(
 ): Remedy[] {
   const { failuresToTolerate, voters } = object;
   const full = hosts.filter(({ kind }) => kind === 'full');
-  const sites = new Set(hosts.map(({ site }) => site));
+  // A witness without a site is a site of its own.
+  const sites = new Set(hosts.map((it) => it.site ?? (it.kind === 'full' ? null : it)));
   const isOfSite =
     failed.length > 1 && failed.every(({ site }) => site !== null && site === failed[0]?.site);
   const lacksSites =

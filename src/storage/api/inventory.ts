@@ -10,7 +10,7 @@ import type {
 } from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
-import type { Exposure, RepairWaitReason } from '../../model/redundancy.ts';
+import type { Exposure, RepairWaitReason, SiteRiskReason } from '../../model/redundancy.ts';
 import type { GuestPlaces, UnreadableDisk } from '../../model/text/unreadable-text.ts';
 import type { Work } from '../../ports/slices.ts';
 import type { Accessibility } from './access.ts';
@@ -236,6 +236,8 @@ export interface StorageInventory {
   /** Returns a function for one pass over many VMs, which share its view of the hosts. Null: the VM is unknown, or is being
    * created or removed. */
   vmOutlooks(): (vm: VmId) => VmOutlook | null;
+  /** For one pass over many VMs. Null: the cluster has fewer than two sites. */
+  siteOutlook(): SiteOutlook | null;
   hosts(): StorageHostView[];
   objects(vm: VmId): ObjectView[];
   object(object: ObjectId): ObjectView | null;
@@ -281,6 +283,24 @@ export interface VmOutlook {
   readonly disks: readonly DiskRepair[];
   /** What repair waits for, with one entry for each of the VM's objects that lacks a vote. */
   readonly votes: readonly RepairWait[];
+}
+
+/** What the loss of a site would cost. A site's key is its name, if it has one. */
+export interface SiteOutlook {
+  readonly sites: ReadonlyMap<
+    string,
+    { readonly name: string | null; readonly hosts: readonly HostId[] }
+  >;
+  /** Of only two sites, the one that gets the majority of the votes. */
+  readonly prevailing: string | null;
+  /** The full hosts that have no site. */
+  readonly unnamed: readonly HostId[];
+  /** The images and the cluster address. */
+  otherOwners(): { readonly id: VmId; readonly name: string }[];
+  /** The sites whose loss one of the VM's objects would not survive. */
+  risksOf(vm: VmId): ReadonlyMap<string, SiteRiskReason>;
+  /** The site of all these hosts, if another site could run the cluster. */
+  siteWithAllCopies(holders: readonly HostId[]): string | null;
 }
 
 export interface RepairWait {

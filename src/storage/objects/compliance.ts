@@ -69,15 +69,21 @@ function layoutProblem(object: Omit<ObjectView, 'problems'>, layout: Layout): st
 
 /** What should be at several sites, and has gathered at one: while another one was away, or before there were others. */
 function siteProblem(
-  { components, votes }: Omit<ObjectView, 'problems'>,
+  { policy, components, voters, homeVoters }: Omit<ObjectView, 'problems'>,
   sites: Sites,
 ): string | null {
-  const data = [...new Set(components.map(({ host }) => host))];
-  const voters = votes.map(({ host }) => host);
-  const isOfData = sites.couldSpread(data, 'data');
-  if (!isOfData && !sites.couldSpread(voters, 'votes')) return null;
-  const where = (isOfData ? data : voters).map((host) => `${host} (${sites.of(host)})`);
-  return `Its ${isOfData ? 'replicas' : 'voters'} could be at more sites: they are on ${where.join(', ')}`;
+  const replicas = [...new Set(components.map(({ host }) => host))];
+  const placement = { policy, replicas, voters: homeVoters ?? voters };
+  const isOfData = sites.couldSpread(placement, 'replicas');
+  if (!isOfData && !sites.couldSpread(placement, 'votes')) return null;
+  const hosts = isOfData ? replicas : placement.voters;
+  const what = isOfData ? 'replicas' : 'voters';
+  const where = hosts.map((host) => `${host} (${sites.of(host) || 'no site'})`).join(', ');
+  const { prevailing } = sites.map();
+  const there = hosts.filter((host) => sites.of(host) === prevailing).length;
+  return prevailing && 2 * there + 1 === hosts.length
+    ? `Most of its ${what} should be at site ${prevailing}: they are on ${where}`
+    : `Its ${what} could be at more sites: they are on ${where}`;
 }
 
 function scatteredHosts(components: readonly ComponentView[]): string | null {

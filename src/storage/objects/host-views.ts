@@ -20,6 +20,7 @@ import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Exclusions } from '../placement/exclusions.ts';
 import type { PlacementDevice, PlacementHost } from '../placement/placement.ts';
 import type { SpaceOf } from '../placement/refit.ts';
+import type { SiteMap, Sites } from '../placement/sites.ts';
 
 export interface StoreMember {
   readonly host: HostId;
@@ -55,6 +56,7 @@ export class HostViews {
   readonly #members: () => readonly StoreMember[];
   readonly #isDrained: (store: StoreId) => boolean;
   readonly #exclusions: Exclusions;
+  readonly #sites: Sites;
 
   constructor(
     heartbeats: Heartbeats,
@@ -62,7 +64,9 @@ export class HostViews {
     members: () => readonly StoreMember[],
     isDrained: (store: StoreId) => boolean,
     exclusions: Exclusions,
+    sites: Sites,
   ) {
+    this.#sites = sites;
     this.#exclusions = exclusions;
     this.#isDrained = isDrained;
     this.#heartbeats = heartbeats;
@@ -92,16 +96,18 @@ export class HostViews {
     const exclusions = this.#exclusions;
     const isLeftOut = (store: StoreId, device: DeviceReport) =>
       exclusions.bars(device) || this.#isDrained(store);
+    const sites = this.#sites.map();
     return this.#members()
       .filter(({ host }) => !exclusions.bars(this.#heartbeats.lastFrom(host)?.store))
-      .flatMap((member) => this.#placementHost(member, isLeftOut) ?? []);
+      .flatMap((member) => this.#placementHost(member, sites, isLeftOut) ?? []);
   }
 
   /** The reachable hosts with their drained and excluded devices too, for the replicas that are still there. */
   workingHosts(): PlacementHost[] {
+    const sites = this.#sites.map();
     return this.#members()
       .filter(({ host }) => this.#heartbeats.isReachable(host))
-      .flatMap((member) => this.#placementHost(member, () => false) ?? []);
+      .flatMap((member) => this.#placementHost(member, sites, () => false) ?? []);
   }
 
   /** The space of a working device, as its host has last reported it. */
@@ -169,7 +175,8 @@ export class HostViews {
   }
 
   #placementHost(
-    { host, kind, site = null, maintenance }: StoreMember,
+    { host, kind, maintenance }: StoreMember,
+    sites: SiteMap,
     isLeftOut: (store: StoreId, device: DeviceReport) => boolean,
   ): PlacementHost | null {
     const store = this.#heartbeats.lastFrom(host)?.store;
@@ -190,10 +197,12 @@ export class HostViews {
         },
       ];
     });
+    const site = sites.of(host);
     const what = {
       host,
       kind,
       site,
+      prevails: site === sites.prevailing,
       store: store.id,
       fullAtPercent,
       hasDataDevices: devicesOf(store).length > 1,

@@ -142,7 +142,7 @@ class Planner {
       ...(this.#context.isProven === true && { format: 2 }),
       ...(isOvercommitted ? { overcommitted: true } : {}),
       ...(this.#context.marksPins === true && this.#pinOf(name) !== null ? { pinned: true } : {}),
-      ...this.#gathered(name, placed),
+      ...this.#gathered(name, policy, placed),
     };
   }
 
@@ -183,7 +183,7 @@ class Planner {
       },
       disks: disks.map((disk) => disk.id),
       ...(optional.length === 0 ? {} : { optional }),
-      ...this.#gathered(namespaceName, placed),
+      ...this.#gathered(namespaceName, policy, { ...placed, dataHosts: [] }),
     };
   }
 
@@ -274,12 +274,17 @@ class Planner {
     }
   }
 
-  /** Marks an object that its creator has pinned to fewer sites than it could span, so that repair leaves it there. */
-  #gathered(name: string, { dataHosts, voters }: Placed): { gathered?: true } {
+  /** Marks an object that its creator has pinned to worse sites than it could have, so that repair leaves it there. */
+  #gathered(
+    name: string,
+    policy: StoragePolicy,
+    { dataHosts, voters }: Placed,
+  ): { gathered?: true } {
     const { sites } = this.#context;
     const hostsOf = (places: Placed['voters' | 'dataHosts']) => places.map(({ host }) => host);
+    const placement = { policy, replicas: hostsOf(dataHosts), voters: hostsOf(voters) };
     const couldSpread =
-      sites.couldSpread(hostsOf(dataHosts), 'data') || sites.couldSpread(hostsOf(voters), 'votes');
+      sites.couldSpread(placement, 'replicas') || sites.couldSpread(placement, 'votes');
     return this.#pinOf(name) !== null && couldSpread ? { gathered: true } : {};
   }
 }

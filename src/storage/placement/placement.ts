@@ -5,8 +5,9 @@
 // With f = failuresToTolerate an object gets 2f+1 voters on distinct hosts: f+1 hold a replica, f only vote
 // (witnesses), so that no f failures take a majority or the last replica. Sites are taken round-robin, for the replicas
 // first and then for the witnesses. With three sites and f = 1 no site holds a majority; with two sites the replicas
-// are still at different ones. Among equal hosts, replicas go where the smallest share of the capacity is provisioned,
-// and votes to the host that has the fewest. The devices for a replica are chosen after the host: see offers.ts.
+// are still at different ones, and the prevailing site gets the odd vote. Each choice thus has the lowest `siteCost`.
+// Among equal hosts, replicas go where the smallest share of the capacity is provisioned, and votes to the host that has
+// the fewest. The devices for a replica are chosen after the host: see offers.ts.
 // A policy with `replicas` gives some or all of the witnesses a replica too.
 
 import { HoldfastError } from '../../model/errors.ts';
@@ -16,6 +17,7 @@ import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/polic
 import { type Blueprint, joinedAtCreation, type Voter } from '../../model/record.ts';
 import { type Offer, offerOf, type PlacementHost, type ReplicaShape } from './offers.ts';
 import { tooFewHosts, tooLittleSpace } from './shortage.ts';
+import { type Role, replicaRole } from './sites.ts';
 
 export type { PlacementDevice, PlacementHost } from './offers.ts';
 
@@ -52,13 +54,14 @@ export function placeObject(
     return index < 0 ? preferred.length : index;
   };
   const measures = [...drawbacks, rank, ...bySpace(sizeBytes)];
-  const data = roundRobin(replicas, able, [], measures);
+  const data = roundRobin(replicas, able, [], replicaRole(policy), measures);
   const others = hosts.filter(({ host }) => !data.some((one) => one.host === host));
   return placedOn(
     data,
-    roundRobin(needed - data.length, others, data, [
+    roundRobin(needed - data.length, others, data, 'votes', [
       rank,
       fullness,
+      withoutSite,
       avoidedVoter,
       voteCount,
       lessFree,
@@ -82,7 +85,7 @@ export function placeAnother(
   hosts: readonly PlacementHost[],
   taken: ReadonlySet<HostId>,
   replicaBytes: number | null,
-  { stripes = 1, ...wanted }: Partial<ReplicaShape> = {},
+  { stripes = 1, ...wanted }: Partial<ReplicaShape & StoragePolicy> = {},
   /** For a vote: hosts that the VM depends on already. They win over others if the sites are equally good and neither
    * host is full. */
   preferred: ReadonlySet<HostId> = new Set(),
@@ -91,8 +94,9 @@ export function placeAnother(
   const present = hosts.filter(({ host }) => taken.has(host));
   if (replicaBytes === null) {
     const notPreferred = ({ host }: PlacementHost) => Number(!preferred.has(host));
-    const [best] = roundRobin(1, others, present, [
+    const [best] = roundRobin(1, others, present, 'votes', [
       fullness,
+      withoutSite,
       notPreferred,
       avoidedVoter,
       voteCount,
@@ -103,10 +107,17 @@ export function placeAnother(
   }
   const shape: ReplicaShape = { stripes, ...wanted };
   const able = offersOf(others, shape, replicaBytes);
-  const [best] = roundRobin(1, able, present, [...drawbacks, ...bySpace(replicaBytes)]);
+  const role = replicaRole({ failuresToTolerate: 0, stripes, ...wanted });
+  const [best] = roundRobin(1, able, present, role, [...drawbacks, ...bySpace(replicaBytes)]);
   if (best === undefined) throw tooLittleSpace('a new replica', replicaBytes, 1, others, shape);
   const stores = best.stores ?? [];
   return { host: best.host, store: stores[0] ?? best.store, stores };
+}
+
+/** Whether the host's main device has room for another vote, which needs little. */
+export function canVote(host: PlacementHost): boolean {
+  const { freeBytes, totalBytes = 0, fullAtPercent = limits.fullAtPercent } = host;
+  return freeBytes >= totalBytes * (1 - fullAtPercent / 100);
 }
 
 /** Whether the host can take a replica. */
@@ -136,11 +147,13 @@ function offersOf(
 type Measure<Host> = (host: Host) => number;
 
 /** Chooses `count` hosts, or fewer if there are not enough. Each time it takes one of a site of which the fewest are
- * taken, `taken` included, and of these the best by the measures, the first counting most. */
+ * taken, `taken` included, and of these the best by the measures, the first counting most. The odd vote goes to the
+ * prevailing site. */
 function roundRobin<Host extends PlacementHost>(
   count: number,
   hosts: readonly Host[],
   taken: readonly PlacementHost[],
+  role: Role,
   measures: readonly Measure<Host>[],
 ): Host[] {
   const atSite = new Map<string, number>();
@@ -148,9 +161,12 @@ function roundRobin<Host extends PlacementHost>(
   const take = (host: PlacementHost) =>
     atSite.set(siteOf(host), (atSite.get(siteOf(host)) ?? 0) + 1);
   for (const host of taken) take(host);
+  const makesMajority = (host: Host): boolean =>
+    host.prevails === true && atSite.has(siteOf(host)) && canVote(host);
   const all: readonly Measure<Host>[] = [
     evacuated,
     (host) => atSite.get(siteOf(host)) ?? 0,
+    (host) => Number(role !== 'replicas' && !makesMajority(host)),
     inMaintenance,
     ...measures,
   ];
@@ -189,11 +205,10 @@ const evacuated: Measure<PlacementHost> = ({ maintenance }) => Number(maintenanc
 const inMaintenance: Measure<PlacementHost> = ({ maintenance }) =>
   Number(maintenance !== undefined);
 const componentCount: Measure<PlacementHost> = ({ components = 0 }) => components;
-/** A vote needs little space, but a host where nothing can be saved cannot vote. So full hosts are chosen last. */
-const fullness: Measure<PlacementHost> = (host) => {
-  const { freeBytes, totalBytes = 0, fullAtPercent = limits.fullAtPercent } = host;
-  return Number(freeBytes < totalBytes * (1 - fullAtPercent / 100));
-};
+/** A host where nothing can be saved cannot vote, so it is chosen last. */
+const fullness: Measure<PlacementHost> = (host) => Number(!canVote(host));
+/** A full host without a site may stand at any. */
+const withoutSite: Measure<PlacementHost> = ({ site }) => Number((site ?? '') === '');
 /** Votes are kept on the main device. */
 const avoidedVoter: Measure<PlacementHost> = ({ store, devices = [] }) =>
   Number(devices.some((device) => device.store === store && device.isAvoided === true));

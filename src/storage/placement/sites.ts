@@ -1,105 +1,187 @@
-// Sites are failure domains: their hosts may fail together, as in one building. So an object's replicas and votes are
-// spread over the sites as evenly as possible. While a site is down, or before there is a second one, they concentrate.
-// This module detects when they could be spread again.
+// Sites are failure domains: their hosts may fail together, as in one room or rack. `fatalSites` says which site's loss an
+// object would not survive, and `siteCost` ranks the places for its replicas and votes by that. See
+// docs/internals/protocols/sites.md.
 
 import type { HostId } from '../../model/ids.ts';
-import type { ObjectRecord } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/policy.ts';
+import { append } from '../../model/primitives/multimap.ts';
+import { sum, tally } from '../../model/primitives/totals.ts';
+import {
+  components,
+  type DiskRecord,
+  homeVoters,
+  majority,
+  type NamespaceRecord,
+  type ObjectRecord,
+} from '../../model/record.ts';
 import type { PlacementHost } from './offers.ts';
 
-type Member = Pick<PlacementHost, 'host' | 'kind' | 'site'>;
+export type SiteMember = Pick<PlacementHost, 'host' | 'kind' | 'site'>;
 
-export interface Sites {
-  /** All hosts without a site are at one, which has no name. */
+/** The site of the full hosts that have none, and of all hosts in a cluster without sites. */
+export const noSite = '';
+
+/** It follows from the member list alone, so all hosts agree on it. */
+export interface SiteMap {
+  /** A witness without a site is a site of its own. */
   of(host: HostId): string;
-  /** Whether these hosts would be spread better if the other one took the place of one of them. */
-  isBetter(other: HostId, hosts: readonly HostId[]): boolean;
-  /** Whether the cluster has such a host; for data, one that holds data. */
-  couldSpread(hosts: readonly HostId[], what: 'data' | 'votes'): boolean;
-  /** Whether such a host has been there for a while. The first host of a site that comes back would get everything. */
-  canSpread(hosts: readonly HostId[], what: 'data' | 'votes'): boolean;
-  /** Finds out which hosts are there; to be called regularly. Returns true if `canSpread` may say something else than
-   * before. */
-  refresh(): boolean;
+  readonly members: ReadonlyMap<string, readonly SiteMember[]>;
+  /** Most full hosts have a site. Until then nothing moves, or the first host with a site would get everything. */
+  readonly isNamed: boolean;
+  /** Of only two sites, the one that gets the majority of each object's votes. Otherwise null. */
+  readonly prevailing: string | null;
 }
 
-/** The sites for one object: none if its creator has chosen to have it at fewer of them. */
+export function siteMapOf(all: readonly SiteMember[]): SiteMap {
+  const hasSites = all.some(({ site }) => site != null);
+  const sites = new Map<HostId, string>();
+  const members = new Map<string, SiteMember[]>();
+  for (const member of all) {
+    const { host, kind } = member;
+    // The name of a site has no blank.
+    const site = member.site ?? (hasSites && kind === 'witness' ? `witness ${host}` : noSite);
+    sites.set(host, site);
+    append(members, site, member);
+  }
+  const full = all.filter(isFull);
+  const isNamed = 2 * full.filter(({ site }) => site != null).length > full.length;
+  const prevailing = isNamed ? prevailingOf(members) : null;
+  return { of: (host) => sites.get(host) ?? noSite, members, isNamed, prevailing };
+}
+
+const isFull = ({ kind }: SiteMember): boolean => kind === 'full';
+
+/** The site with the witness, else the larger one, else the first by name. A site without data cannot go on alone. */
+function prevailingOf(members: SiteMap['members']): string | null {
+  if (members.size !== 2 || ![...members.values()].every((its) => its.some(isFull))) return null;
+  const [first] = [...members].sort(
+    ([a, atA], [b, atB]) =>
+      Number(atA.every(isFull)) - Number(atB.every(isFull)) ||
+      atB.length - atA.length ||
+      (a < b ? -1 : 1),
+  );
+  return first?.[0] ?? null;
+}
+
+/** The hosts that an object counts on. An absent or empty list is not judged. */
+export interface Holders {
+  readonly replicas?: readonly HostId[];
+  readonly voters?: readonly HostId[];
+  /** The size of the group, if `voters` leaves out those that are away. */
+  readonly votes?: number;
+}
+
+/** The sites whose loss would leave the object without a replica, or without a majority of its votes. */
+export function fatalSites(
+  siteOf: SiteMap['of'],
+  { replicas = [], voters = [], votes = voters.length }: Holders,
+): string[] {
+  const outside = (site: string, hosts: readonly HostId[]): number =>
+    hosts.filter((host) => siteOf(host) !== site).length;
+  return [...new Set([...replicas, ...voters].map(siteOf))].filter(
+    (site) =>
+      (replicas.length > 0 && outside(site, replicas) === 0) ||
+      (voters.length > 0 && outside(site, voters) < majority(votes)),
+  );
+}
+
+/** The site whose loss would take every copy of a file, although hosts at another site could run the cluster. */
+export function siteWithAllCopies(map: SiteMap, holders: readonly HostId[]): string | null {
+  const [site = noSite] = fatalSites(map.of, { replicas: holders });
+  const others = [...map.members].filter(([other]) => other !== site && other !== noSite);
+  return site !== noSite && others.some(([, its]) => its.some(isFull)) ? site : null;
+}
+
+/** What a list of hosts has of an object. `both`: each of its voters has a replica, so the replicas decide the majority. */
+export type Role = 'replicas' | 'votes' | 'both';
+
+export function replicaRole(policy: StoragePolicy): Role {
+  const isEveryVoter =
+    policy.failuresToTolerate > 0 && replicaCount(policy) === hostsNeeded(policy);
+  return isEveryVoter ? 'both' : 'replicas';
+}
+
+/** More than any unevenness costs. */
+const fatalCost = 1000;
+
+/** Lower is better: first fewer fatal sites, and then a more even spread. The prevailing site may have the majority. */
+export function siteCost(sites: Ranking, hosts: readonly HostId[], role: Role): number {
+  if (hosts.length < 2) return 0;
+  const fatal =
+    role === 'replicas'
+      ? fatalSites(sites.of, { replicas: hosts })
+      : fatalSites(sites.of, { voters: hosts }).filter((site) => site !== sites.map().prevailing);
+  const counts = [...tally(hosts.map(sites.of)).values()];
+  return fatal.length * fatalCost + sum(counts.map((count) => count ** 2));
+}
+
+/** How much lower the cost is if `to` takes the place of `from`. */
+export function gainOf(
+  sites: Ranking,
+  hosts: readonly HostId[],
+  role: Role,
+  from: HostId,
+  to: HostId,
+): number {
+  const after = hosts.map((host) => (host === from ? to : host));
+  return siteCost(sites, hosts, role) - siteCost(sites, after, role);
+}
+
+/** Whether these hosts would be spread better if the other one took the place of one of them. */
+export function isBetterSite(
+  sites: Ranking,
+  hosts: readonly HostId[],
+  role: Role,
+  other: HostId,
+): boolean {
+  return hosts.some((from) => gainOf(sites, hosts, role, from, other) > 0);
+}
+
+/** Where an object is, or is planned to be. */
+export interface Placement {
+  readonly policy: StoragePolicy;
+  readonly replicas: readonly HostId[];
+  readonly voters: readonly HostId[];
+}
+
+/** During a retreat, it has the home voters: only those are spread. */
+export function placementOf(record: NamespaceRecord | DiskRecord): Placement {
+  const data = record.kind === 'disk' ? components(record.blueprint) : [];
+  return {
+    policy: record.policy,
+    replicas: [...new Set(data.map(({ host }) => host))],
+    voters: homeVoters(record).map(({ host }) => host),
+  };
+}
+
+export type Part = 'replicas' | 'votes';
+
+export interface Sites {
+  /** As of the last call of `map` or `refresh`. */
+  of(host: HostId): string;
+  map(): SiteMap;
+  /** Whether the host has been available for a while, so that something may move to it only for its site. */
+  isSteady(host: HostId): boolean;
+  /** Whether some member is a better place for a replica, or for a vote whose host has no replica. */
+  couldSpread(placement: Placement, part: Part): boolean;
+  /** Whether a steady member is. */
+  canSpread(placement: Placement, part: Part): boolean;
+  /** Finds out which hosts are steady; to be called regularly. */
+  refresh(): void;
+  /** Calls back when `canSpread` may hold for more objects than before. */
+  onChange(listener: () => void): void;
+}
+
+type Ranking = Pick<Sites, 'of' | 'map'>;
+
+/** The sites for one object. Nothing spreads if its creator has chosen worse sites. */
 export function sitesFor({ gathered }: Pick<ObjectRecord, 'gathered'>, sites: Sites): Sites {
   if (gathered !== true) return sites;
   return { ...sites, couldSpread: () => false, canSpread: () => false };
 }
 
-export function createSites(options: {
-  readonly clock: Clock;
-  readonly members: () => readonly Member[];
-  readonly isReachable: (host: HostId) => boolean;
-  /** How long the same hosts must have been there. */
-  readonly settledMs: number;
-}): Sites {
-  const { clock } = options;
-  let siteOf: ReadonlyMap<HostId, string> = new Map();
-  /** By site. Empty as long as there is only one, or some hosts have none: then sites are just being introduced. */
-  let all: ReadonlyMap<string, readonly Member[]> = new Map();
-  let there: typeof all = new Map();
-  let isSettled = false;
-  let changedAtMs = clock.now();
-  /** The hosts that were there at the last refresh. */
-  let before = '';
-
-  const of = (host: HostId) => siteOf.get(host) ?? '';
-
-  function bySite(members: readonly Member[]): Map<string, Member[]> {
-    const found = new Map<string, Member[]>();
-    for (const one of members) found.set(of(one.host), [...(found.get(of(one.host)) ?? []), one]);
-    return found;
-  }
-
-  function countsOf(hosts: readonly HostId[]): ReadonlyMap<string, number> {
-    const counts = new Map<string, number>();
-    for (const host of hosts) counts.set(of(host), (counts.get(of(host)) ?? 0) + 1);
-    return counts;
-  }
-
-  /** This runs for every change of every record. */
-  function hasBetter(among: typeof all, hosts: readonly HostId[], what: 'data' | 'votes'): boolean {
-    if (among.size === 0) return false;
-    const counts = countsOf(hosts);
-    const most = Math.max(...counts.values());
-    if (most < 2) return false;
-    for (const [site, members] of among) {
-      if ((counts.get(site) ?? 0) + 2 > most) continue;
-      const isAble = ({ host, kind }: Member) =>
-        (what === 'votes' || kind === 'full') && !hosts.includes(host);
-      if (members.some(isAble)) return true;
-    }
-    return false;
-  }
-
-  function look(): boolean {
-    const members = options.members();
-    siteOf = new Map(members.map(({ host, site }) => [host, site ?? '']));
-    const isIntroduced = members.every(({ site }) => site != null);
-    all = bySite(isIntroduced ? members : []);
-    if (all.size < 2) all = new Map();
-    const reachable = [...all.values()].flat().filter(({ host }) => options.isReachable(host));
-    there = bySite(reachable);
-    const now = reachable.map(({ host }) => `${host}@${of(host)}`).join();
-    if (now !== before) changedAtMs = clock.now();
-    before = now;
-    const wasSettled = isSettled;
-    isSettled = clock.now() - changedAtMs >= options.settledMs;
-    return isSettled && !wasSettled && there.size > 0;
-  }
-
-  look();
-  return {
-    of,
-    isBetter(other, hosts) {
-      const counts = countsOf(hosts);
-      return (counts.get(of(other)) ?? 0) + 2 <= Math.max(...counts.values());
-    },
-    couldSpread: (hosts, what) => hasBetter(all, hosts, what),
-    canSpread: (hosts, what) => isSettled && hasBetter(there, hosts, what),
-    refresh: look,
-  };
+/** Whether a steady host is a better place for that part of the object. This runs for every change of every record. */
+export function canSpread(sites: Sites, record: NamespaceRecord | DiskRecord, part: Part): boolean {
+  if (record.gathered === true || sites.map().members.size < 2) return false;
+  return sites.canSpread(placementOf(record), part);
 }

@@ -10,6 +10,7 @@ import type { Job, Jobs } from '../../ports/jobs.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported } from '../directory/needs.ts';
+import { canSpread } from '../placement/sites.ts';
 import { disksOf, hasWork, isDegraded, type SessionOptions } from './offline-session.ts';
 
 type Options = Omit<SessionOptions, 'locks' | 'log'> & {
@@ -23,8 +24,9 @@ export class DormantMoves {
   /** Disks whose replicas are to move or are moving, and those that have not been closed since. */
   readonly #pending = new Set<ObjectId>();
   readonly job: Job;
-  /** No record changes when a device dies, so this job looks for the objects that had a replica there. */
+  /** No record changes when a device dies or a site returns, so this job looks for the objects that are affected. */
   readonly search: Job;
+  #haveSitesChanged = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -42,13 +44,20 @@ export class DormantMoves {
     options.directory.onChange((record) => this.#onRecord(record));
     options.relocations.onWanted((record) => this.#onRecord(record));
     options.audits.onDue((record) => this.#onRecord(record));
+    options.sites.onChange(() => {
+      this.#haveSitesChanged = true;
+    });
   }
 
   *#findLosses(): Work<void> {
     const { self, directory, absence } = this.#options;
-    if (!absence.isAnythingGone()) return;
+    // A guest may start here later, so the objects that can be spread are noted for all VMs.
+    const isForAll = this.#haveSitesChanged;
+    if (!absence.isAnythingGone() && !isForAll) return;
+    this.#haveSitesChanged = false;
     yield* forEachOf(directory.namespaces(), (vm) => {
-      if (vm.lock.holder === self) for (const disk of disksOf(directory, vm)) this.#onRecord(disk);
+      if (isForAll || vm.lock.holder === self)
+        for (const disk of disksOf(directory, vm)) this.#onRecord(disk);
     });
   }
 
@@ -66,11 +75,11 @@ export class DormantMoves {
 
   #isMoving(record: DiskRecord): boolean {
     const hasSpare = record.blueprint.mirrors.length > replicaCount(record.policy);
-    const { relocations, audits, disks } = this.#options;
+    const { relocations, audits, disks, sites } = this.#options;
     // One that was opened for an audit stays open until what that has found is repaired.
     const isInRepair =
       this.#pending.has(record.id) && disks.openDisk(record) !== null && isDegraded(record);
-    if (this.#hasLostReplica(record)) return true;
+    if (this.#hasLostReplica(record) || canSpread(sites, record, 'replicas')) return true;
     return hasSpare || relocations.hasLeavingReplica(record) || audits.isDue(record) || isInRepair;
   }
 

@@ -14,6 +14,7 @@ import {
   placeAnother,
 } from '../placement/placement.ts';
 import type { Sites } from '../placement/sites.ts';
+import { keepsSites } from './relocation/rules.ts';
 
 type Target = Pick<Component, 'host' | 'store'>;
 
@@ -51,7 +52,7 @@ export function planEvacuation(view: EvacuationView, record: DiskRecord): Evacua
 
 function planFor(view: EvacuationView, record: DiskRecord, slow: Component): Evacuation | null {
   const { sites, deviceOf } = view;
-  const { blueprint, gathered } = record;
+  const { blueprint } = record;
   const from = slow.host;
   const slowDevice = deviceOf(slow) as DeviceReport;
   const hosts = view.placementHosts().map((host) => ({
@@ -63,10 +64,7 @@ function planFor(view: EvacuationView, record: DiskRecord, slow: Component): Eva
   }));
   const current = new Set(components(blueprint).map(({ host }) => host));
   const staying = [...current].filter((host) => host !== from);
-  const isAtGoodSite = ({ host }: PlacementHost) =>
-    gathered === true
-      ? sites.of(host) === sites.of(from)
-      : !sites.isBetter(from, [...staying, host]);
+  const isAtGoodSite = ({ host }: PlacementHost) => keepsSites(sites, record, from, host);
   const stripes = blueprint.mirrors[0]?.stripes ?? [];
   const sizeBytes = stripes.reduce((sum, one) => sum + one.sizeBytes, 0);
   const shape: ReplicaShape = { ...shapeOf(record), stripes: stripes.length };

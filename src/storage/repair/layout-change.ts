@@ -39,11 +39,13 @@ import {
   ReplicaSpace,
   type ReplicaSpaceOptions,
 } from './replica-space.ts';
+import { type Place, placeSpread } from './spreading.ts';
 import type { Target } from './targets.ts';
 import { type TwinStep, twinStep } from './twins.ts';
 
 export type LayoutAction =
-  | Exclude<LayoutStep, { readonly kind: 'evacuate' }>
+  | Exclude<LayoutStep, { readonly kind: 'evacuate' | 'spread' }>
+  | { readonly kind: 'spread'; readonly to: Place }
   | { readonly kind: 'evacuate'; readonly plan: Evacuation }
   | TwinStep
   /** Give the last copy a twin, because its device is full. */
@@ -158,7 +160,10 @@ class LayoutChanger implements LayoutChange {
       return host ? { kind: 'relieve', host } : twinStep(record, view, this.options.placementHosts);
     }
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
-    if (step.kind === 'spread' && this.wouldSpread(record)) return step;
+    if (step.kind === 'spread') {
+      const to = this.space.place(record, (hosts) => placeSpread(sites, record, hosts));
+      if (to !== null) return { kind: 'spread', to };
+    }
     if (!canEvacuate(record, view)) return null;
     const plan = this.space.place(
       record,
@@ -196,10 +201,10 @@ class LayoutChanger implements LayoutChange {
       case 'dropAborted':
         return disk.abortLayoutChange(action.next, 'no host is copying to the new layout');
       case 'addMirror':
-      case 'spread':
         return this.addMirror(record, disk, this.placeMirror(record));
       case 'evacuate':
         return this.evacuate(record, disk, action.plan);
+      case 'spread':
       case 'addTwin':
         return this.addMirror(record, disk, action.to);
       case 'relieve':
@@ -399,21 +404,6 @@ class LayoutChanger implements LayoutChange {
     const sizeBytes = model.stripes.reduce((sum, one) => sum + one.sizeBytes, 0);
     const needs = { ...shapeOf(record), stripes: model.stripes.length };
     return this.space.place(record, (hosts) => placeAnother(hosts, used, sizeBytes, needs));
-  }
-
-  /** Whether another mirror would be placed at a better site. That site may have no capacity, or only on slow
-   * devices. */
-  private wouldSpread(record: DiskRecord): boolean {
-    try {
-      const { host, stores } = this.placeMirror(record);
-      if (this.options.relocations.isEvacuated(host)) return false;
-      if (stores.some((store) => this.options.deviceOf({ host, store })?.slow !== undefined)) {
-        return false;
-      }
-      return this.options.sites.isBetter(host, [...hostsOfOthers(record.blueprint)]);
-    } catch {
-      return false;
-    }
   }
 
   private async addMirror(

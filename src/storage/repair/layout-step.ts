@@ -11,7 +11,7 @@ import {
   hasPolicyStripes,
   isOnClass,
 } from '../../model/record.ts';
-import type { Sites } from '../placement/sites.ts';
+import { isBetterSite, replicaRole, type Sites, siteCost } from '../placement/sites.ts';
 
 export type LayoutStep =
   /** Build a layout beside the current one. */
@@ -19,7 +19,7 @@ export type LayoutStep =
   /** Abort the target layout: it is not the one that the policy asks for. */
   | { readonly kind: 'abortTarget'; readonly next: Blueprint }
   | { readonly kind: 'addMirror' }
-  /** Add one at a site with fewer of them, so that another one can go. */
+  /** Add one at a better site, so that another one can go. */
   | { readonly kind: 'spread' }
   /** Copy a mirror that is to leave its device to another one, if there is any. */
   | { readonly kind: 'evacuate' }
@@ -59,9 +59,12 @@ export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | n
 }
 
 /** Only a disk that has all of its replicas is copied elsewhere for a better place. */
-function canSpread({ blueprint, inSync }: DiskRecord, { sites, isAway }: LayoutView): boolean {
+function canSpread(
+  { policy, blueprint, inSync }: DiskRecord,
+  { sites, isAway }: LayoutView,
+): boolean {
   return (
-    sites.canSpread(blueprint.mirrors.map(hostOf), 'data') &&
+    sites.canSpread({ policy, replicas: blueprint.mirrors.map(hostOf), voters: [] }, 'replicas') &&
     components(blueprint).every((one) => inSync.includes(one.id) && !isAway(one))
   );
 }
@@ -181,13 +184,14 @@ function leastWanted(
     if (successor === undefined || !twins.some(isOnSlow)) return twins.filter(isSpare);
     return isWhole(successor) ? twins.filter((one) => one !== successor && isSpare(one)) : [];
   };
-  const atSameSite = (host: HostId) =>
-    blueprint.mirrors.filter((one) => sites.of(hostOf(one)) === sites.of(host)).length;
+  const role = replicaRole(policy);
+  const hostsWithout = (one: Blueprint['mirrors'][number]) =>
+    blueprint.mirrors.filter((other) => other !== one).map(hostOf);
   /** Whether the mirror is being built at a better site. */
-  const isSpread = (one: Blueprint['mirrors'][number]) => {
-    const others = blueprint.mirrors.filter((other) => other !== one).map(hostOf);
-    return !isWhole(one) && !lost.includes(one) && sites.isBetter(hostOf(one), others);
-  };
+  const isSpread = (one: Blueprint['mirrors'][number]) =>
+    !isWhole(one) &&
+    !lost.includes(one) &&
+    isBetterSite(sites, hostsWithout(one), role, hostOf(one));
   /** Whether the failure of one host would take this mirror and another one. */
   const isBesideAnother = (one: Blueprint['mirrors'][number]) => {
     const hosts = hostsOf(one);
@@ -202,7 +206,7 @@ function leastWanted(
       Number(one.stripes.some(isAway)),
       Number(!isWhole(one)),
       Number(isOnSlow(one)),
-      atSameSite(host),
+      -siteCost(sites, hostsWithout(one), role),
       Number(host !== self),
       blueprint.mirrors.indexOf(one),
     ];

@@ -1,5 +1,5 @@
 // Schedules the repair of powered-off VMs: stale replicas, bad blocks, replicas on hosts that are gone, and disks that
-// need another layout. The responsible host (the first reachable voter) takes the VM's lock *for repair* and opens the disks without
+// need another layout or other sites. The responsible host (the first reachable voter) takes the VM's lock *for repair* and opens the disks without
 // a guest. They are then repaired like those of a running VM, so no new safety argument is needed: there is one writer,
 // under the lock, with a lease.
 //
@@ -24,6 +24,7 @@ import type { BadBlock } from '../block/messages.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported, withDisks } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
+import { canSpread } from '../placement/sites.ts';
 import { BadBlocks } from './bad-blocks.ts';
 import { firstReachableVoter, IdleVms, type IdleVmsOptions } from './idle-vms.ts';
 import {
@@ -43,7 +44,7 @@ const recentMs = 60_000;
 const cooldown = { minMs: 10_000, maxMs: 600_000 };
 /** A repair runs for this long before it pauses for an update of a standby VM, so that both make progress. */
 const minTurnMs = 15_000;
-const outgrownSearchMs = 60_000;
+const searchMs = 60_000;
 
 interface OfflineRepairOptions extends SessionOptions, IdleVmsOptions {
   readonly self: HostId;
@@ -92,6 +93,9 @@ export class OfflineRepair {
     for (const record of directory.namespaces()) this.onRecord(record);
     directory.onChange((record) => this.onRecord(record));
     options.relocations.onWanted((record) => this.onRecord(record));
+    options.sites.onChange(() => {
+      this.nextSearchMs = 0;
+    });
     options.audits.onDue((record) => this.onRecord(record));
     options.disks.onBadBlock = (block) => this.onBadBlock(block);
     locks.onYield((vm) => this.yieldLock(vm));
@@ -129,7 +133,7 @@ export class OfflineRepair {
 
   private onRecord({ vm, id, kind }: ObjectRecord): void {
     if (kind === 'tombstone') this.badBlocks.forget(id);
-    const { directory, relocations, audits, refits } = this.options;
+    const { directory, relocations, audits, refits, sites } = this.options;
     const record = directory.namespace(vm);
     const needsWork = (disk: DiskRecord) =>
       this.hasBadBlocks(disk) ||
@@ -137,6 +141,7 @@ export class OfflineRepair {
       isDegraded(disk) ||
       hasNeedlessPartial(disk) ||
       refits.isOutgrown(disk) ||
+      canSpread(sites, disk, 'replicas') ||
       relocations.hasLeavingReplica(disk);
     this.idleVms.update(vm, record);
     if (record === null) {
@@ -171,7 +176,7 @@ export class OfflineRepair {
   private *round(): Work<void> {
     const { cooldowns, pending } = this;
     const { directory, absence } = this.options;
-    yield* this.findOutgrown();
+    yield* this.findMisplaced();
     const isAnythingGone = absence.isAnythingGone();
     if (!isAnythingGone && pending.size === 0) return;
     this.devicesWithCapacity = this.options.devicesWithCapacity().join();
@@ -185,13 +190,14 @@ export class OfflineRepair {
     });
   }
 
-  /** A disk's record does not change when the feature level rises, or when this host learns the sizes of its devices. */
-  private *findOutgrown(): Work<void> {
-    const { clock, directory, refits } = this.options;
+  /** A disk's record does not change when the feature level rises, a site returns, or this host learns the sizes of its devices. */
+  private *findMisplaced(): Work<void> {
+    const { clock, directory, refits, sites } = this.options;
     if (clock.now() < this.nextSearchMs) return;
-    this.nextSearchMs = clock.now() + outgrownSearchMs;
+    this.nextSearchMs = clock.now() + searchMs;
     yield* forEachOf(directory.entries(), ({ record }) => {
-      if (record.kind === 'disk' && isSupported(record) && refits.isOutgrown(record))
+      if (record.kind !== 'disk' || !isSupported(record)) return;
+      if (refits.isOutgrown(record) || canSpread(sites, record, 'replicas'))
         this.job.contain(record.vm, () => this.onRecord(record));
     });
   }
@@ -320,9 +326,10 @@ export class OfflineRepair {
         ]),
       ],
     );
-    const moves = disksOf(directory, vm).map((disk) =>
+    const moves = disksOf(directory, vm).map((disk) => [
       this.options.relocations.hasLeavingReplica(disk),
-    );
+      canSpread(this.options.sites, disk, 'replicas'),
+    ]);
     const retired = disksOf(directory, vm).map((disk) =>
       disk.retired?.map((one) => [one, isStoreReachable(one.host, one.store)]),
     );

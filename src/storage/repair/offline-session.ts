@@ -2,7 +2,7 @@
 // them, then close them and release the lock.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import type { Epoch, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
+import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import {
   type Component,
@@ -23,12 +23,13 @@ import type { BadBlocks } from './bad-blocks.ts';
 import { hasPolicyLayout } from './layout-step.ts';
 import type { Refits } from './refits.ts';
 import type { Relocations } from './relocation/relocations.ts';
+import { isSpreadDue, type SpreadView } from './spreading.ts';
 
 /** The longest time for which a resync may show no progress: a drive may need a second to fail a block, and a region
  * has hundreds. */
 const resyncStallMs = 600_000;
 
-export interface SessionOptions {
+export interface SessionOptions extends SpreadView {
   readonly clock: Clock;
   readonly log: Log;
   readonly timings: Timings;
@@ -39,7 +40,6 @@ export interface SessionOptions {
   readonly audits: Audits;
   readonly relocations: Relocations;
   readonly refits: Refits;
-  readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
   /** Whether a repair step is running on an open disk. Such a step may show in the record only when it ends. */
   readonly isStepRunning: (disk: ObjectId) => boolean;
 }
@@ -144,7 +144,8 @@ export class OfflineSession {
             isDegraded(disk) ||
             hasNeedlessPartial(disk) ||
             relocations.plan(disk) !== null ||
-            refits.isDue(disk),
+            refits.isDue(disk) ||
+            isSpreadDue(this.options, disk),
         ) &&
         !open.some((disk) => disk.isDirty)
       )
@@ -182,15 +183,12 @@ export function hasNeedlessPartial(disk: DiskRecord): boolean {
 
 /** Whether opening the disk now could improve it. */
 export function hasWork(
-  options: Pick<
-    SessionOptions,
-    'absence' | 'audits' | 'isStoreReachable' | 'relocations' | 'refits'
-  >,
+  options: Pick<SessionOptions, 'absence' | 'audits' | 'relocations' | 'refits' | keyof SpreadView>,
   disk: DiskRecord,
 ): boolean {
   const { absence, audits, isStoreReachable, relocations } = options;
   if (audits.isDue(disk) || !hasPolicyLayout(disk) || relocations.plan(disk) !== null) return true;
-  if (options.refits.isDue(disk)) return true;
+  if (options.refits.isDue(disk) || isSpreadDue(options, disk)) return true;
   const isHere = ({ host, store }: Component): boolean => isStoreReachable(host, store);
   if (hasNeedlessPartial(disk) && components(disk.blueprint).every(isHere)) return true;
   // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.

@@ -13,7 +13,7 @@ import {
   type ObjectRecord,
   type Voter,
 } from '../../model/record.ts';
-import { sitesFor } from '../placement/sites.ts';
+import { canSpread, siteCost } from '../placement/sites.ts';
 import type { LayoutAction, LayoutChange } from './layout-change.ts';
 import { hasPolicyLayout } from './layout-step.ts';
 import type { PolicyChange } from './policy-change.ts';
@@ -23,7 +23,6 @@ import {
   type ClusterView,
   homeOfVote,
   hostsOf,
-  isVoter,
   mainDeviceOf,
   movedComponent,
   type RepairableRecord,
@@ -115,20 +114,16 @@ export function isCompliant(view: PlanView, record: RepairableRecord): boolean {
   if (record.nextVoters !== undefined || view.relocations.hasLeavingVoter(record)) return false;
   if (record.kind === 'namespace') {
     const isVoted = hasPolicyVoters({ ...record, data: votersToJoin(view, record) });
-    return isVoted && view.policyChange.isAsTolerant(record) && !canSpread(view, record);
+    return isVoted && view.policyChange.isAsTolerant(record) && !isSpreadable(view, record);
   }
   const isVoted = hasPolicyVoters({ ...record, data: components(record.blueprint) });
   if (view.relocations.hasLeavingReplica(record)) return false;
-  return hasPolicyLayout(record) && isVoted && !canSpread(view, record);
+  return hasPolicyLayout(record) && isVoted && !isSpreadable(view, record);
 }
 
 /** Whether a replica or a vote belongs at another site, and that site has a host for it. */
-export function canSpread(view: ClusterView, record: RepairableRecord): boolean {
-  const sites = sitesFor(record, view.sites);
-  const data = record.kind === 'disk' ? hostsOf(components(record.blueprint)) : [];
-  return (
-    sites.canSpread([...new Set(data)], 'data') || sites.canSpread(hostsOf(record.voters), 'votes')
-  );
+export function isSpreadable({ sites }: ClusterView, record: RepairableRecord): boolean {
+  return canSpread(sites, record, 'replicas') || canSpread(sites, record, 'votes');
 }
 
 /** Whether the component is out of sync, and every resync of it has failed for `repairDelay`. Damaged files on a working
@@ -244,12 +239,14 @@ function hasBetterVoters(
   record: RepairableRecord,
   vm: NamespaceRecord,
 ): boolean {
-  if (!sitesFor(record, view.sites).canSpread(hostsOf(record.voters), 'votes')) return false;
+  if (!canSpread(view.sites, record, 'votes')) return false;
   // While a replica moves, more hosts may have data than can vote, and they would take turns.
   const mirrors = record.kind === 'disk' ? record.blueprint.mirrors.length : 0;
   if (mirrors > hostsNeeded(record.policy)) return false;
   try {
-    return targetVoters(view, record, vm).some(({ host }) => !isVoter(record, host));
+    const costOf = (voters: readonly Voter[]) => siteCost(view.sites, hostsOf(voters), 'votes');
+    const next = targetVoters(view, record, vm);
+    return next.length === record.voters.length && costOf(next) < costOf(record.voters);
   } catch {
     return false; // too few hosts
   }

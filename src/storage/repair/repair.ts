@@ -24,10 +24,10 @@ import { isSupported } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { RepairObstacles } from '../objects/repair-obstacles.ts';
 import {
-  canSpread,
   hasReachableQuorum,
   isCompliant,
   isLongStep,
+  isSpreadable,
   keepsFailing,
   type PlanView,
   planRepair,
@@ -72,6 +72,8 @@ export class Repair implements RepairStatus {
   private readonly backoffs = new Map<ObjectId, Backoff>();
   /** Whether the records from before the start have been checked. The first round does that, in slices. */
   private isScanned = false;
+  /** When a site comes back, objects that were concentrated elsewhere can be spread again. */
+  private haveSitesChanged = false;
   /** At the last poll. */
   private stayingHosts: number;
 
@@ -80,6 +82,9 @@ export class Repair implements RepairStatus {
     this.stayingHosts = options.relocations.stayingHosts();
     options.directory.onChange((record, previous) => this.onRecord(record, previous));
     options.relocations.onWanted((record) => this.onRecord(record, record));
+    options.sites.onChange(() => {
+      this.haveSitesChanged = true;
+    });
   }
 
   /** Whether a step is running for the object. The record does not show a component that is still being created. */
@@ -114,7 +119,7 @@ export class Repair implements RepairStatus {
   }
 
   private check(job: Job): void {
-    this.checkSites();
+    this.options.sites.refresh();
     this.checkHosts();
     this.checkOpenDisks(job);
     this.options.obstacles.tell();
@@ -131,6 +136,12 @@ export class Repair implements RepairStatus {
         if (isRepairable(record)) job.contain(record.vm, () => this.onRecord(record, null));
       });
       this.isScanned = true;
+    }
+    if (this.haveSitesChanged) {
+      this.haveSitesChanged = false;
+      yield* forEachOf(directory.entries(), ({ record }) => {
+        if (isRepairable(record) && isSpreadable(this.options, record)) pending.add(record.id);
+      });
     }
     // While nothing is gone, only pending objects can need a step, so the directory is not scanned.
     const isAnythingGone = absence.isAnythingGone();
@@ -172,15 +183,6 @@ export class Repair implements RepairStatus {
       votersOf(record).length === votersOf(previous).length &&
       record.voters[0]?.host === previous.voters[0]?.host;
     return isUnchanged ? null : this.options.directory.namespace(record.vm);
-  }
-
-  /** When a site comes back, objects that were concentrated elsewhere can be spread again. */
-  private checkSites(): void {
-    const { options } = this;
-    if (!options.sites.refresh()) return;
-    for (const { record } of options.directory.entries()) {
-      if (isRepairable(record) && canSpread(options, record)) this.pending.add(record.id);
-    }
   }
 
   /** When the cluster grows, the namespace objects that were lowered get their voters back. */

@@ -77,6 +77,10 @@ async function changeLayout(
     const text = `Moving a replica of ${objectName(record, vm)} from ${action.host} to another device, ${moveReasons.filling}`;
     return context.emit('storage.moving', text, vm);
   }
+  if (action.kind === 'spread') {
+    const text = `Moving a replica of ${objectName(record, vm)} to ${action.to.host}, to spread the replicas over the sites`;
+    return context.emit('storage.moving', text, vm);
+  }
   if (action.kind !== 'evacuate') return;
   const { plan } = action;
   const to = plan.by === 'mirror' && plan.to.host !== plan.from ? plan.to.host : 'another device';

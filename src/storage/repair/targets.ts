@@ -2,7 +2,7 @@
 // read this host's view of the cluster; they change no record and send nothing.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
-import { hostsNeeded } from '../../model/policy.ts';
+import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import {
   type Component,
   components,
@@ -309,7 +309,14 @@ function votersOfSiblings(
 function requirementsOf({
   blueprint: { deviceClass, thick },
   overcommitted,
-}: DiskRecord): ReplicaShape {
+  policy: { failuresToTolerate, replicas },
+}: DiskRecord): ReplicaShape & StoragePolicy {
   const mayOvercommit = overcommitted === true && thick !== true;
-  return { stripes: 1, mayOvercommit, ...(deviceClass === undefined ? {} : { deviceClass }) };
+  return {
+    stripes: 1,
+    mayOvercommit,
+    failuresToTolerate,
+    ...(replicas === undefined ? {} : { replicas }),
+    ...(deviceClass === undefined ? {} : { deviceClass }),
+  };
 }

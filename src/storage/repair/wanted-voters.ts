@@ -4,9 +4,9 @@
 
 import type { HostId } from '../../model/ids.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
-import type { Voter } from '../../model/record.ts';
-import { type PlacementHost, placeAnother } from '../placement/placement.ts';
-import type { Sites } from '../placement/sites.ts';
+import { sameVoters, type Voter } from '../../model/record.ts';
+import { canVote, type PlacementHost, placeAnother } from '../placement/placement.ts';
+import { gainOf, type Sites } from '../placement/sites.ts';
 
 interface Wanted {
   readonly policy: StoragePolicy;
@@ -39,7 +39,7 @@ export function hasPolicyVoters({
 
 /** Throws `no-capacity` if there are not enough hosts. */
 export function wantedVoters(wanted: Wanted): Voter[] {
-  const { data, hosts, preferred, joined, isLeaving = () => false } = wanted;
+  const { data, hosts, preferred, isLeaving = () => false } = wanted;
   // A vote leaves an evacuated host after the replica, if another host can take it.
   const mustLeave = ({ host }: Voter) => isLeaving(host) && data.every((one) => one.host !== host);
   const chosen = bestVoters(wanted, mustLeave);
@@ -47,12 +47,40 @@ export function wantedVoters(wanted: Wanted): Voter[] {
   for (const [index, voter] of chosen.entries()) {
     const taken = new Set(chosen.map(({ host }) => host));
     if (!mustLeave(voter) || staying.every(({ host }) => taken.has(host))) continue;
-    const { host, store } = placeAnother(staying, taken, null, {}, preferred);
-    // A voter that was just left out has nothing to learn.
-    const former = wanted.voters.find((one) => one.host === host && one.store === store);
-    chosen[index] = former ?? { host, store, joined };
+    chosen[index] = seated(wanted, placeAnother(staying, taken, null, {}, preferred));
   }
-  return chosen;
+  return spread(wanted, chosen, staying);
+}
+
+/** A voter that was just left out has nothing to learn. */
+function seated({ voters, joined }: Wanted, { host, store }: Pick<Voter, 'host' | 'store'>): Voter {
+  return voters.find((one) => one.host === host && one.store === store) ?? { host, store, joined };
+}
+
+/** Moves votes to better sites. If the voters change anyway, the new ones need not be steady: they would be replaced later. */
+function spread(wanted: Wanted, voters: Voter[], hosts: readonly PlacementHost[]): Voter[] {
+  const { policy, data, preferred, isReachable, sites } = wanted;
+  const replicas = data.map(({ host }) => host);
+  const present = voters.map(({ host }) => host);
+  if (!sites.couldSpread({ policy, replicas, voters: present }, 'votes')) return voters;
+  const isChanging = !sameVoters(voters, wanted.voters);
+  const able = hosts
+    .filter(({ host }) => !present.includes(host) && (isChanging || sites.isSteady(host)))
+    .filter((one) => one.maintenance === undefined && canVote(one));
+  const gain = ({ host }: Voter, to: PlacementHost): number =>
+    replicas.includes(host) ? 0 : gainOf(sites, present, 'votes', host, to.host);
+  const mostFor = (voter: Voter): number => Math.max(0, ...able.map((to) => gain(voter, to)));
+  const leaving = bestOf(voters, (voter) => [
+    mostFor(voter),
+    -Number(isReachable(voter)),
+    -Number(preferred.has(voter.host)),
+  ]);
+  const most = mostFor(leaving);
+  if (most === 0) return voters;
+  const best = able.filter((to) => gain(leaving, to) === most);
+  const liked = new Set([...preferred, ...wanted.voters.map(({ host }) => host)]);
+  const next = seated(wanted, placeAnother(best, new Set(), null, {}, liked));
+  return spread(wanted, voters.with(voters.indexOf(leaving), next), hosts);
 }
 
 function bestVoters(wanted: Wanted, mustLeave: (voter: Voter) => boolean): Voter[] {
@@ -84,21 +112,7 @@ function bestVoters(wanted: Wanted, mustLeave: (voter: Voter) => boolean): Voter
     return join(placeAnother(hosts, taken, null, {}, preferred));
   };
   while (chosen.length < count) chosen.push(another());
-  for (;;) {
-    const present = chosen.map(({ host }) => host);
-    const isOver = hosts.every(({ host }) => present.includes(host));
-    if (isOver || !sites.canSpread(present, 'votes')) return chosen;
-    const leaving = bestOf(chosen, (voter) => [
-      beside(voter.host, chosen),
-      -Number(isData(voter.host)),
-      -Number(isReachable(voter)),
-      -Number(preferred.has(voter.host)),
-    ]);
-    const next = another();
-    if (mustLeave(next)) return chosen;
-    if (isData(leaving.host) || !sites.isBetter(next.host, present)) return chosen;
-    chosen.splice(chosen.indexOf(leaving), 1, next);
-  }
+  return chosen;
 }
 
 /** The first of those for which the measures are highest, the first measure counting most. */

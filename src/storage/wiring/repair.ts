@@ -75,6 +75,7 @@ export function addRepair(parts: WithVmObjects) {
     log: log.child('repair'),
     relocations: view.relocations,
     refits: view.refits,
+    placementHosts: view.placementHosts,
     isHostReachable: (host) => heartbeats.isReachable(host),
     isWithoutStore: (host) => heartbeats.lastFrom(host)?.store.id === null,
     isStoreReachable: parts.isReachable,

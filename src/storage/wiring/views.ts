@@ -1,6 +1,8 @@
 // Wires what is derived from the directory and the heartbeats.
 
+import { supportedLevel } from '../../model/feature-level.ts';
 import { type HostId } from '../../model/ids.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import { AccessibleVms } from '../directory/accessible-vms.ts';
 import { HostViews } from '../objects/host-views.ts';
 import { ObjectViews } from '../objects/object-views.ts';
@@ -8,7 +10,7 @@ import { RepairObstacles } from '../objects/repair-obstacles.ts';
 import { createResyncReports } from '../objects/resync-progress.ts';
 import { VmViews } from '../objects/vm-views.ts';
 import { Exclusions } from '../placement/exclusions.ts';
-import { createSites } from '../placement/sites.ts';
+import { createSites } from '../placement/site-watch.ts';
 import { createAbsence } from '../repair/absence.ts';
 import type { WithDisks } from './disks.ts';
 import type { StoreOptions } from './local-state.ts';
@@ -35,11 +37,13 @@ export function addViews(parts: WithDisks) {
     clock,
     members: options.members,
     // Nothing is spread to a host in maintenance, or an excluded one.
-    isReachable: (host) =>
+    isAvailable: (host) =>
       heartbeats.isReachable(host) &&
+      heartbeats.lastFrom(host)?.store.problem === null &&
       maintenanceOf(options, host) === null &&
       !exclusions.now.hosts.has(host),
     settledMs: timings.repairDelayMs / 10,
+    mayMoveForMajority: () => hasFeature(options.level?.() ?? supportedLevel, 'prevailingSite'),
   });
   const vmViews = new VmViews(directory, isReachable, accessibleVms);
   const hostViews = new HostViews(
@@ -52,6 +56,7 @@ export function addViews(parts: WithDisks) {
       }),
     (store) => options.settings?.get('deviceDrain', store) != null,
     exclusions,
+    sites,
   );
   const objectViews = new ObjectViews({
     directory,

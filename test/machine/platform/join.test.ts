@@ -441,6 +441,26 @@ describe('joining', () => {
     await joinCluster(joining(folder, 'host-2', `  ${token}\n`));
   });
 
+  it('gives the CA key to the first full host of a second site', async () => {
+    const folder = await temporaryFolder();
+    const host = { dir: join(folder, 'first'), name: 'a1', site: 'a', ...parked };
+    const reached: HostId[] = [];
+    const { configFile } = await initCluster({ ...host, cluster: 'lab' });
+    const first = await run(configFile, undefined, reached);
+    for (const [name, hasCaKey] of Object.entries({
+      a2: true,
+      a3: true,
+      a4: false,
+      b1: true,
+      b2: false,
+    })) {
+      const { token } = await first.tokens.create();
+      const made = await joinCluster({ ...joining(folder, name, token), site: name.slice(0, 1) });
+      expect([name, made.hasCaKey]).toEqual([name, hasCaKey]);
+      reached.push(hostId(name));
+    }
+  });
+
   it('counts no holder of the key of another CA when it gives a new host the key', async () => {
     const folder = await temporaryFolder();
     const first = await newCluster(folder);

@@ -12,7 +12,7 @@ import {
 import type { StoreReachable } from '../../directory/accessibility.ts';
 import { type ReplicaShape, shapeOf } from '../../placement/offers.ts';
 import { hasSpace, type PlacementHost, placeAnother } from '../../placement/placement.ts';
-import type { Sites } from '../../placement/sites.ts';
+import { gainOf, replicaRole, type Sites } from '../../placement/sites.ts';
 
 /** The components of one replica, which are all on `host`. */
 export interface ReplicaAt {
@@ -51,9 +51,8 @@ export function replicaShape(record: DiskRecord): ReplicaShape {
 export function keepsSites(sites: Sites, record: DiskRecord, from: HostId, to: HostId): boolean {
   if (sites.of(from) === sites.of(to)) return true;
   if (record.gathered === true) return false;
-  const staying = replicasOf(record).filter(({ host }) => host !== from);
-  const beside = (one: HostId) => staying.filter(({ host }) => sites.of(host) === sites.of(one));
-  return beside(to).length <= beside(from).length;
+  const hosts = replicasOf(record).map(({ host }) => host);
+  return gainOf(sites, hosts, replicaRole(record.policy), from, to) >= 0;
 }
 
 /** Places the successor of a replica on an evacuated host. Throws `no-capacity`. Its host is to be emptied, so the

@@ -2,7 +2,10 @@
 
 import { useState } from 'preact/hooks';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
-import type { Readiness as Reply } from '../../../../src/schema/cluster/readiness.ts';
+import type {
+  Readiness as Reply,
+  SiteReadiness,
+} from '../../../../src/schema/cluster/readiness.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
@@ -11,7 +14,7 @@ const foldedRisks = 3;
 
 export function Readiness({ readiness }: { readiness: Reply }) {
   const [isUnfolded, unfold] = useState(false);
-  const { isReady, text, vms, risks, moreRisks } = readiness;
+  const { isReady, text, vms, risks, moreRisks, sites } = readiness;
   const tone = isReady ? 'good' : vms.lost > 0 ? 'danger' : 'warning';
   return (
     <Card
@@ -33,7 +36,23 @@ export function Readiness({ readiness }: { readiness: Reply }) {
             </Button>
           </div>
         )}
+        {sites && <SiteLoss sites={sites} />}
       </div>
     </Card>
+  );
+}
+
+function SiteLoss({ sites: { survivesAny, text, risks } }: { sites: SiteReadiness }) {
+  return (
+    <>
+      <p>
+        <Badge tone={survivesAny ? 'good' : 'warning'}>Sites</Badge> {capitalised(text)}.
+      </p>
+      {risks.map((risk) => (
+        <p key={risk.text} class="muted">
+          {capitalised(risk.text)}.
+        </p>
+      ))}
+    </>
   );
 }

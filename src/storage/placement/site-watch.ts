@@ -1,0 +1,108 @@
+// Replicas and votes concentrate while a site is down, or before the hosts have sites. This module detects when they can be
+// spread again. Each host is judged alone, so one that keeps coming and going holds up only the moves to itself.
+
+import type { HostId } from '../../model/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+import {
+  gainOf,
+  type Part,
+  type Placement,
+  replicaRole,
+  type SiteMap,
+  type SiteMember,
+  type Sites,
+  siteMapOf,
+} from './sites.ts';
+
+interface SiteWatchOptions {
+  readonly clock: Clock;
+  readonly members: () => readonly SiteMember[];
+  /** The host could be given replicas and votes now. */
+  readonly isAvailable: (host: HostId) => boolean;
+  /** How long a host must have been available. */
+  readonly settledMs: number;
+  /** A replica may move only for the majority of the prevailing site. Older releases would balance it away again. */
+  readonly mayMoveForMajority: () => boolean;
+}
+
+export function createSites(options: SiteWatchOptions): Sites {
+  const { clock, settledMs } = options;
+  const listeners: (() => void)[] = [];
+  const availableSinceMs = new Map<HostId, number>();
+  let members = options.members();
+  let current = siteMapOf(members);
+  let steady: ReadonlySet<HostId> = new Set();
+  /** What `canSpread` depended on at the last refresh, besides `steady`. */
+  let seen = { map: current, mayMove: false };
+
+  function map(): SiteMap {
+    const now = options.members();
+    if (!isSameList(now, members)) current = siteMapOf(now);
+    members = now;
+    return current;
+  }
+
+  function hasBetter(placement: Placement, part: Part, isAble: (host: HostId) => boolean): boolean {
+    const { of, isNamed, members: bySite } = map();
+    const { policy, replicas, voters } = placement;
+    const hosts = part === 'votes' ? voters : replicas;
+    if (!isNamed || bySite.size < 2 || new Set(hosts.map(of)).size === hosts.length) return false;
+    const ofReplicas = options.mayMoveForMajority() ? replicaRole(policy) : 'replicas';
+    const role = part === 'votes' ? part : ofReplicas;
+    const movable = part === 'votes' ? voters.filter((host) => !replicas.includes(host)) : hosts;
+    const isFree = ({ host, kind }: SiteMember): boolean =>
+      (part === 'votes' || kind === 'full') && !hosts.includes(host) && isAble(host);
+    return [...bySite.values()].some((its) => {
+      const to = its.find(isFree)?.host;
+      return to !== undefined && movable.some((from) => gainOf(sites, hosts, role, from, to) > 0);
+    });
+  }
+
+  /** The first host of a site that returns would get everything, so it waits for the others, but not for ever. */
+  function steadyOf(site: readonly SiteMember[]): HostId[] {
+    const forMs = (host: HostId): number => clock.now() - (availableSinceMs.get(host) ?? 0);
+    const there = site.map(({ host }) => host).filter((host) => availableSinceMs.has(host));
+    const neededMs = there.every((host) => forMs(host) >= settledMs) ? settledMs : 2 * settledMs;
+    return there.filter((host) => steady.has(host) || forMs(host) >= neededMs);
+  }
+
+  function refresh(): void {
+    const before = { ...seen, steady };
+    seen = { map: map(), mayMove: options.mayMoveForMajority() };
+    const all = [...before.map.members.values()].flat();
+    const isRenamed = ({ host }: SiteMember): boolean =>
+      members.some((one) => one.host === host) && before.map.of(host) !== seen.map.of(host);
+    const isNewMap = before.map !== seen.map;
+    // Hosts get their sites one by one.
+    if (isNewMap && all.some(isRenamed)) {
+      availableSinceMs.clear();
+      steady = new Set();
+    }
+    if (seen.map.members.size < 2) return;
+    for (const { host } of members) {
+      if (!options.isAvailable(host)) availableSinceMs.delete(host);
+      else if (!availableSinceMs.has(host)) availableSinceMs.set(host, clock.now());
+    }
+    steady = new Set([...seen.map.members.values()].flatMap(steadyOf));
+    const hasMore = [...steady].some((host) => !before.steady.has(host));
+    if (hasMore || isNewMap || seen.mayMove !== before.mayMove)
+      for (const listener of listeners) listener();
+  }
+
+  const sites: Sites = {
+    of: (host) => current.of(host),
+    map,
+    isSteady: (host) => steady.has(host),
+    couldSpread: (placement, part) => hasBetter(placement, part, () => true),
+    canSpread: (placement, part) => hasBetter(placement, part, sites.isSteady),
+    refresh,
+    onChange: (listener) => void listeners.push(listener),
+  };
+  return sites;
+}
+
+function isSameList(a: readonly SiteMember[], b: readonly SiteMember[]): boolean {
+  const isSame = ({ host, kind, site }: SiteMember, index: number): boolean =>
+    b[index]?.host === host && b[index].kind === kind && b[index].site === site;
+  return a === b || (a.length === b.length && a.every(isSame));
+}
