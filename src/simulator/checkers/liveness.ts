@@ -72,7 +72,7 @@ function masterProblems(part: readonly Working[]): string[] {
     return [`${names} have ${masters.length} masters: ${masters.join(', ')}`];
   }
   return part.flatMap(({ machine, host }) => {
-    const follows = host.manager.status().master;
+    const follows = host.manager.ha.status().master;
     return follows === master ? [] : [`${machine.name} follows ${follows}; master is ${master}`];
   });
 }

@@ -4,6 +4,7 @@
 import type { Host } from '../../host/create-host.ts';
 import type { HostInfo } from '../../manager/api.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { isQuorum, majority, type Voter, type Voting } from '../../model/record.ts';
 import { rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
@@ -59,10 +60,13 @@ export function parts(
   return found;
 }
 
+/** Describes one moment: it asks each host only once. */
 export class Reachability {
   readonly #world: Pick<World, 'areLinked'>;
   readonly #working: ReadonlyMap<HostId, Working>;
   readonly #voting: (object: ObjectId) => Voting | null;
+  readonly #infos = new Map<HostId, HostInfo | undefined>();
+  readonly #objects = new Map<string, readonly ObjectView[]>();
 
   /** `voting`: see `Ledger.voting`. */
   constructor(
@@ -79,10 +83,9 @@ export class Reachability {
    * should know them all. */
   objects(from: HostId, vm: VmId): readonly ObjectView[] {
     let most: readonly ObjectView[] = [];
-    for (const [name, { host }] of this.#working) {
-      const isKnown = host.manager.vms().some((one) => one.id === vm);
-      if (!isKnown || !this.#isLinked(from, name)) continue;
-      const { objects } = host.manager.vm(vm);
+    for (const name of this.#working.keys()) {
+      if (!this.#isLinked(from, name)) continue;
+      const objects = this.#ownObjects(name, vm);
       if (objects.length > most.length) most = objects;
     }
     return most;
@@ -129,8 +132,18 @@ export class Reachability {
 
   /** What the machine says about itself. */
   #own(host: HostId): HostInfo | undefined {
-    const own = this.#working.get(host)?.host.manager.hosts();
-    return own?.find((one) => one.name === host);
+    return getOrInsert(this.#infos, host, () => {
+      const own = this.#working.get(host)?.host.manager.hosts();
+      return own?.find((one) => one.name === host);
+    });
+  }
+
+  /** The VM's objects as that machine lists them; none if it does not know the VM. */
+  #ownObjects(host: HostId, vm: VmId): readonly ObjectView[] {
+    return getOrInsert(this.#objects, `${host} ${vm}`, () => {
+      const own = this.#working.get(host)?.host.manager;
+      return own?.vms().some((one) => one.id === vm) === true ? own.vm(vm).objects : [];
+    });
   }
 
   #hears(from: HostId, to: HostId): boolean {
@@ -148,9 +161,7 @@ export class Reachability {
   }
 
   #ownState(vm: VmId, object: string, component: string, host: HostId): string | null {
-    const own = this.#working.get(host)?.host.manager;
-    if (own?.vms().some((one) => one.id === vm) !== true) return null;
-    const view = own.vm(vm).objects.find((one) => one.object === object);
+    const view = this.#ownObjects(host, vm).find((one) => one.object === object);
     return view?.components.find((one) => one.component === component)?.state ?? null;
   }
 }

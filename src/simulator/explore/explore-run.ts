@@ -259,7 +259,7 @@ function salvage({ world, plan, invariants, isBroken }: Run): string[] {
 /** Whether some master pauses before it starts a VM again, although nothing is missing. */
 function hasPause(world: World): boolean {
   return world.machines.some((machine) =>
-    machine.host?.manager.status().waiting.some((entry) => entry.reason === 'retry'),
+    machine.host?.manager.ha.status().waiting.some((entry) => entry.reason === 'retry'),
   );
 }
 

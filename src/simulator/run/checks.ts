@@ -169,5 +169,5 @@ export class Checks implements Observer, Sight {
 }
 
 function isMaster(machine: Machine): boolean {
-  return machine.host !== null && machine.host.manager.status().master === machine.name;
+  return machine.host !== null && machine.host.manager.ha.status().master === machine.name;
 }

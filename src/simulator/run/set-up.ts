@@ -113,7 +113,7 @@ function bridgeOf(hosts: readonly string[]): string {
 /** A master that shuts down hands its role on, so the other hosts pretend to until this one has it. */
 function* elect(world: World, master: string): Script<boolean> {
   const isElected = () =>
-    world.machines.every(({ host }) => host?.manager.status().master === master);
+    world.machines.every(({ host }) => host?.manager.ha.status().master === master);
   if (isElected()) return true;
   const others = world.machines.flatMap(({ name, host }) =>
     name === master ? [] : (host?.manager ?? []),
@@ -131,7 +131,7 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   const { time } = world;
   for (const machine of world.machines) machine.powerOn();
   const isUp = () =>
-    world.machines.every((one) => (one.host?.manager.status().master ?? null) !== null);
+    world.machines.every((one) => (one.host?.manager.ha.status().master ?? null) !== null);
   if (!(yield* advanceUntil(time, isUp, upWithinMs))) problems.push('the cluster does not come up');
   yield* advance(time, 2 * world.options.timings.heartbeatIntervalMs); // all hosts have exchanged heartbeats
   if (!(yield* advanceUntil(time, () => reachEachOther(world), upWithinMs, 100))) {
