@@ -15,6 +15,7 @@ import { haRoutes } from '../../src/api/routes/cluster/ha.ts';
 import { hostRoutes } from '../../src/api/routes/cluster/hosts.ts';
 import { maintenanceRoutes } from '../../src/api/routes/cluster/maintenance.ts';
 import { qualificationRoutes } from '../../src/api/routes/cluster/qualifications.ts';
+import { siteRoutes } from '../../src/api/routes/cluster/sites.ts';
 import { updateRoutes } from '../../src/api/routes/cluster/update.ts';
 import { emailRoutes } from '../../src/api/routes/monitoring/email.ts';
 import { historyRoutes } from '../../src/api/routes/monitoring/history.ts';
@@ -180,9 +181,9 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
   },
   hosts: {
     title: 'Hosts',
-    contents: 'Hosts and their devices, maintenance, shutdown and updates',
+    contents: 'Hosts with their devices and sites, maintenance, shutdown and updates',
     guide: 'hosts.md',
-    routes: [hostRoutes, deviceRoutes, maintenanceRoutes, updateRoutes],
+    routes: [hostRoutes, deviceRoutes, maintenanceRoutes, siteRoutes, updateRoutes],
     types: ['Host'],
   },
   'host-networks': {

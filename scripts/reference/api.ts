@@ -81,6 +81,8 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/vms/:vm/disks/:disk/serve': { socket: '/tmp/web.sock', readOnly: true },
   'PUT /v1/hosts/:host/devices/:device/drain': {},
   'PUT /v1/hosts/:host/maintenance': { on: true },
+  'PUT /v1/hosts/:host/site': { site: 'east' },
+  'PUT /v1/sites/:site/maintenance': { on: true },
   'GET /v1/cluster/ok-to-stop': { hosts: 'h1' },
   'POST /v1/cluster/ca/sign': { host: 'h2', request: 'holdfast-ca-request-v1.eyJuYW1l' },
   'POST /v1/cluster/ca/accept': { signed: 'holdfast-ca-sign-v1.eyJjYSI6', fingerprint: '37:F4:2E' },

@@ -70,8 +70,9 @@ const ownCells: Partial<Record<SettingKey, Cells>> = {
   memoryBytes: { ...growing, ifAbsent: 'refused' },
   separate: { ...group, level: '0; 2 for several groups' },
   separateRequired: group,
+  separateBy: group,
   together: group,
-  affinity: { level: '0; 2 with ranks or failback' },
+  affinity: { level: '0; 2 with ranks or failback; 6 with sites' },
 };
 
 function settingsTable(): string {

@@ -7,6 +7,7 @@ import type { CommandGroup } from './loading/parts.ts';
 const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['cluster', async (word) => (await import('./cluster/cluster.ts')).clusterCommands(word)],
   ['host', async (word) => (await import('./host/host.ts')).hostCommands(word)],
+  ['site', async () => (await import('./maintenance/site-commands.ts')).siteCommands],
   ['vm', async (word) => (await import('./vm/vm.ts')).vmCommands(word)],
   ['ha', async () => (await import('./cluster/ha.ts')).haCommands],
   ['drill', async () => (await import('./drill/drill-commands.ts')).drillCommands],

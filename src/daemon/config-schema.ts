@@ -212,7 +212,7 @@ export const configSchema = group({
   ),
   site: optional(
     name,
-    'Failure domain. The replicas and voters of an object are spread across sites.',
+    'Failure domain. The replicas and voters of an object are spread across sites. It is ignored once `holdfast site set` has changed the site of this host.',
   ),
   dataDir: field(path, 'Directory of the store and of the member list.'),
   runDir: optional(

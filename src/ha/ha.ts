@@ -7,6 +7,7 @@ import type { ClusterEvent } from '../model/events.ts';
 import type { DrainReason } from '../model/ha/drain.ts';
 import { haService } from '../model/ha/protection.ts';
 import type { HostKind } from '../model/host.ts';
+import type { HostSites } from '../model/host-sites.ts';
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
@@ -59,6 +60,8 @@ export interface HaOptions {
   readonly kind: HostKind;
   /** All hosts of the cluster. The list may or may not include this one. */
   readonly members: () => readonly HostId[];
+  /** Absent: no host has a site. */
+  readonly hostSites?: () => HostSites;
   /** Connects to the other hosts over the HA network. */
   readonly peer: Peer;
   /** Carries the reports of stuck guests to hosts that the HA network does not reach. */
@@ -131,7 +134,7 @@ class HaModule implements Ha {
     this.#clocks = new ClockExchange(this.#peer, clock);
     this.#log = options.log;
     this.#inForce = followTimingProfile(timings, options.settings, () => this.#timingChanged());
-    this.#membership = new Membership(self, timings, this.#inForce);
+    this.#membership = new Membership(self, timings, this.#inForce, options.hostSites);
     const instance = random.stream('ha').id();
     const load = new MeasuredLoad(runner);
     this.#load = load;

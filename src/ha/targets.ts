@@ -71,7 +71,7 @@ export class Targets {
     this.#runner = options.runner;
     this.#storage = options.storage;
     this.#load = options.load;
-    this.#index = new RuleIndex(options.storage, (host) => options.membership.has(host));
+    this.#index = new RuleIndex(options.storage, options.membership);
   }
 
   /** Returns the hosts that are reached on both networks. If `master` is given, it returns those that follow it
@@ -242,7 +242,7 @@ export class Targets {
 
   #need(view: VmView): Need {
     const facts = restartFacts(nextStartSpec(view), view.needs);
-    return placeable(facts, (host) => this.#membership.has(host));
+    return placeable(facts, this.#membership);
   }
 
   /** The targets of the migrations under way. */

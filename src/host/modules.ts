@@ -37,6 +37,7 @@ import { createRunner } from '../runner/runner.ts';
 import { serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
 import { createStore, type Store } from '../storage/store.ts';
+import { withAssignedSites } from './assigned-sites.ts';
 import { containedRunner, containedStorage } from './contained-listeners.ts';
 import { hasGrace } from './keeper/pulse.ts';
 import { memberAt } from './members.ts';
@@ -48,12 +49,12 @@ import { GossipedSettings } from './settings/settings.ts';
 export type Base = Awaited<ReturnType<typeof openBase>>;
 
 /** The store, and what all modules above it share. */
-export async function openBase(ports: HostPorts, options: HostOptions, onLevelChange: () => void) {
-  const { name: self, members, build = thisBuild } = options;
+export async function openBase(ports: HostPorts, given: HostOptions, onLevelChange: () => void) {
+  const { name: self, members, build = thisBuild } = given;
   const log = ports.log.child(self);
   let opened: Store | null = null;
-  const { run, names, clock, events, jobs } = timeAndEvents(ports, options, () => opened);
-  const loaded = await loadLevels(options.levelFile, build, log);
+  const { run, names, clock, events, jobs } = timeAndEvents(ports, given, () => opened);
+  const loaded = await loadLevels(given.levelFile, build, log);
   const networks = new Networks(
     self,
     ports,
@@ -69,16 +70,18 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     self,
     members,
     peers: networks.peers,
-    file: options.settingsFile,
-    loaded: await loadSettings(options.settingsFile, log),
+    file: given.settingsFile,
+    loaded: await loadSettings(given.settingsFile, log),
     clock,
     jobs,
-    timings: options.timings,
+    timings: given.timings,
     log: log.child('settings'),
     random: ports.random.stream('settings'),
     emit: events.emit,
     requireLevel: (): void => upgrade.require('clusterSetting'),
   });
+  const { members: sited, hostSites } = withAssignedSites(members, settings);
+  const options: HostOptions = { ...given, members: sited };
   const inForce = followTimingProfile(options.timings, settings, () => {});
   settings.onChange(() => networks.secondPath.wake());
   clock.onSharedStep = (byMs, wallTimeMs) => settings.timeStepped(byMs, wallTimeMs);
@@ -108,6 +111,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     emit: events.emit,
     settings,
     members: names,
+    hostSites,
   };
   const shutdown = { isUnderWay: (): boolean => false };
   const storage: Store = await createStore({
@@ -135,18 +139,8 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     onChange: onLevelChange,
   });
   const lastStall = { regainByMs: Number.NEGATIVE_INFINITY };
-  return {
-    ...common,
-    run,
-    ports,
-    options,
-    networks,
-    cephPools,
-    storage,
-    upgrade,
-    lastStall,
-    shutdown,
-  };
+  const parts = { networks, cephPools, storage, upgrade };
+  return { ...common, ...parts, run, ports, options, lastStall, shutdown };
 }
 
 function timeAndEvents(ports: HostPorts, options: HostOptions, store: () => Store | null) {

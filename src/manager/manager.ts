@@ -44,6 +44,7 @@ import { DeviceDrains } from './host/device-drains.ts';
 import { discardFound } from './host/found-replicas.ts';
 import { ioWorkersOf } from './host/io-workers.ts';
 import { HostRemoval } from './host/removal.ts';
+import { listSites, setHostSite } from './host/sites.ts';
 import { ImportTrials } from './import-trial/import-trials.ts';
 import { createVmRequests } from './life-cycle/life-cycle.ts';
 import { createVmRecoverer } from './life-cycle/recover.ts';
@@ -130,6 +131,7 @@ function plannedDowntime(context: ManagerContext, capacity: Capacity, downtime: 
     rivals,
     prepareRestart: (forMs: number) => context.runner.prepareRestart(forMs),
     maintenance: downtime.maintenance,
+    sites: { list: listSites.bind(null, context), set: setHostSite.bind(null, context) },
     shutdown: downtime.shutdown,
     update: new ClusterUpdate(loggingAs(context, 'update'), capacity, downtime, rivals),
     hostNetworks: new HostNetworks(loggingAs(context, 'network'), capacity, downtime, rivals),

@@ -31,6 +31,7 @@ export const eventTypes = {
   'host.networkRestored': 'That bridge or VLAN works again, or no VM uses it any more.',
   'host.maintenanceStarted': 'A host has entered maintenance, or has started while in maintenance.',
   'host.maintenanceEnded': "A host's maintenance has ended.",
+  'host.siteChanged': 'A user has put a host into a site, or taken it out of one.',
   'host.shuttingDown': 'A host has begun a clean shutdown.',
   'host.drained': 'A host that is in maintenance or is shutting down has no guests left.',
   'cluster.shuttingDown': 'A host has begun to stop its guests for `cluster shutdown`.',

@@ -140,6 +140,10 @@ export const features = {
   partialReplicas: { level: 6, subject: 'A second copy of new writes while a replica is away' },
   prevailingSite: { level: 6, subject: 'Moving replicas to the site that has the majority' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
+  siteChange: { level: 6, subject: "Changing a host's site" },
+  siteRule: { level: 6, subject: 'A placement rule with sites' },
+  siteReserve: { level: 6, subject: 'A reserve for the loss of a site' },
+  siteMaintenance: { level: 6, subject: 'The maintenance of a site' },
 } as const;
 
 export type Feature = keyof typeof features;

@@ -69,7 +69,7 @@ function arrange(
   const model = atOnce(
     FailureModel.of({ vms, targets: targets.map((it) => plan.after(it.host) ?? it) }),
   );
-  const problem = atOnce(reserveProblem(model, 1));
+  const problem = atOnce(reserveProblem(model, { hostFailures: 1 }));
   const worstHost = hosts
     .toSorted((a, b) => protectedBytes(model, b) - protectedBytes(model, a))
     .find((host) => problem === null || atOnce(model.outcome([host])).lost.length > 0) as HostId;

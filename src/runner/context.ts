@@ -3,6 +3,7 @@
 import { HoldfastError } from '../model/errors.ts';
 import type { Emit } from '../model/events.ts';
 import type { HostKind } from '../model/host.ts';
+import type { HostSites } from '../model/host-sites.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { Feature } from '../model/older-releases.ts';
@@ -47,6 +48,7 @@ export interface RunnerContext {
   readonly self: HostId;
   /** A witness runs no VMs. */
   readonly kind: HostKind;
+  readonly hostSites: () => HostSites;
   readonly storage: RunnerStorage;
   readonly guests: GuestDriver;
   readonly cephPools: CephPools;

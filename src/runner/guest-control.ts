@@ -1,6 +1,7 @@
 // Reboot, reset and device changes of a guest that runs on this host.
 
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
+import { affinityText, withSiteHosts } from '../model/ha/affinity.ts';
 import { haService, protectionKey, readProtection } from '../model/ha/protection.ts';
 import type { VmId } from '../model/ids.ts';
 import { movingCards } from '../model/vm/card-state.ts';
@@ -23,7 +24,7 @@ interface Parts {
 }
 
 export function createGuestControl(
-  { self, storage, emit }: RunnerContext,
+  { self, storage, emit, hostSites }: RunnerContext,
   { vms, operations, admission, starter, powerOff }: Parts,
 ): GuestControl {
   function runningHere(vm: VmId): { entry: LocalVm; guest: Guest } {
@@ -45,9 +46,9 @@ export function createGuestControl(
     const view = storage.vm(entry.vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${entry.name} was removed`);
     try {
-      const { affinity } = view.spec;
-      if (affinity?.required === true && !affinity.hosts.includes(self)) {
-        throw new HoldfastError('conflict', `it may run only on ${affinity.hosts.join(', ')}`);
+      const affinity = view.spec.affinity && withSiteHosts(view.spec.affinity, hostSites());
+      if (affinity?.required && affinity.hosts.length > 0 && !affinity.hosts.includes(self)) {
+        throw new HoldfastError('conflict', `it may run only on ${affinityText(affinity)}`);
       }
       await admission.assertRestartable(entry, view);
     } catch (error) {

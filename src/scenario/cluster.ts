@@ -115,6 +115,7 @@ export interface ScenarioVm extends DeviceSettings {
   readonly after: readonly string[];
   readonly separate: NonNullable<HaRules['separate']> | null;
   readonly separateRequired?: true;
+  readonly separateBy?: 'host' | 'site';
   readonly together?: string;
   /** The hosts that have what it requires, such as a bridge or a CPU model; absent: all. */
   readonly suitableHosts?: readonly string[];

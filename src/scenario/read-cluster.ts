@@ -3,6 +3,7 @@
 import { deviceClasses, mainDeviceName } from '../model/device.ts';
 import { limits, type Timings, timings, timingsProblem } from '../model/limits.ts';
 import { labelRule } from '../model/names.ts';
+import type { Reserve } from '../model/settings/settings.ts';
 import { unknownKey } from '../yaml/nearest.ts';
 import type { Place } from '../yaml/place.ts';
 import { sizeAt } from '../yaml/scalars.ts';
@@ -156,10 +157,16 @@ const options: Field<Readonly<Record<string, number>>> = (place) => {
   return problem === null ? read : place.report(problem);
 };
 
-const reserve = record({
-  hostFailures: optional(integer(1, maxHosts - 1), 1),
-  action: optional(oneOf('warn', 'refuse'), 'warn'),
-});
+const reserve: Field<Reserve> = (place) => {
+  const read = record({
+    hostFailures: optional(integer(1, maxHosts - 1), 1),
+    siteFailure: optional(boolean, false),
+    action: optional(oneOf('warn', 'refuse'), 'warn'),
+  })(place);
+  if (read === undefined) return undefined;
+  const { hostFailures, siteFailure, action } = read;
+  return { hostFailures, ...(siteFailure && { siteFailure }), action };
+};
 
 /** Also returns the names of the hosts, which are known even if another key of the cluster is bad. */
 export function readCluster(place: Place | null): {

@@ -45,15 +45,17 @@ const hardwareKeys = ['boot', 'bootOrder', 'cdrom', 'cloudInit', 'cpuModel', 'ma
 export function affinityOf(hosts: Field<readonly string[]>): Field<HostAffinity> {
   const flag = optional(boolean, false);
   return (place) => {
-    const shape = { hosts: required(hosts), required: flag, ranks: orNull(raw), failback: flag };
-    const read = record(shape)(place);
+    const named = { hosts: optional(hosts, []), sites: orNull(list(line, 1, 64)) };
+    const read = record({ ...named, required: flag, ranks: orNull(raw), failback: flag })(place);
     if (read === undefined) return undefined;
+    if (read.hosts.length === 0 && read.sites === null) return place.report('needs hosts or sites');
     const problemOf = (host: string) =>
       read.hosts.includes(host) ? null : `${host} is not one of the hosts of this affinity`;
     const ranks = read.ranks === null ? null : table(problemOf, integer(0))(read.ranks);
     if (ranks === undefined) return undefined;
     return {
       hosts: read.hosts,
+      ...(read.sites === null ? {} : { sites: read.sites }),
       ...(read.required ? { required: true } : {}),
       ...(ranks === null ? {} : { ranks }),
       ...(read.failback ? { failback: true } : {}),
@@ -114,6 +116,7 @@ function vmShape({ host, fullHost }: HostNames) {
     after: orNull(raw),
     antiAffinity: renamed(orNull(labels), { separate: labels }),
     separateRequired: optional(boolean, false),
+    separateBy: orNull(oneOf('host', 'site')),
     together: orNull(line),
     suitableHosts: orNull(distinctList(fullHost, 1)),
     networks: orNull(list(network, 1, maxNics)),
@@ -154,6 +157,9 @@ export function readVms(
     checkStorage(item, read, hosts, hasCeph);
     if (read.separateRequired === true && read.antiAffinity === null) {
       item.child('separateRequired').report('needs an antiAffinity group');
+    }
+    if (read.separateBy === 'site' && read.antiAffinity === null) {
+      item.child('separateBy').report('needs an antiAffinity group');
     }
     return { place: item, read, names: namesOf(item, read) };
   });
@@ -277,6 +283,7 @@ function expand(
     affinity,
     ...(whole.separateRequired ? { separateRequired: true as const } : {}),
     ...present({ suitableHosts, together, maxRestarts, networks, whenNetworkFails, pci, usb }),
+    ...present({ separateBy: whole.separateBy }),
     isolationResponse,
     whenHung,
     powered: whole.powered,

@@ -9,6 +9,7 @@ export interface DataSource {
   readonly route:
     | 'GET /v1/vms'
     | 'GET /v1/hosts'
+    | 'GET /v1/sites'
     | 'GET /v1/network'
     | 'GET /v1/images'
     | 'GET /v1/firewall-groups'
@@ -82,6 +83,7 @@ export const dataSources: Readonly<Record<string, DataSource>> = {
     'hosts.system.uptimeMs': null,
     'hosts.system.daemonUptimeMs': null,
   }),
+  holdfast_sites: listOf('GET /v1/sites', 'The sites, with their hosts.'),
   holdfast_host_interfaces: listOf(
     'GET /v1/network',
     'The hosts, each with its ports, bonds, bridges and VLAN interfaces.',

@@ -48,6 +48,11 @@ export class Run {
     return this.#plans.get(`${type} ${String(name)}`)?.values;
   }
 
+  /** Whether this run creates or changes any resource of the type. */
+  changesAny(type: string): boolean {
+    return [...this.#plans].some(([key, { values }]) => key.startsWith(`${type} `) && values);
+  }
+
   /** Whether a plan has been made for the resource with this id. */
   hasPlanned(type: string, id: unknown): boolean {
     return [...this.#plans].some(([key, plan]) => key.startsWith(`${type} `) && plan.id === id);

@@ -16,6 +16,7 @@ import { haRoutes } from './cluster/ha.ts';
 import { hostRoutes } from './cluster/hosts.ts';
 import { maintenanceRoutes } from './cluster/maintenance.ts';
 import { qualificationRoutes } from './cluster/qualifications.ts';
+import { siteRoutes } from './cluster/sites.ts';
 import { updateRoutes } from './cluster/update.ts';
 import { emailRoutes } from './monitoring/email.ts';
 import { historyRoutes } from './monitoring/history.ts';
@@ -55,6 +56,7 @@ export const generalRoutes = {
   ...deviceRoutes,
   ...devicePoolRoutes,
   ...maintenanceRoutes,
+  ...siteRoutes,
   ...haRoutes,
   ...addressRoutes,
   ...updateRoutes,

@@ -22,6 +22,7 @@ import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
 import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
 import { hostNetworkHandlers } from './cluster/network-handlers.ts';
 import { qualificationHandlers } from './cluster/qualification-handlers.ts';
+import { siteHandlers } from './cluster/site-handlers.ts';
 import { updateHandlers } from './cluster/update-handlers.ts';
 import { routeUpgrades } from './console-upgrade.ts';
 import { listenPrivately } from './listen.ts';
@@ -138,6 +139,7 @@ export function addRoutes(
     ...hostHandlers(manager, hostCommands),
     ...deviceHandlers(manager),
     ...maintenanceHandlers(manager),
+    ...siteHandlers(manager),
     ...haHandlers(manager),
     ...whyHandlers(manager),
     ...vmHandlers(manager),

@@ -8,6 +8,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pairs } from '../shell/tables.ts';
+import { yesOrNo } from '../values/quantity-arguments.ts';
 
 export function addAdmission(cluster: Command, session: Session): void {
   cluster
@@ -18,20 +19,24 @@ export function addAdmission(cluster: Command, session: Session): void {
       'number of host failures to keep memory for',
       wholeNumber(0, 63),
     )
+    .option('--site-failure <yes|no>', 'also keep memory for the loss of any one site', yesOrNo)
     .addOption(
       new Option('--action <action>', 'what becomes of a start that would use the reserve').choices(
         ['warn', 'refuse'] as const,
       ),
     )
-    .addOption(new Option('--off', 'keep no reserve').conflicts(['hostFailures', 'action']))
+    .addOption(
+      new Option('--off', 'keep no reserve').conflicts(['hostFailures', 'siteFailure', 'action']),
+    )
     .note('Restarts by HA are never refused.')
     .examples(
       'holdfast cluster admission',
       'holdfast cluster admission --host-failures 1 --action refuse',
+      'holdfast cluster admission --site-failure yes',
       'holdfast cluster admission --off',
     )
-    .action(async ({ hostFailures, action, off }) => {
-      const change = defined({ hostFailures: off ? 0 : hostFailures, action });
+    .action(async ({ hostFailures, siteFailure, action, off }) => {
+      const change = defined({ hostFailures: off ? 0 : hostFailures, siteFailure, action });
       const isQuestion = Object.keys(change).length === 0;
       const status = await (isQuestion
         ? session.call('GET /v1/cluster/admission')
@@ -43,7 +48,7 @@ export function addAdmission(cluster: Command, session: Session): void {
 function admissionText(io: Io, { reserve, problem }: AdmissionReply): string {
   if (reserve === null) return 'Admission control is off.\n';
   return pairs(io, [
-    ['Reserve', `memory for ${reserveText(reserve.hostFailures)}`],
+    ['Reserve', `memory for ${reserveText(reserve)}`],
     ['Action', reserve.action],
     [
       'State',

@@ -11,6 +11,7 @@ const searchTimeoutMs = 900;
 const listRoutes = {
   vm: 'GET /v1/vms',
   host: 'GET /v1/hosts',
+  site: 'GET /v1/sites',
   policy: 'GET /v1/policies',
   image: 'GET /v1/images',
   project: 'GET /v1/projects',

@@ -18,6 +18,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
   vms: 'vm',
   host: 'host',
   hosts: 'host',
+  site: 'site',
   disk: 'disk',
   object: 'object',
   snapshot: 'snapshot',

@@ -8,11 +8,14 @@ import {
   shutdownMigrateMs,
 } from '../../model/ha/evacuation.ts';
 import type { MaintenanceReply } from '../../schema/cluster/maintenance.ts';
+import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
+import { tableOf } from '../shell/tables.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 
 export const pollMs = 250;
+export const maxWaitMs = 7 * 24 * 3_600_000;
 
 export async function withProgressLine<Value>(
   { io, json }: Session,
@@ -42,6 +45,14 @@ export function remainingText({ io }: Session, vms: MaintenanceReply['vms']): st
     .slice(0, 1)
     .map(({ name, problem }) => `${name} waits: ${problem}`);
   return [`${counted(vms.length, 'VM')} left`, ...moving, ...waiting].join(', ');
+}
+
+export function remainingTable(io: Io, vms: MaintenanceReply['vms']): string {
+  return tableOf(io, vms, ({ name, state, to, percent, problem }) => ({
+    VM: name,
+    STATE: state === 'blocked' ? io.style('red', state) : state,
+    DETAIL: state === 'migrating' ? `to ${to}, ${percent ?? 0}%` : (problem ?? ''),
+  }));
 }
 
 /** Warns if a shutdown of the host would not migrate all its guests, or not in time. Never rejects. */

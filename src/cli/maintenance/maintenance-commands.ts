@@ -8,13 +8,18 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { tableOf } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { pollMs, remainingText, warnOfLateShutdown, withProgressLine } from './drain-progress.ts';
+import {
+  maxWaitMs,
+  pollMs,
+  remainingTable,
+  remainingText,
+  warnOfLateShutdown,
+  withProgressLine,
+} from './drain-progress.ts';
 
-const maxWaitMs = 7 * 24 * 3_600_000;
 /** Both questions make the daemon go through all objects. */
 const slowPollMs = 1000;
 
@@ -165,11 +170,7 @@ function statusText(io: Io, status: MaintenanceReply, offText = 'is not in maint
         )
       : `Remove the cause or stop the VM, then run \`${again}\` again.`;
   const hint = vms.some(({ state }) => state === 'blocked') ? `\n${advice}\n` : '';
-  return `${summary}\n${tableOf(io, vms, ({ name, state, to, percent, problem }) => ({
-    VM: name,
-    STATE: state === 'blocked' ? io.style('red', state) : state,
-    DETAIL: state === 'migrating' ? `to ${to}, ${percent ?? 0}%` : (problem ?? ''),
-  }))}${hint}`;
+  return `${summary}\n${remainingTable(io, vms)}${hint}`;
 }
 
 function addOkToStop(host: Command, session: Session): void {

@@ -26,7 +26,7 @@ export function loadText(io: Io, { load, cpus, memoryBytes }: HostReply): string
 export function toleranceText(io: Io, { tolerance }: ClusterReply): string | null {
   if (tolerance === undefined) return null;
   const { hostFailures, isExact, limit } = tolerance;
-  const count = `${isExact ? '' : 'at least '}${reserveText(hostFailures)}`;
+  const count = `${isExact ? '' : 'at least '}${reserveText({ hostFailures })}`;
   const styled = hostFailures === 0 ? io.style('yellow', count) : count;
   return limit === null ? styled : `${styled}; ${limit}`;
 }

@@ -172,17 +172,21 @@ function foreignTables(io: Io, { spec }: VmDetailReply): string[] {
 }
 
 /** As `--affinity` takes them. */
-export function rankedHosts({ hosts, ranks = {} }: HostAffinity): string[] {
-  return hosts.map((host) => (Object.hasOwn(ranks, host) ? `${host}:${ranks[host]}` : host));
+export function rankedHosts({ hosts, sites = [], ranks = {} }: HostAffinity): string[] {
+  return [
+    ...hosts.map((host) => (Object.hasOwn(ranks, host) ? `${host}:${ranks[host]}` : host)),
+    ...sites.map((site) => `site=${site}`),
+  ];
 }
 
 function rules(spec: VmDetailReply['spec']): Pair[] {
   const { after = [], readyWhen, affinity, isolationResponse, whenHung } = spec;
   const required = spec.separateRequired === true ? ' (required)' : '';
+  const bySite = spec.separateBy === 'site' ? ', by site' : '';
   return [
     ['Starts after', after.length === 0 ? undefined : after.join(', ')],
     ['Ready when', readyWhen && wordOf('readyWhen', readyWhen)],
-    ['Anti-affinity', spec.separate && `${separateLabels(spec).join(', ')}${required}`],
+    ['Anti-affinity', spec.separate && `${separateLabels(spec).join(', ')}${bySite}${required}`],
     ['Together', spec.together],
     [
       affinity?.required === true ? 'Required hosts' : 'Preferred hosts',

@@ -7,6 +7,7 @@ const redacted = '[redacted]';
 const publicSettings = new Set([
   'addressClaim',
   'maintenance',
+  'hostSite',
   'disarmed',
   'timingProfile',
   'secondPath',

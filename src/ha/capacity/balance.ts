@@ -3,6 +3,7 @@
 // No move gives a reason for its reversal: a move for load must lower the higher of its two hosts, and no move may bring
 // its target near an overload in any other respect.
 
+import type { ReserveSize } from '../../model/ha/capacity.ts';
 import { hasRoom, joint } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { cutOff } from '../../model/network/guest-networks.ts';
@@ -32,12 +33,11 @@ const resources = ['cpu', 'memory'] as const;
 type Resource = (typeof resources)[number];
 type Amounts = Record<Resource, number>;
 
-export interface BalanceInput {
+/** With the size of the failover reserve. */
+export interface BalanceInput extends ReserveSize {
   readonly snapshot: Snapshot;
   /** By host, the load of its VMs. Other hosts take no part. */
   readonly loads: ReadonlyMap<HostId, ReadonlyMap<VmId, HostLoad>>;
-  /** The failover reserve, in hosts. */
-  readonly hostFailures: number;
   readonly maxMoves: number;
   readonly mayMove: (vm: VmId, from: HostId, reason: BalancingMove['reason']) => boolean;
   /** Checks what the snapshot does not show, such as the compatibility of the two hosts. */
@@ -229,13 +229,13 @@ class Balancer {
   }
 
   *#tryMove({ members, to }: Candidate): Work<boolean> {
-    const { isRefused, hostFailures } = this.#input;
+    const { isRefused } = this.#input;
     const [{ vm }] = members as [SnapshotVm];
     yield;
     if (this.#settled.has(vm) || isRefused(vm, to.host)) return false;
     const hosts = new Map(members.map((it) => [it.vm, to.host]));
     const after = yield* FailureModel.of(relocated(this.#model.snapshot, hosts));
-    const problem = yield* reserveProblem(after, hostFailures);
+    const problem = yield* reserveProblem(after, this.#input);
     if (problem === null) this.#model = after;
     else this.#reserveChecks += 1;
     this.#reserveProblem ??= problem;

@@ -133,7 +133,10 @@ export class FailureModel {
   }
 
   rulesAround(subjects: readonly SnapshotVm[]): RuleCheck {
-    return new RuleCheck([...this.related(subjects)].map((one) => ruled(one, true)));
+    return new RuleCheck(
+      [...this.related(subjects)].map((one) => ruled(one, true)),
+      this.snapshot.sites,
+    );
   }
 
   /** Devices that no survivor has are like a bridge that none has: no reserve would help. */
@@ -170,7 +173,7 @@ export class FailureModel {
       .filter((one) => !planned.has(one))
       .map((one) => ruled(one, !gone.has(one.vm)));
     yield;
-    return yield* refusedRestarts(missing, stranded, targets, others);
+    return yield* refusedRestarts(missing, stranded, targets, others, this.snapshot.sites);
   }
 
   #index(one: SnapshotVm): void {

@@ -38,6 +38,9 @@ export function* provesFit(model: FailureModel, failures: number): Work<boolean>
     const labelled = model.runningOn(host).filter((it) => it.isProtected && hasLabels(it));
     const rules = model.rulesAround(labelled);
     for (const vm of labelled) {
+      // A rival in another site closes more than one host.
+      const labels = [...(rules.unitOf(vm.vm)?.labels.keys() ?? [])];
+      if (labels.some((label) => rules.isBySite(label) && rules.isRequired(label))) return false;
       const members = (rules.unitOf(vm.vm)?.members ?? []).flatMap((it) => byId.get(it.vm) ?? []);
       if (members.some((it) => it.host !== null && it.host !== host)) return false;
       const hosts = members

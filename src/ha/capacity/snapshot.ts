@@ -14,6 +14,7 @@ import {
   readProtection,
   restartFacts,
 } from '../../model/ha/protection.ts';
+import { type HostSites, noSites } from '../../model/host-sites.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
   added,
@@ -58,8 +59,10 @@ export interface SnapshotVm extends MissingVm {
 
 export interface Snapshot {
   readonly targets: readonly Target[];
-  /** VMs that are off are included only if they are members of a `together` group, which their rules bind. */
+  /** VMs that are off are included only if their rules bind others: by a `together` group, or by `separateBy`. */
   readonly vms: readonly SnapshotVm[];
+  /** Absent: no host has a site. */
+  readonly sites?: HostSites;
 }
 
 export interface SnapshotSource {
@@ -68,13 +71,18 @@ export interface SnapshotSource {
     Pick<StorageRedundancy, 'quorums'>;
   readonly hosts: readonly Pick<HaHostView, 'host' | 'running'>[];
   readonly targets: readonly Target[];
+  readonly sites?: HostSites;
   /** Starts that are under way, with their hosts. They count as running. */
   readonly starts?: ReadonlyMap<VmId, HostId>;
 }
 
 export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
-  const { storage, hosts, starts } = source;
+  const { storage, hosts, starts, sites = noSites } = source;
   const members = new Set<string>(hosts.map(({ host }) => host));
+  const cluster = {
+    has: (host: string) => members.has(host),
+    hostsIn: (site: string) => sites.hostsIn(site),
+  };
   const reports = new Map<VmId, { readonly host: HostId; readonly row: RunningVm }>();
   for (const { host, running } of hosts) {
     for (const row of running) {
@@ -92,7 +100,8 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
     const report = reports.get(vm);
     const host = report?.host ?? starts?.get(vm) ?? null;
     const isProtected = view.spec.protected && (host !== null || awaitsRestart(storage, view));
-    if (host === null && !isProtected && view.spec.together === undefined) return;
+    if (host === null && !isProtected && (view.spec.together ?? view.spec.separateBy) === undefined)
+      return;
     const used = footprintOf([report?.row ?? view.spec], hypervisor);
     if (report === undefined) unlisted.push([host, used]);
     const isImmovable = asksForDevices(report?.row ?? view.spec);
@@ -107,11 +116,11 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
       isProtected,
       dataHosts: view.dataHosts,
       quorums: storage.quorums(vm),
-      ...placeable(restartFacts(view.spec, view.needs), (name) => members.has(name)),
+      ...placeable(restartFacts(view.spec, view.needs), cluster),
     });
   });
   const targets = lessMemory(source.targets, unlisted);
-  return { targets: targets.map((it) => lessWishes(it, wishing.get(it.host) ?? [])), vms };
+  return { targets: targets.map((it) => lessWishes(it, wishing.get(it.host) ?? [])), vms, sites };
 }
 
 function awaitsRestart(storage: SnapshotSource['storage'], { vm }: VmView): boolean {
@@ -128,7 +137,7 @@ export function relocated(snapshot: Snapshot, hosts: ReadonlyMap<VmId, HostId>):
     taken.push([one.host, freed(one.used)], [host, one.used]);
     return { ...one, host };
   });
-  return { targets: lessMemory(snapshot.targets, taken), vms };
+  return { ...snapshot, targets: lessMemory(snapshot.targets, taken), vms };
 }
 
 /** The snapshot after a running VM has grown to this size. */
@@ -141,7 +150,7 @@ export function grown(snapshot: Snapshot, vm: VmId, size: Sizing): Snapshot {
     if (used.bytes > one.used.bytes) taken.push([one.host, freed(one.used)], [one.host, used]);
     return { ...one, ...sizingOf(size), used };
   });
-  return { targets: lessMemory(snapshot.targets, taken), vms };
+  return { ...snapshot, targets: lessMemory(snapshot.targets, taken), vms };
 }
 
 /** The snapshot after a running VM has got these USB requests, for which it takes the `more` devices that its host has free. */
@@ -157,12 +166,16 @@ export function withUsb(
       ? { ...it, freeDevices: added(it.freeDevices, grantedOf(it.freeDevices, more), -1) }
       : it,
   );
-  return { targets, vms: snapshot.vms.map((one) => (one.vm === vm ? { ...one, usb } : one)) };
+  return {
+    ...snapshot,
+    targets,
+    vms: snapshot.vms.map((one) => (one.vm === vm ? { ...one, usb } : one)),
+  };
 }
 
 /** Equal for two snapshots only if the same failures have the same outcomes in both. */
-export function* fingerprint({ targets, vms }: Snapshot): Work<string[]> {
-  const parts: string[] = [];
+export function* fingerprint({ targets, vms, sites = noSites }: Snapshot): Work<string[]> {
+  const parts = [JSON.stringify(sites.names.map((site) => [site, sites.membersOf(site)]))];
   for (const { running: _, ...target } of targets) parts.push(JSON.stringify(target));
   yield* forEachOf(vms, (vm) => parts.push(JSON.stringify(vm)));
   return parts;

@@ -1,7 +1,9 @@
 // How many simultaneous host failures the cluster tolerates, and whether it has the memory for a given number. The
 // number of combinations grows quickly, so a proof that all fit is tried first, and the search has a budget.
 
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { ReserveSize } from '../../model/ha/capacity.ts';
+import { noSites } from '../../model/host-sites.ts';
+import type { VmId } from '../../model/ids.ts';
 import { type PoolCounts, requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
 import type { Work } from '../../ports/slices.ts';
 import type { LostVm, Tolerance } from '../../schema/cluster/capacity.ts';
@@ -37,11 +39,11 @@ export function* toleranceOf(model: FailureModel): Work<Tolerance> {
   return { hostFailures: quorum.spare, isExact: true, limit };
 }
 
-/** Describes a failure of up to this many hosts after which a protected VM would lack memory, or a device of these
- * pools; null if none was found. */
+/** Describes a failure of hosts or of a site that the reserve covers, after which a protected VM would lack memory, or a
+ * device of these pools; null if none was found. */
 export function* reserveProblem(
   model: FailureModel,
-  hostFailures: number,
+  { hostFailures, siteFailure }: ReserveSize,
   pools?: PoolCounts | 'all',
 ): Work<string | null> {
   const isOfPools = (vm: VmId): boolean =>
@@ -52,6 +54,11 @@ export function* reserveProblem(
   for (let count = 1; count <= hostFailures; count += 1) {
     const { problem } = yield* search(model, count, matters);
     if (problem !== null) return problem;
+  }
+  const { sites = noSites } = model.snapshot;
+  for (const site of siteFailure ? sites.withVmHosts() : []) {
+    const lost = (yield* model.outcome(sites.hostsIn(site), true)).lost.filter(matters);
+    if (lost.length > 0) return problemText([`site ${site}`], lost);
   }
   return null;
 }
@@ -92,10 +99,10 @@ export function* combinations<Item>(items: readonly Item[], count: number): Gene
 }
 
 function problemText(
-  hosts: readonly HostId[],
+  failed: readonly string[],
   lost: readonly Pick<LostVm, 'name' | 'text'>[],
 ): string {
   const [{ name, text }] = lost as [LostVm];
   const more = lost.length > 1 ? ` and ${lost.length - 1} more` : '';
-  return `if ${hosts.toSorted().join(' and ')} failed, VM ${name}${more} would be down: ${text}`;
+  return `if ${failed.toSorted().join(' and ')} failed, VM ${name}${more} would be down: ${text}`;
 }

@@ -1,6 +1,7 @@
 // The outcomes of the failures that a user asks about.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { assertKnownSite } from '../../model/host-sites.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Work } from '../../ports/slices.ts';
 import type { FailureOutcome, LostVm, WhatIfBody } from '../../schema/cluster/capacity.ts';
@@ -53,12 +54,7 @@ function namedFailure(members: readonly Member[], request: WhatIfBody): Failure 
   if (unknownHost !== undefined) {
     throw new HoldfastError('unknown-host', `There is no host ${unknownHost}`);
   }
-  const unknownSite = sites.find((name) => !members.some(({ site }) => site === name));
-  if (unknownSite !== undefined) {
-    const known = sitesOf(members);
-    const hint = known.length === 0 ? 'No host has a site.' : `The sites are ${known.join(', ')}.`;
-    throw new HoldfastError('bad-request', `There is no site ${unknownSite}`, { hint });
-  }
+  for (const site of sites) assertKnownSite(site, sitesOf(members));
   const failed = members.filter(
     ({ host, site }) => hosts.includes(host) || (site !== null && sites.includes(site)),
   );

@@ -116,7 +116,7 @@ export class Monitor {
       const { requires, specVersion, epoch } = state;
       const needs = { ...sizingOf(state), requires, specVersion, epoch };
       const failure = this.#failureOf(vm, view.lock.holder, nowMs);
-      const rules = placeable(rulesOf(state), (host) => this.#membership.has(host));
+      const rules = placeable(rulesOf(state), this.#membership);
       const isLastKnown = this.#lastKnownOnly.has(vm);
       candidates.push({ vm, name: view.name, ...needs, ...rules, ...failure, isLastKnown });
     }

@@ -5,6 +5,7 @@
 // was never seen counts from the start of this agent, or from when the host became a member, so that no host is marked
 // failed before it has had time to send anything.
 
+import { type HostSites, noSites } from '../../model/host-sites.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
@@ -50,10 +51,17 @@ export class Membership {
   readonly #inForce: () => FailoverTimings;
   readonly #members = new Map<HostId, Member>();
   readonly vms: VmLocations;
+  readonly sites: () => HostSites;
   /** Grows with every change of a list or of a condition. */
   version = 0;
 
-  constructor(self: HostId, timings: Timings, inForce: () => FailoverTimings = () => timings) {
+  constructor(
+    self: HostId,
+    timings: Timings,
+    inForce: () => FailoverTimings = () => timings,
+    sites: () => HostSites = () => noSites,
+  ) {
+    this.sites = sites;
     this.#inForce = inForce;
     this.#self = self;
     this.#timings = timings;
@@ -77,6 +85,11 @@ export class Membership {
   /** Whether the host is a member of the cluster, this host included. */
   has(host: string): boolean {
     return host === this.#self || this.#members.has(host as HostId);
+  }
+
+  /** The hosts of the site that run VMs. */
+  hostsIn(site: string): readonly HostId[] {
+    return this.sites().hostsIn(site);
   }
 
   get count(): number {

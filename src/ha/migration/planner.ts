@@ -40,6 +40,7 @@ export interface PlanOptions {
   readonly to?: HostId | undefined;
   /** Without `to`: the hosts to choose from; absent: all. */
   readonly among?: readonly HostId[] | undefined;
+  readonly leavesSite?: true | undefined;
   /** The migration is optional, so it does not go to a quarantined host. */
   readonly avoidsQuarantine?: boolean;
   readonly guard?: NetworkGuard | undefined;
@@ -169,12 +170,17 @@ export class MigrationPlanner {
     vm: VmId,
     migrants: readonly Migrant[],
     host: HostId,
-    { unreaching, avoidsQuarantine, guard }: PlanOptions = {},
+    { unreaching, avoidsQuarantine, guard, leavesSite }: PlanOptions = {},
   ): Refusal | null {
     const target = this.#targets.get(host);
     if (target === undefined) return this.#absence(host);
     if (target.isDraining === true) {
       return { code: 'conflict', text: `${host} is in maintenance or is shutting down` };
+    }
+    const sites = this.#context.membership.sites();
+    const site = leavesSite ? sites.siteOf(host) : null;
+    if (site !== null && migrants.some(({ from }) => sites.siteOf(from) === site)) {
+      return { code: 'conflict', text: `${host} is in site ${site}, which is in maintenance` };
     }
     if (avoidsQuarantine === true && target.isQuarantined === true) {
       return { code: 'conflict', text: `${host} is quarantined` };

@@ -44,7 +44,7 @@ export class Preemption {
     const { storage, membership, targets } = this.#context;
     const view = storage.vm(vm);
     if (view === null) return [];
-    const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
+    const need = placeable(restartFacts(view.spec, view.needs), membership);
     const rules = this.#queue.planner().rules(vm);
     for (const target of targets()) {
       if (fits(need, target) || rules.startRefusal(vm, target.host) !== null) continue;

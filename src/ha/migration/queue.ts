@@ -63,6 +63,7 @@ export function checkedPlan(
   const plan = new MigrationPlanner(context, table.active()).plan(vm, {
     to: request.request.to,
     among,
+    leavesSite: request.request.leavesSite,
     unreaching,
     failedHosts: failedHostsOf(context, table, vm, reason),
     avoidsQuarantine: optionalReasons.includes(reason),
@@ -386,7 +387,7 @@ export class MigrationQueue {
         epoch: row.epoch,
         ...sizingOf(row),
         instance: instanceOf(this.#context, from) ?? '',
-        isPinned: (request.to ?? among) !== undefined,
+        isPinned: (request.to ?? among ?? request.leavesSite) !== undefined,
         moveReplicas: request.moveReplicas === true,
         ...(guard && { guard }),
         wasTargetSound,

@@ -1,4 +1,4 @@
-// What keeps an item out of a bin besides ordinary memory: a rival that is in it, or a lack of huge pages or devices.
+// What keeps an item out of a bin besides ordinary memory: a rival in it or in its site, or a lack of huge pages or devices.
 
 import { type Footprint, freeHuge, type Room } from '../../model/ha/footprint.ts';
 import {
@@ -8,7 +8,7 @@ import {
   type PoolCounts,
   sharePool,
 } from '../../model/passthrough/counts.ts';
-import { areRivals, LabelCounts, type Labels } from './label-counts.ts';
+import { areRivals, type Cover, LabelCounts, type Labels } from './label-counts.ts';
 
 export interface Claim extends Footprint {
   readonly labels: Labels;
@@ -28,26 +28,34 @@ export function compete(a: Claim, b: Claim): boolean {
 }
 
 export class Claims {
-  readonly #labels = new LabelCounts<number>();
+  readonly #cover: Cover<number>;
+  readonly #labels: LabelCounts<number>;
   readonly #freeHugeBytes: number[];
   readonly #freeDevices: (PoolCounts | undefined)[];
 
-  private constructor(hugeBytes: readonly number[], devices: readonly (PoolCounts | undefined)[]) {
+  private constructor(
+    hugeBytes: readonly number[],
+    devices: readonly (PoolCounts | undefined)[],
+    cover: Cover<number>,
+  ) {
+    this.#cover = cover;
+    this.#labels = new LabelCounts(cover);
     this.#freeHugeBytes = hugeBytes.map((bytes) => Math.max(0, bytes));
     this.#freeDevices = [...devices];
   }
 
   /** Each room is a bin. */
-  static on(rooms: readonly Room[]): Claims {
+  static on(rooms: readonly Room[], cover: Cover<number>): Claims {
     return new Claims(
       rooms.map(freeHuge),
       rooms.map(({ freeDevices }) => freeDevices),
+      cover,
     );
   }
 
   /** Claims on the huge pages and devices that these have left, without their labels. */
   remainder(): Claims {
-    return new Claims(this.#freeHugeBytes, this.#freeDevices);
+    return new Claims(this.#freeHugeBytes, this.#freeDevices, this.#cover);
   }
 
   count({ labels, hugeBytes, devices }: Claim, bin: number, sign: 1 | -1): void {

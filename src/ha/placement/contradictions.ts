@@ -1,7 +1,9 @@
 // Finds hard placement rules that cannot all hold, even with every host up and empty. It is asked about one VM, and
 // reports only contradictions in which that VM has a part: an older one must not block changes of other VMs.
 
-import type { VmId } from '../../model/ids.ts';
+import { affinityText } from '../../model/ha/affinity.ts';
+import { type HostSites, noSites } from '../../model/host-sites.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { counted } from '../../model/text/counted.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
@@ -23,11 +25,16 @@ export class Contradictions {
   readonly #rules: RuleCheck;
   readonly #memoryBytes: ReadonlyMap<VmId, number>;
   readonly #hosts: HostSizes;
+  readonly #sites: HostSites;
   readonly #byLabel = new Map<string, Set<Unit>>();
 
   /** The affinities of `vms` have passed `placeable`. */
-  constructor(vms: readonly DefinedVm[], hosts: HostSizes) {
-    this.#rules = new RuleCheck(vms.map((vm) => ({ ...vm, hosts: [] })));
+  constructor(vms: readonly DefinedVm[], hosts: HostSizes, sites: HostSites = noSites) {
+    this.#rules = new RuleCheck(
+      vms.map((vm) => ({ ...vm, hosts: [] })),
+      sites,
+    );
+    this.#sites = sites;
     this.#memoryBytes = new Map(vms.map(({ vm, memoryBytes }) => [vm, memoryBytes]));
     this.#hosts = hosts;
     for (const { vm } of vms) {
@@ -55,6 +62,16 @@ export class Contradictions {
     return affinity?.required === true ? hosts.filter((it) => affinity.hosts.includes(it)) : hosts;
   }
 
+  /** What two rivals under the label cannot share: the host, or its site. A host's name has no space. */
+  #placeOf(label: string, host: string): string {
+    const site = this.#rules.isBySite(label) ? this.#sites.siteOf(host) : null;
+    return site === null ? host : `site ${site}`;
+  }
+
+  #places(unit: Unit, label: string): string[] {
+    return [...new Set(this.#allowed(unit).map((host) => this.#placeOf(label, host)))];
+  }
+
   #groupWithoutHost(unit: Unit): string | null {
     const { members } = unit;
     if (members.length === 1) return null;
@@ -77,18 +94,18 @@ export class Contradictions {
       const rest = isRequired ? others.filter(({ labels }) => labels.get(label) === false) : [];
       const distinct = new Map(rest.map((other) => [this.#allowed(other).join(), [other]]));
       for (const more of [[], ...distinct.values()]) {
-        const crowd = this.#crowdAround(unit, [...requiring, ...more]);
+        const crowd = this.#crowdAround(unit, [...requiring, ...more], label);
         if (crowd !== null) return this.#apartText(crowd, [label]);
       }
     }
     return null;
   }
 
-  /** Bipartite matching of units to hosts. If `unit` is left over, returns units that have fewer hosts than they are. */
-  #crowdAround(unit: Unit, others: readonly Unit[]): Unit[] | null {
+  /** Bipartite matching of units to places. If `unit` is left over, returns units that have fewer places than they are. */
+  #crowdAround(unit: Unit, others: readonly Unit[], label: string): Unit[] | null {
     const owners = new Map<string, Unit>();
     const place = (one: Unit, seen: Set<string>): boolean => {
-      const allowed = this.#allowed(one);
+      const allowed = this.#places(one, label);
       const free = allowed.find((host) => !owners.has(host));
       const host =
         free ?? allowed.find((it) => !seen.has(it) && place(owners.get(it) as Unit, seen.add(it)));
@@ -132,9 +149,13 @@ export class Contradictions {
       const unit = units[index];
       if (unit === undefined) return true;
       steps += index + 1;
-      const taken = hosts.filter(
-        (_, at) => at < index && areRivals(unit.labels, (units[at] as Unit).labels),
-      );
+      const taken = hosts.slice(0, index).flatMap((host, at) => {
+        const { labels } = units[at] as Unit;
+        const shared = [...unit.labels].filter((label) => areRivals(new Map([label]), labels));
+        return shared.flatMap(([label]): readonly string[] =>
+          this.#rules.covered(label, host as HostId),
+        );
+      });
       return (allowed[index] ?? []).some((host) => {
         hosts[index] = host;
         return steps <= searchBounds.steps && !taken.includes(host) && placeFrom(index + 1);
@@ -146,6 +167,11 @@ export class Contradictions {
   #apartText(units: readonly Unit[], labels: readonly string[]): string {
     const hosts = [...new Set(units.flatMap((unit) => this.#allowed(unit)))].sort();
     const groups = `anti-affinity group${labels.length === 1 ? '' : 's'} ${labels.toSorted().join(', ')}`;
+    const label = labels.find((it) => this.#rules.isBySite(it));
+    if (label !== undefined) {
+      const places = [...new Set(hosts.map((host) => this.#placeOf(label, host)))].sort();
+      return `${namesOf(units)} must run in different sites (${groups}), but may use only ${listed(places)}${affinitiesOf(units)}`;
+    }
     const only = `only ${counted(hosts.length, 'host')}, ${listed(hosts)}`;
     return `${namesOf(units)} must run apart (${groups}), but may use ${only}${affinitiesOf(units)}`;
   }
@@ -173,7 +199,10 @@ function affinitiesOf(units: readonly Unit[]): string {
   const texts = units
     .flatMap(({ members }) => members)
     .filter(({ affinity }) => affinity?.required === true)
-    .map(({ name, affinity }) => `${name} requires ${affinity?.hosts.join(' or ')}`)
+    .map(
+      ({ name, affinity }) =>
+        `${name} requires ${affinity && affinityText(affinity, (hosts) => hosts.join(' or '))}`,
+    )
     .sort();
   return texts.length === 0 ? '' : ` (${texts.slice(0, maxNamesShown).join('; ')})`;
 }

@@ -12,16 +12,26 @@ export function areRivals(a: Labels, b: Labels): boolean {
   return false;
 }
 
+/** The places that a holder of the label closes to its rivals: its own, and perhaps the others of its site. */
+export type Cover<Place> = (label: string, place: Place) => readonly Place[];
+
 export class LabelCounts<Place> {
+  readonly #cover: Cover<Place>;
   readonly #counts = new Map<string, Map<Place, { all: number; required: number }>>();
+
+  constructor(cover: Cover<Place>) {
+    this.#cover = cover;
+  }
 
   count(labels: Labels, place: Place, sign: 1 | -1): void {
     for (const [label, isRequired] of labels) {
       const byPlace = this.#counts.get(label) ?? new Map();
-      const counts = byPlace.get(place) ?? { all: 0, required: 0 };
-      this.#counts.set(label, byPlace.set(place, counts));
-      counts.all += sign;
-      if (isRequired) counts.required += sign;
+      for (const covered of this.#cover(label, place)) {
+        const counts = byPlace.get(covered) ?? { all: 0, required: 0 };
+        this.#counts.set(label, byPlace.set(covered, counts));
+        counts.all += sign;
+        if (isRequired) counts.required += sign;
+      }
     }
   }
 
@@ -34,8 +44,8 @@ export class LabelCounts<Place> {
     return false;
   }
 
-  /** True if each of so many places has a holder that requires one and the same of these labels. However those are
-   * rearranged, they leave no place for another holder. */
+  /** True if each of so many places is closed by a holder that requires one and the same of these labels. However those
+   * are rearranged, they leave no place for another holder. */
   isSaturated(labels: Labels, places: number): boolean {
     return [...labels.keys()].some((label) => {
       const counts = [...(this.#counts.get(label)?.values() ?? [])];

@@ -1,5 +1,6 @@
 // Says why no target has what a VM needs by itself: memory, devices, CPUs, capabilities and a host of its required affinity.
 
+import { affinityText } from '../../model/ha/affinity.ts';
 import { footprintText, hypervisorOf, type Sizing } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
 import {
@@ -51,12 +52,13 @@ function shortageText(
 ): string {
   const { cpus, affinity, requires } = vm;
   const only = affinity?.required === true ? affinity.hosts : null;
+  const names = affinity && affinityText(affinity);
   const allowed = targets.filter(({ host }) => only?.includes(host) ?? true);
   if (only !== null && allowed.every(({ host }) => isUnreached(host))) {
     const [is, does] = only.length === 1 ? ['is', 'does'] : ['are', 'do'];
     const state =
       allowed.length === 0 ? `${is} down or unavailable` : `${does} not reach its objects`;
-    return `its affinity allows only ${only.join(', ')}, which ${state}`;
+    return `its affinity allows only ${names}, which ${state}`;
   }
   const unmet = unmetText(requires, allowed);
   const isMet = ({ offer }: Target): boolean => unmetRequirement(requires, offer) === null;
@@ -64,11 +66,11 @@ function shortageText(
   const memory = footprintText(vm, hypervisorOf(targets), 'of free');
   const noDevice = noDeviceText(vm, allowed.filter(isMet));
   if (noDevice !== null) {
-    if (only !== null) return `its affinity allows only ${only.join(', ')}, and there ${noDevice}`;
+    if (only !== null) return `its affinity allows only ${names}, and there ${noDevice}`;
     return unmet === null ? noDevice : `${unmet}, and otherwise ${noDevice}`;
   }
   const need = `${memory} and ${counted(cpus, 'CPU')}${withDevicesText(vm)}`;
   if (unmet !== null) return `${unmet}, and no other host that reaches its objects has ${need}`;
   if (only === null) return `no host that reaches its objects has ${need}`;
-  return `its affinity allows only ${only.join(', ')}, and none that reaches its objects has ${need}`;
+  return `its affinity allows only ${names}, and none that reaches its objects has ${need}`;
 }

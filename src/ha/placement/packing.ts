@@ -7,6 +7,7 @@
 import type { Room } from '../../model/ha/footprint.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { type Claim, Claims, compete, hasClaims } from './claims.ts';
+import type { Cover } from './label-counts.ts';
 
 export interface Item extends Claim {
   /** The indexes of the bins that may hold it. */
@@ -32,10 +33,10 @@ export class Packing {
   #evictionSteps: number = budgets.eviction;
   #searchSteps: number = budgets.allSearches;
 
-  constructor(rooms: readonly Room[]) {
+  constructor(rooms: readonly Room[], cover: Cover<number>) {
     this.#sizes = rooms.map(({ freeMemoryBytes }) => Math.max(0, freeMemoryBytes));
     this.#free = [...this.#sizes];
-    this.#claims = Claims.on(rooms);
+    this.#claims = Claims.on(rooms, cover);
     this.#pinned = this.#claims.remainder();
     this.#contents = rooms.map(() => new Set());
   }

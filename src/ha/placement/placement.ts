@@ -9,6 +9,7 @@
 // and CPUs after the start, and last the host's name. `plan.ts` applies this order to many VMs together, and
 // `rule-check.ts` has the hard rules between VMs.
 
+import { withSiteHosts } from '../../model/ha/affinity.ts';
 import {
   type Footprint,
   footprintOf,
@@ -19,6 +20,7 @@ import {
   type Sizing,
   take,
 } from '../../model/ha/footprint.ts';
+import type { HostSites } from '../../model/host-sites.ts';
 import type { HostId } from '../../model/ids.ts';
 import { cutOff, type GuestNetwork } from '../../model/network/guest-networks.ts';
 import { added, grantedOf, optionalDevices } from '../../model/passthrough/counts.ts';
@@ -149,15 +151,17 @@ export function suitedTargets<Some extends Target>(
   };
 }
 
-/** Returns the need with the rules that bind its placement now. A required affinity could never be met again once
- * none of its hosts is a member any more. Then it is only a preference. */
+/** Returns the need with the rules that bind its placement now: the sites of its affinity stand for their present hosts.
+ * A required affinity could never be met again once none of its hosts is a member any more. Then it is only a preference. */
 export function placeable<Some extends Pick<Need, 'affinity'>>(
   need: Some,
-  isMember: (host: string) => boolean,
+  cluster: Pick<HostSites, 'has' | 'hostsIn'>,
 ): Some {
-  const { affinity } = need;
-  if (affinity?.required !== true || affinity.hosts.some(isMember)) return need;
-  return { ...need, affinity: { ...affinity, required: false } };
+  if (need.affinity === undefined) return need;
+  const affinity = withSiteHosts(need.affinity, cluster);
+  if (affinity.required === true && !affinity.hosts.some((host) => cluster.has(host)))
+    return { ...need, affinity: { ...affinity, required: false } };
+  return affinity === need.affinity ? need : { ...need, affinity };
 }
 
 /** The best target for a VM that fits each of them; null if there is none. */

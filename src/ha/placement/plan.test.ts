@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isLongRun } from '../../../test/support/effort.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
+import { HostSites, noSites } from '../../model/host-sites.ts';
 import { type HostId, hostId, vmId } from '../../model/ids.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
 import type { Demand as PlainDemand } from './bundles.ts';
@@ -33,9 +34,10 @@ function hostsOf(
   demands: readonly Demand[],
   targets: readonly Target[],
   others: readonly RuledVm[] = [],
+  sites: HostSites = noSites,
 ): (HostId | null)[] {
   const missing = demands.map((vm) => ({ ...vm, name: vm.vm, hosts: [] }) as RuledVm);
-  const plan = new Plan(demands, targets, new RuleCheck([...others, ...missing]));
+  const plan = new Plan(demands, targets, new RuleCheck([...others, ...missing], sites));
   return demands.map(({ vm }) => plan.hostOf(vm));
 }
 
@@ -199,6 +201,54 @@ test('property: up to 6 VMs on up to 4 hosts are placed as brute force places th
   );
   expect(Math.min(seen.allPlaced, seen.someLeft)).toBeGreaterThan(200 * share);
   expect(seen.leftByRules).toBeGreaterThan(50 * share);
+});
+
+test('property: rivals by site get different sites, and a VM waits only if no arrangement has a place for it', () => {
+  let leftBySite = 0;
+  for (let seed = 0; seed < 500 * share; seed++) {
+    const random = new SeededRandom(seed);
+    const targets = Array.from({ length: 4 }, (_, index) => target(index, random.below(16)));
+    const site = () => random.pick(['east', 'east', 'west', null]);
+    const sites = new HostSites(
+      targets.map(({ host }) => ({ name: host, kind: 'full', site: site() })),
+    );
+    const demands = Array.from({ length: 5 }, (_, index) =>
+      demand(index, 1 + random.below(8), targets, {
+        separate: random.pick(['a', 'b']),
+        separateRequired: random.chance(0.5),
+        separateBy: random.chance(0.4) ? 'site' : 'host',
+      }),
+    );
+    const placeOf = ({ separate }: Demand, host: HostId) =>
+      (demands.some((it) => it.separate === separate && it.separateBy === 'site') &&
+        sites.siteOf(host)) ||
+      host;
+    const isValid = (way: Assignment) =>
+      targets.every((host) => after(way, host).freeMemoryBytes >= 0) &&
+      [...way].every(([a, hostA]) =>
+        [...way].every(
+          ([b, hostB]) =>
+            a === b ||
+            !a.separateRequired ||
+            a.separate !== b.separate ||
+            placeOf(a, hostA) !== placeOf(b, hostB),
+        ),
+      );
+    let ways: Assignment[] = [new Map()];
+    for (const vm of demands) {
+      const more = ways.flatMap((way) => vm.hosts.map((host) => new Map(way).set(vm, host)));
+      if (more.some(isValid)) ways = more.filter(isValid);
+    }
+    const hosts = hostsOf(demands, targets, [], sites);
+    const placed = demands.flatMap((vm, at) => (hosts[at] ? [[vm, hosts[at]] as const] : []));
+    expect(isValid(new Map(placed)), `seed ${seed}`).toBe(true);
+    expect(
+      placed.map(([vm]) => vm),
+      `seed ${seed}`,
+    ).toEqual([...(ways[0]?.keys() ?? [])]);
+    if (placed.length < hostsOf(demands, targets).filter(Boolean).length) leftBySite += 1;
+  }
+  expect(leftBySite).toBeGreaterThan(30 * share);
 });
 
 test('property: the same holds if some VMs need huge pages', () => {

@@ -30,7 +30,7 @@ import {
   type Preferences,
   type Target,
 } from './placement.ts';
-import { obstacleText, type RuleCheck, rivalText } from './rule-check.ts';
+import { obstacleText, type RuleCheck } from './rule-check.ts';
 
 interface PlannedHost extends Target {
   usedCpus: number;
@@ -46,7 +46,7 @@ interface Admission {
   readonly binsOf: (hosts: readonly HostId[]) => readonly number[];
 }
 
-function admissionTo(targets: readonly Target[]): Admission {
+function admissionTo(targets: readonly Target[], rules: RuleCheck): Admission {
   const bins = new Map(targets.map(({ host }, index) => [host, index]));
   const binOf = (host: HostId): number => bins.get(host) as number;
   // Many VMs share one list of hosts.
@@ -56,7 +56,9 @@ function admissionTo(targets: readonly Target[]): Admission {
     known.set(hosts, found);
     return found;
   };
-  const packing = new Packing(targets);
+  const packing = new Packing(targets, (label, bin) =>
+    rules.covered(label, (targets[bin] as Target).host).flatMap((host) => bins.get(host) ?? []),
+  );
   return { packing, items: new Map(), binOf, binsOf };
 }
 
@@ -65,7 +67,7 @@ export class Plan {
   /** The targets, and by label the VMs on each, as they will be when the planned VMs run. */
   readonly #hosts: ReadonlyMap<HostId, PlannedHost>;
   readonly #labelled = new Map<string, Map<HostId, number>>();
-  readonly #hardLabels = new LabelCounts<HostId>();
+  readonly #hardLabels: LabelCounts<HostId>;
   /** By host: the planned bundles that have hard labels. */
   readonly #contenders = new Map<HostId, Set<Bundle>>();
   /** By host: the devices that planned bundles require, and those that they wish for. */
@@ -77,8 +79,9 @@ export class Plan {
   /** `demands` are in the order in which they get scarce memory. In `rules`, their VMs are on no host. */
   constructor(demands: readonly Demand[], targets: readonly Target[], rules: RuleCheck) {
     this.#rules = rules;
+    this.#hardLabels = new LabelCounts((label, host) => rules.covered(label, host));
     this.#hosts = new Map(targets.map((target) => [target.host, { ...target }]));
-    const admission = admissionTo(targets);
+    const admission = admissionTo(targets, rules);
     const { packing, items, binOf } = admission;
     for (const bundle of bundlesOf(demands, targets, rules)) this.#admit(bundle, admission);
     const faulty = targets.filter(({ offer }) => offer?.networkFaults !== undefined);
@@ -102,7 +105,7 @@ export class Plan {
     rules: RuleCheck,
   ): Generator<void, Plan, void> {
     const plan = new Plan([], targets, rules);
-    const admission = admissionTo(targets);
+    const admission = admissionTo(targets, rules);
     for (const [index, bundle] of bundlesOf(demands, targets, rules).entries()) {
       if (index % 8 === 0) yield;
       plan.#admit(bundle, admission);
@@ -214,10 +217,13 @@ export class Plan {
   }
 
   #plannedRival({ hardLabels }: Bundle, host: HostId): string | null {
-    for (const other of this.#contenders.get(host) ?? []) {
-      const shared = [...hardLabels].find((label) => areRivals(new Map([label]), other.hardLabels));
-      if (shared !== undefined)
-        return rivalText(this.#rules.nameOf(other.vm), host, shared[0], true);
+    for (const [label, isRequired] of hardLabels) {
+      const own = new Map([[label, isRequired]]);
+      const near = this.#rules.covered(label, host);
+      const rival = near
+        .flatMap((it) => [...(this.#contenders.get(it) ?? [])])
+        .find((other) => areRivals(own, other.hardLabels));
+      if (rival !== undefined) return this.#rules.rivalText(rival.vm, host, label, true);
     }
     return null;
   }
@@ -293,7 +299,8 @@ export class Plan {
     this.#hardLabels.count(bundle.hardLabels, host.host, sign);
     for (const label of bundle.labels.keys()) {
       const counts = this.#countsOf(label);
-      counts.set(host.host, (counts.get(host.host) ?? 0) + sign * bundle.members.length);
+      for (const covered of this.#rules.covered(label, host.host))
+        counts.set(covered, (counts.get(covered) ?? 0) + sign * bundle.members.length);
     }
   }
 }

@@ -3,6 +3,7 @@
 
 import { sizingOf } from '../../model/ha/footprint.ts';
 import type { RestartFacts } from '../../model/ha/protection.ts';
+import { type HostSites, noSites } from '../../model/host-sites.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { missingCount, requiredDevices } from '../../model/passthrough/counts.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
@@ -35,6 +36,7 @@ export function* refusedRestarts(
   stranded: readonly MissingVm[],
   targets: readonly Target[],
   others: Iterable<RuledVm>,
+  sites: HostSites = noSites,
 ): Generator<void, Map<VmId, Refusal>, void> {
   const all = [...missing, ...stranded].sort((a, b) => (a.vm < b.vm ? -1 : 1));
   // A stranded member does not hold up its group, which keeps memory for it.
@@ -63,7 +65,7 @@ export function* refusedRestarts(
     });
   }
   const ruled = all.filter(hasLabels).map((one) => ({ ...one, hosts: [] }));
-  const plan = yield* Plan.admitting(demands, targets, new RuleCheck([...others, ...ruled]));
+  const plan = yield* Plan.admitting(demands, targets, new RuleCheck([...others, ...ruled], sites));
   const after = targets.map((it) => plan.after(it.host) ?? it);
   const refused = new Map<VmId, Refusal>();
   for (const one of missing) {

@@ -1,7 +1,10 @@
 // Checks placement rules against where VMs are (docs/operating/rules.md). The subject of every rule is a unit: a
 // `together` group, or a single VM. A unit has the rules of all its members, whether they run or not. Two units are
-// rivals if they share a `separate` label that either of them requires.
+// rivals if they share a `separate` label that either of them requires. A label keeps its VMs in different sites if any of
+// them asks for that; a VM then occupies all hosts of its site.
 
+import { affinityText } from '../../model/ha/affinity.ts';
+import { type HostSites, noSites } from '../../model/host-sites.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import {
@@ -14,7 +17,7 @@ import type { Labels } from './label-counts.ts';
 
 export type PlacementRules = Pick<
   HaRules,
-  'separate' | 'separateRequired' | 'together' | 'affinity'
+  'separate' | 'separateRequired' | 'separateBy' | 'together' | 'affinity'
 >;
 
 export interface RuledVm extends PlacementRules {
@@ -53,17 +56,25 @@ export class RuleCheck {
   readonly #occupants = new Map<string, Map<HostId, Occupant[]>>();
   /** Those of `#occupants` that require the label. A label that only VMs without a host require has an empty map. */
   readonly #requiring = new Map<string, Map<HostId, Occupant[]>>();
+  /** The labels that keep VMs in different sites. */
+  readonly #bySite: ReadonlySet<string>;
+  readonly #sites: HostSites;
 
   /** VMs without placement rules may be left out. */
-  constructor(vms: Iterable<RuledVm>) {
-    for (const unit of unitsOf(vms)) {
+  constructor(vms: Iterable<RuledVm>, sites: HostSites = noSites) {
+    const units = unitsOf(vms);
+    const asking = units.flatMap(({ members }) => members.filter((it) => it.separateBy === 'site'));
+    this.#bySite = new Set(asking.flatMap((it) => separateLabels(it)));
+    this.#sites = sites;
+    for (const unit of units) {
       for (const ruled of unit.members) {
         this.#vms.set(ruled.vm, { ruled, unit });
         for (const [label, isRequired] of unit.labels) {
           for (const index of isRequired ? [this.#occupants, this.#requiring] : [this.#occupants]) {
             const byHost = index.get(label) ?? new Map<HostId, Occupant[]>();
             index.set(label, byHost);
-            for (const host of ruled.hosts) append(byHost, host, { vm: ruled, unit, isRequired });
+            for (const host of ruled.hosts.flatMap((it) => this.covered(label, it)))
+              append(byHost, host, { vm: ruled, unit, isRequired });
           }
         }
       }
@@ -82,6 +93,24 @@ export class RuleCheck {
   /** Whether any VM requires this `separate` label. */
   isRequired(label: string): boolean {
     return this.#requiring.has(label);
+  }
+
+  isBySite(label: string): boolean {
+    return this.#bySite.has(label);
+  }
+
+  /** The hosts on which a VM of this host counts under the label. With the hosts of its site, its own is listed twice: if
+   * two VMs have to share a site, they still prefer different hosts. A host without a site stands alone. */
+  covered(label: string, host: HostId): readonly HostId[] {
+    const site = this.#siteUnder(label, host);
+    return site === null ? [host] : [host, ...this.#sites.hostsIn(site)];
+  }
+
+  /** Says that the label keeps a VM off the host because of this rival. */
+  rivalText(rival: VmId, host: HostId, label: string, isHard: boolean): string {
+    const site = this.#siteUnder(label, host);
+    const where = site === null ? `on ${host}` : `in site ${site}`;
+    return `it ${isHard ? 'must' : 'should'} run apart from ${this.nameOf(rival)} ${where} (anti-affinity group ${label})`;
   }
 
   /** Whether a hard rule ties the VM to other VMs. */
@@ -105,7 +134,7 @@ export class RuleCheck {
     );
   }
 
-  /** How many VMs each host has whose units have this label. */
+  /** How many VMs whose units have this label count on each host. */
   labelCounts(label: string): Map<HostId, number> {
     return new Map(
       [...(this.#occupants.get(label) ?? [])].map(([host, all]) => [host, all.length]),
@@ -146,12 +175,19 @@ export class RuleCheck {
     const counts = new Map<HostId, number>();
     const unit = this.unitOf(vm);
     for (const label of unit?.labels.keys() ?? []) {
+      const ownHosts = (unit?.members ?? [])
+        .flatMap(({ hosts }) => hosts)
+        .flatMap((host) => this.covered(label, host));
       for (const [host, occupants] of this.#occupants.get(label) ?? []) {
-        const own = unit?.members.filter(({ hosts }) => hosts.includes(host)).length ?? 0;
+        const own = ownHosts.filter((it) => it === host).length;
         counts.set(host, (counts.get(host) ?? 0) + occupants.length - own);
       }
     }
     return counts;
+  }
+
+  #siteUnder(label: string, host: HostId): string | null {
+    return this.#bySite.has(label) ? this.#sites.siteOf(host) : null;
   }
 
   #partners(vm: VmId): RuledVm[] {
@@ -163,12 +199,12 @@ export class RuleCheck {
       affinity?.required === true && !affinity.hosts.includes(host);
     const excluding = this.unitOf(vm)?.members.filter(excludes) ?? [];
     const member = excluding.find((it) => it.vm === vm) ?? excluding[0];
-    if (member === undefined) return null;
+    if (member?.affinity === undefined) return null;
     const whose =
       member.vm === vm
         ? 'its affinity'
         : `it must run together with ${member.name}, whose affinity`;
-    const text = `${whose} allows only ${member.affinity?.hosts.join(', ')}`;
+    const text = `${whose} allows only ${affinityText(member.affinity)}`;
     return { rule: 'affinity', isHard: true, text };
   }
 
@@ -176,16 +212,16 @@ export class RuleCheck {
     const unit = this.unitOf(vm);
     const rival = unit === undefined ? null : this.#findRival(unit, host, isHard);
     if (rival === null) return null;
-    return { rule: 'separate', isHard, text: rivalText(rival.name, host, rival.label, isHard) };
+    return { rule: 'separate', isHard, text: this.rivalText(rival.vm, host, rival.label, isHard) };
   }
 
-  #findRival(unit: Unit, host: HostId, isHard: boolean): { name: string; label: string } | null {
+  #findRival(unit: Unit, host: HostId, isHard: boolean): { vm: VmId; label: string } | null {
     for (const [label, isRequired] of unit.labels) {
       const rival = (isHard && !isRequired ? this.#requiring : this.#occupants)
         .get(label)
         ?.get(host)
         ?.find((it) => it.unit !== unit && (isRequired || it.isRequired) === isHard);
-      if (rival !== undefined) return { name: rival.vm.name, label };
+      if (rival !== undefined) return { vm: rival.vm.vm, label };
     }
     return null;
   }
@@ -207,11 +243,6 @@ export class RuleCheck {
     if (better.length === 0) return null;
     return { rule: 'affinity', isHard: false, text: `its affinity prefers ${better.join(', ')}` };
   }
-}
-
-export function rivalText(name: string, host: HostId, label: string, isHard: boolean): string {
-  const verb = isHard ? 'must' : 'should';
-  return `it ${verb} run apart from ${name} on ${host} (anti-affinity group ${label})`;
 }
 
 const maxReasonsShown = 3;

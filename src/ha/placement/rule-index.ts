@@ -1,6 +1,7 @@
 // An index of the VMs in this host's directory by their `separate` and `together` labels. It finds the few VMs whose
 // rules bear on a placement without reading all 10,000. Nothing is read until it is needed.
 
+import type { HostSites } from '../../model/host-sites.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
@@ -14,9 +15,11 @@ export function hasLabels({ separate, together }: Pick<VmRules, 'separate' | 'to
   return separate !== undefined || together !== undefined;
 }
 
+type Cluster = Pick<HostSites, 'has' | 'hostsIn'> & { readonly sites: () => HostSites };
+
 export class RuleIndex {
   readonly #storage: Pick<StorageCatalog, 'vm' | 'vms'>;
-  readonly #isMember: (host: string) => boolean;
+  readonly #cluster: Cluster;
   readonly #rules = new Map<VmId, VmRules>();
   /** By the keys of `keysOf`. */
   readonly #byKey = new Map<string, Set<VmId>>();
@@ -24,9 +27,9 @@ export class RuleIndex {
   #stale: Set<VmId> | null = null;
   #scannedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(storage: Pick<StorageCatalog, 'vm' | 'vms'>, isMember: (host: string) => boolean) {
+  constructor(storage: Pick<StorageCatalog, 'vm' | 'vms'>, cluster: Cluster) {
     this.#storage = storage;
-    this.#isMember = isMember;
+    this.#cluster = cluster;
   }
 
   /** These VMs may be new, changed or removed. */
@@ -57,20 +60,20 @@ export class RuleIndex {
     }
     return new RuleCheck(
       [...found.values()].map((rules) => {
-        const { vm, name, separate, separateRequired, together, affinity } = placeable(
-          rules,
-          this.#isMember,
-        );
+        const { vm, name, separate, separateRequired, separateBy, together } = rules;
+        const { affinity } = placeable(rules, this.#cluster);
         return {
           vm,
           name,
           separate,
           separateRequired,
+          separateBy,
           together,
           affinity,
           hosts: locate(vm),
         } as RuledVm;
       }),
+      this.#cluster.sites(),
     );
   }
 

@@ -189,7 +189,7 @@ export class Evacuation {
     for (const vm of vms) {
       const view = storage.vm(vm);
       if (view === null) return false;
-      const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
+      const need = placeable(restartFacts(view.spec, view.needs), membership);
       needs.push(need);
       // An optional disk that is missing here may be missing there, too.
       const objects = storage.objects(vm).filter(({ name }) => !view.detached.includes(name));

@@ -63,6 +63,6 @@ function placementRefusal(context: StuckContext, own: Target, view: VmView): str
     return 'it was cut off from its storage minutes ago';
   if (targets.refusalHere(view.vm, true, clock.now()) !== null)
     return 'a placement rule forbids it';
-  const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
+  const need = placeable(restartFacts(view.spec, view.needs), membership);
   return isSuited(need, own) ? null : 'its affinity or its requirements are not met';
 }

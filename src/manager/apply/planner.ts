@@ -7,6 +7,7 @@ import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
+import { storedSettings } from '../../model/vm/settings/values.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
 import type { FirewallGroupRequest } from '../../schema/network/firewall.ts';
@@ -58,7 +59,10 @@ function* withRulesCompared(
   const idOf = ({ id, name }: VmPlanReply): VmId => id ?? (name as VmId);
   const assertConsistent = ruleComparison(
     context,
-    plans.map((plan, index) => ({ ...(definitions[index] as VmDefinition), vm: idOf(plan) })),
+    plans.map((plan, index) => {
+      const definition = definitions[index] as VmDefinition;
+      return { ...definition, ...storedSettings(definition, ['affinity']), vm: idOf(plan) };
+    }),
   );
   const changesRules = ({ action, change }: VmPlanReply): boolean =>
     action === 'create' || (action === 'update' && contradictingFields.some((it) => it in change));

@@ -21,7 +21,7 @@ import type { Reserve } from '../../model/settings/settings.ts';
 import { canGrow } from '../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { inSlices, type Work } from '../../ports/slices.ts';
-import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
+import type { AdmissionReply, ReserveChange } from '../../schema/cluster/capacity.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../vm/context.ts';
 import { snapshotSource } from './snapshot-source.ts';
@@ -83,7 +83,7 @@ export class AdmissionControl {
     return { reserve, problem: await inSlices(this.#context.clock, this.#problem(reserve, 'all')) };
   }
 
-  async set(change: Partial<Reserve>, condition?: Precondition): Promise<AdmissionReply> {
+  async set(change: ReserveChange, condition?: Precondition): Promise<AdmissionReply> {
     const { settings, upgrade, ha, emit } = this.#context;
     upgrade.require('admissionControl');
     await settings.edit(async (set) => {
@@ -93,15 +93,18 @@ export class AdmissionControl {
       const hosts = ha.hosts().length;
       // A reserve that is older than the removal of hosts may stay.
       if (hostFailures >= hosts && hostFailures !== before?.hostFailures) {
-        const text = `A reserve for ${reserveText(hostFailures)} needs at least ${hostFailures + 1} hosts, and the cluster has ${hosts}`;
+        const text = `A reserve for ${reserveText({ hostFailures })} needs at least ${hostFailures + 1} hosts, and the cluster has ${hosts}`;
         throw new HoldfastError('bad-request', text);
       }
-      await set('admission', hostFailures === 0 ? null : { hostFailures, action });
+      const siteFailure = change.siteFailure ?? before?.siteFailure;
+      if (change.siteFailure === true) this.#assertSiteReserve(hostFailures, before);
+      const reserve: Reserve = { hostFailures, ...(siteFailure && { siteFailure }), action };
+      await set('admission', hostFailures === 0 ? null : reserve);
       emit(
         'admission.changed',
         hostFailures === 0
           ? 'Admission control is off'
-          : `Admission control keeps memory for ${reserveText(hostFailures)} (action: ${action})`,
+          : `Admission control keeps memory for ${reserveText(reserve)} (action: ${action})`,
       );
     }, condition);
     return this.status();
@@ -160,6 +163,22 @@ export class AdmissionControl {
     }
   }
 
+  #assertSiteReserve(hostFailures: number, before: Reserve | null): void {
+    const { upgrade, hostSites } = this.#context;
+    upgrade.require('siteReserve');
+    if (hostFailures === 0) {
+      const text = 'A reserve for the loss of a site also covers at least 1 host failure';
+      throw new HoldfastError('bad-request', text, { hint: '' });
+    }
+    const [first, second] = hostSites().withVmHosts();
+    if (second !== undefined || before?.siteFailure) return;
+    const found = first === undefined ? 'none of them has a site' : `their only site is ${first}`;
+    const text = `A reserve for the loss of a site needs hosts for VMs in two sites, and ${found}`;
+    throw new HoldfastError('bad-request', text, {
+      hint: advise`Put hosts into sites with ${action('PUT /v1/hosts/:host/site', { host: undefined })}.`,
+    });
+  }
+
   async #decide(
     view: VmView,
     best: HostId,
@@ -211,7 +230,7 @@ export class AdmissionControl {
   }
 
   *#problem(
-    { hostFailures }: Reserve,
+    reserve: Reserve,
     pools: PoolCounts | 'all' | undefined,
     extra?: Omit<PendingStart, 'untilMs'>,
     edit = (snapshot: Snapshot) => snapshot,
@@ -221,7 +240,7 @@ export class AdmissionControl {
     const all = extra === undefined ? [...this.#starts] : [...this.#starts, extra];
     const source = snapshotSource(this.#context, new Map(all.map(({ vm, host }) => [vm, host])));
     const snapshot = edit(yield* takeSnapshot(source));
-    return yield* reserveProblem(yield* FailureModel.of(snapshot), hostFailures, pools);
+    return yield* reserveProblem(yield* FailureModel.of(snapshot), reserve, pools);
   }
 }
 
@@ -241,6 +260,6 @@ function growthOf({ vm, name, spec: old, activeSpec }: VmView, spec: VmSpec): Gr
   };
 }
 
-function breachText({ hostFailures }: Reserve, problem: string | null): string {
-  return `the reserve for ${reserveText(hostFailures)}: ${problem}`;
+function breachText(reserve: Reserve, problem: string | null): string {
+  return `the reserve for ${reserveText(reserve)}: ${problem}`;
 }

@@ -13,6 +13,7 @@ import { relocated, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import type { ReserveSize } from '../../model/ha/capacity.ts';
 import { awaitedVotersText, type Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
@@ -137,7 +138,7 @@ export class Balancing {
     const input: BalanceInput = {
       snapshot: await inSlices(clock, takeSnapshot(snapshotSource(this.#context))),
       loads: new Map(reports.map(([host, vms]) => [host, new Map(vms.map((it) => [it.vm, it]))])),
-      hostFailures: this.#reserve(),
+      ...this.#reserve(),
       maxMoves: maxMovesPerPlan,
       mayMove: () => true,
       isRefused: (vm, to) => ha.migrations.refusal(vm, to, 'balance') !== null,
@@ -148,8 +149,8 @@ export class Balancing {
     return { input, arrived: new Set(recent.map(({ vm }) => vm)) };
   }
 
-  #reserve(): number {
-    return this.#context.settings.get('admission')?.hostFailures ?? 0;
+  #reserve(): ReserveSize {
+    return this.#context.settings.get('admission') ?? { hostFailures: 0 };
   }
 
   #isResponsible(): boolean {

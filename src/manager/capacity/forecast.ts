@@ -6,7 +6,7 @@ import { fingerprint, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { anyVm } from '../../model/facts/subject.ts';
-import { reserveText } from '../../model/ha/capacity.ts';
+import { type ReserveSize, reserveText } from '../../model/ha/capacity.ts';
 import { batched } from '../../model/primitives/mutex.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
@@ -37,19 +37,19 @@ export class Forecaster {
   }
 
   *#compute(): Work<Forecast> {
-    const hostFailures = this.#context.settings.get('admission')?.hostFailures ?? 0;
+    const reserve: ReserveSize = this.#context.settings.get('admission') ?? { hostFailures: 0 };
     const snapshot = yield* takeSnapshot(snapshotSource(this.#context));
-    const key = [String(hostFailures), ...(yield* fingerprint(snapshot))];
+    const key = [reserveText(reserve), ...(yield* fingerprint(snapshot))];
     const last = this.#last;
     if (last?.key.length === key.length && key.every((part, index) => part === last.key[index]))
       return last.forecast;
     const model = yield* FailureModel.of(snapshot);
     const tolerance = yield* toleranceOf(model);
-    const problem =
-      tolerance.hostFailures >= hostFailures ? null : yield* reserveProblem(model, hostFailures);
+    const isCovered = tolerance.hostFailures >= reserve.hostFailures && !reserve.siteFailure;
+    const problem = isCovered ? null : yield* reserveProblem(model, reserve);
     const broken = warning(
       'reserve-broken',
-      `The reserve for ${reserveText(hostFailures)} is broken: ${problem}`,
+      `The reserve for ${reserveText(reserve)} is broken: ${problem}`,
       advise`Put all hosts in service, add one, stop VMs, or lower the reserve with \`holdfast cluster admission\`. ${action('POST /v1/cluster/what-if')} lists the VMs at risk.`,
       anyVm,
     );

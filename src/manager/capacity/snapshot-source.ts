@@ -2,11 +2,11 @@
 
 import type { SnapshotSource } from '../../ha/capacity/snapshot.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { VmContext } from '../vm/context.ts';
+import type { HostContext } from '../context/host.ts';
 
 export function snapshotSource(
-  { storage, ha }: VmContext,
+  { storage, ha, hostSites }: HostContext,
   starts: ReadonlyMap<VmId, HostId> = new Map(),
 ): SnapshotSource {
-  return { storage, hosts: ha.hosts(), targets: ha.targets(), starts };
+  return { storage, hosts: ha.hosts(), targets: ha.targets(), sites: hostSites(), starts };
 }

@@ -5,6 +5,7 @@ import type { Ha } from '../../ha/api.ts';
 import type { CaMarks } from '../../model/ca-rotation.ts';
 import type { Emit } from '../../model/events.ts';
 import type { HostAddresses } from '../../model/host.ts';
+import type { HostSites } from '../../model/host-sites.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { GuestContact, GuestNetwork } from '../../model/network/guest-networks.ts';
@@ -71,6 +72,7 @@ export interface HostContext extends Ports {
   readonly nbd: LocalNbd;
   /** All hosts of the cluster, this one included. HA knows them only once it has started. */
   readonly members: () => readonly HostId[];
+  readonly hostSites: () => HostSites;
   /** The member with this IP address on the storage or HA network. */
   readonly memberAt: (ip: string) => HostId | undefined;
   readonly addressesOf: (host: HostId) => HostAddresses | undefined;

@@ -8,13 +8,15 @@ import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
-import type { VmId } from '../../model/ids.ts';
+import type { HostSites } from '../../model/host-sites.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 
 /** A change of these fields can make rules contradict each other. */
 export const contradictingFields = [
   'separate',
   'separateRequired',
+  'separateBy',
   'together',
   'affinity',
   'memoryBytes',
@@ -23,6 +25,8 @@ export const contradictingFields = [
 interface Cluster {
   readonly storage: Pick<StorageCatalog, 'vms' | 'caughtUp'>;
   readonly ha: Pick<Ha, 'hosts'>;
+  readonly hostSites: () => HostSites;
+  readonly isWitness: (host: HostId) => boolean;
 }
 
 type Definition = DefinedVm & { readonly cpus?: number };
@@ -53,7 +57,7 @@ export function ruleComparison(
 }
 
 function contradictionsWith(
-  { storage, ha }: Cluster,
+  { storage, ha, hostSites, isWitness }: Cluster,
   definitions: readonly Definition[],
 ): Contradictions {
   const vms = new Map<VmId, Definition>();
@@ -63,19 +67,20 @@ function contradictionsWith(
   for (const definition of definitions) vms.set(definition.vm, definition);
   const members = ha.hosts();
   const sizes = members
+    .filter(({ host }) => !isWitness(host))
     .map(({ host, memoryBytes, silentForMs }): [string, number] => [
       host,
       silentForMs === null ? Number.POSITIVE_INFINITY : memoryBytes,
     ])
-    .filter(([, bytes]) => bytes > 0); // a witness has none
-  const isMember = (host: string): boolean => members.some((one) => one.host === host);
+    .filter(([, bytes]) => bytes > 0);
   const hypervisor = hypervisorOf(members);
   return new Contradictions(
     [...vms.values()].map((vm) => ({
-      ...placeable(vm, isMember),
+      ...placeable(vm, hostSites()),
       memoryBytes: footprintOf([{ cpus: 1, ...vm }], hypervisor).bytes,
     })),
     new Map(sizes),
+    hostSites(),
   );
 }
 

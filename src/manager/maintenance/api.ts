@@ -1,4 +1,4 @@
-// Planned downtime as users ask for it: maintenance of a host, the shutdown of a host, and that of the whole cluster.
+// Planned downtime as users ask for it: maintenance of a host or a site, the shutdown of a host, and that of the whole cluster.
 
 import type { Precondition } from '../../model/settings/editor.ts';
 import type {
@@ -8,8 +8,17 @@ import type {
   MaintenanceRequestBody,
   StopVerdictReply,
 } from '../../schema/cluster/maintenance.ts';
+import { type SiteMaintenanceBody, type SiteMaintenanceReply } from '../../schema/cluster/sites.ts';
+
+export interface SiteMaintenance {
+  /** Resolves when the change is saved for all hosts of the site; the VMs move afterwards. Unless forced, rejects with
+   * `conflict` if objects or running VMs depend on the site. */
+  set(site: string, request: SiteMaintenanceBody): Promise<SiteMaintenanceReply>;
+  status(site: string): Promise<SiteMaintenanceReply>;
+}
 
 export interface Maintenance {
+  readonly ofSite: SiteMaintenance;
   /** Resolves when the change is saved; the VMs move afterwards. Unless forced, rejects with `conflict` if objects
    * depend on the host. */
   set(

@@ -2,7 +2,12 @@
 // new master or a restarted daemon needs nothing from its predecessor. The master chooses the targets and limits the migrations.
 // Guests with PCI or USB devices are left to restarts.ts.
 
-import { awaitedVotersText, hasEnded, type Migration } from '../../model/ha/migration.ts';
+import {
+  awaitedVotersText,
+  hasEnded,
+  type Migration,
+  type MigrationRequest,
+} from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { RemainingVm } from '../../schema/cluster/maintenance.ts';
@@ -113,22 +118,30 @@ export class Drainer {
 
   /** One request at a time, because each may take a whole `together` group with it. */
   async #request(vms: readonly VmId[], reason: LeaveReason): Promise<void> {
-    const { self, ha, runner, log } = this.#context;
+    const { runner, log } = this.#context;
     this.#isRequesting = true;
     try {
       await this.#origins.record(vms, reason);
       for (const vm of vms) {
         const row = runner.running().find((it) => it.vm === vm);
         if (this.#reason !== reason || row === undefined || !this.#isDue(row)) continue;
-        // A VM that is on its way back from an earlier maintenance is spared a second migration.
-        const home = this.#origins.read([vm]).get(vm)?.host ?? self;
-        const goesHome = home !== self && ha.migrations.refusal(vm, home) === null;
-        await this.#attempts.request(vm, reason, goesHome ? home : undefined);
+        await this.#attempts.request(vm, reason, this.#wayOut(vm));
       }
     } catch (error) {
       log.error(`cannot ask for the migration of this host's VMs: ${String(error)}`);
     }
     this.#isRequesting = false;
+  }
+
+  /** The hosts of a site learn of its maintenance one after the other, so the master may not know of all yet. */
+  #wayOut(vm: VmId): MigrationRequest {
+    const { self, ha, settings, hostSites } = this.#context;
+    const site = settings.get('maintenance', self)?.isOfSite ? hostSites().siteOf(self) : null;
+    // A VM that is on its way back from an earlier maintenance is spared a second migration.
+    const home = this.#origins.read([vm]).get(vm)?.host ?? self;
+    const isElsewhere = site === null ? home !== self : hostSites().siteOf(home) !== site;
+    if (isElsewhere && ha.migrations.refusal(vm, home) === null) return { to: home };
+    return site === null ? {} : { leavesSite: true };
   }
 
   #callOff(): boolean {

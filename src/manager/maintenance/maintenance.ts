@@ -14,16 +14,14 @@ import { hostGuests } from './host-guests.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import type { Origins } from './origins.ts';
 import { restartForecast } from './restart-forecast.ts';
-import { absentHosts, findHost, stopBlockersInSlices } from './stop-check.ts';
-
-/** Objects that a refusal names. */
-const maxNamed = 5;
+import { createSiteMaintenance } from './site-maintenance.ts';
+import { absentHosts, findHost, firstReasons, stopBlockersInSlices } from './stop-check.ts';
 
 export function createMaintenance(context: HostContext, origins: Origins): Maintenance {
   const { storage, settings, upgrade, clock, timings } = context;
   const peer = typedPeer<MaintenanceMessages>(context.peer);
 
-  async function status(host: HostId): Promise<MaintenanceReply> {
+  async function status(host: HostId, leaving?: readonly HostId[]): Promise<MaintenanceReply> {
     const report = await peer
       .ask(host, 'maintenance.report', null, timings.failAfterMs)
       .catch(() => null);
@@ -35,7 +33,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     const vms = reported ?? listed.map(({ vm, name }) => ({ vm, name, ...unknown }));
     const here = new Set(vms.map(({ vm }) => vm));
     const away = origins.boundFor(host).filter(([vm]) => !here.has(vm) && !origins.isTied(vm));
-    const restarts = restartForecast(context, host);
+    const restarts = restartForecast(context, host, leaving);
     return {
       host,
       on: setting !== null,
@@ -63,7 +61,12 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     const early = await check();
     if (early !== null) throw early;
     const allowRestart = request.allowRestart ?? before?.allowRestart;
-    const order = { since: clock.wallTime(), evacuateData, ...(allowRestart && { allowRestart }) };
+    const order = {
+      since: clock.wallTime(),
+      evacuateData,
+      ...(allowRestart && { allowRestart }),
+      ...(before?.isOfSite && { isOfSite: before.isOfSite }),
+    };
     await set('maintenance', order, host);
     // Older hosts take no turns. Of two users who each take a host at once, at least one sees the other's by now.
     const late = await check();
@@ -73,6 +76,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
   }
 
   return {
+    ofSite: createSiteMaintenance(context, status),
     async set(name, request, condition) {
       const host = findHost(context, name);
       upgrade.require('maintenance');
@@ -90,11 +94,6 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
       return { hosts, ok: blockers.length === 0, blockers, vms };
     },
   };
-}
-
-function firstReasons(reasons: readonly string[]): string {
-  const rest = reasons.length > maxNamed ? [`and ${reasons.length - maxNamed} more`] : [];
-  return [...reasons.slice(0, maxNamed), ...rest].join('; ');
 }
 
 function refusalToEvacuate(context: HostContext, host: HostId): HoldfastError | null {

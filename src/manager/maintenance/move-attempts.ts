@@ -3,8 +3,8 @@
 
 import { retryPauseMs } from '../../ha/migration/limits.ts';
 import { asHoldfastError } from '../../model/errors.ts';
-import type { Migration } from '../../model/ha/migration.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { Migration, MigrationRequest } from '../../model/ha/migration.ts';
+import type { VmId } from '../../model/ids.ts';
 import type { HostContext } from '../context/host.ts';
 import type { LeaveReason } from './origins.ts';
 
@@ -57,12 +57,12 @@ export class MoveAttempts {
   }
 
   /** Resolves when the master has answered, and never rejects. The VM's `together` group is busy with it. */
-  async request(vm: VmId, reason: LeaveReason, to?: HostId): Promise<void> {
+  async request(vm: VmId, reason: LeaveReason, request: MigrationRequest): Promise<void> {
     const { ha, clock } = this.#context;
     const attempt = this.#attempt(vm);
     attempt.isBusy = true;
     try {
-      const migrations = await ha.migrations.request(vm, reason, to === undefined ? {} : { to });
+      const migrations = await ha.migrations.request(vm, reason, request);
       attempt.isBusy = false;
       for (const migration of migrations) void this.#follow(migration);
     } catch (error) {

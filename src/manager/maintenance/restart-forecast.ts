@@ -2,6 +2,7 @@
 
 import { holds } from '../../ha/placement/placement.ts';
 import { lessStarts } from '../../ha/targets.ts';
+import { excludesHost } from '../../model/ha/affinity.ts';
 import { type Sizing, sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
@@ -18,7 +19,12 @@ import type { HostContext } from '../context/host.ts';
 import { byName } from '../name-order.ts';
 import { leavingLast } from './device-order.ts';
 
-export function restartForecast({ ha, storage }: HostContext, host: HostId): PlannedRestart[] {
+/** `leaving`: the hosts that are emptied with it, itself included. */
+export function restartForecast(
+  { ha, storage, hostSites }: HostContext,
+  host: HostId,
+  leaving: readonly HostId[] = [host],
+): PlannedRestart[] {
   const rank = ({ spec }: VmView): number => restartPriorities.indexOf(spec.priority ?? 'medium');
   const rows = ha.hosts().find((it) => it.host === host)?.running ?? [];
   const views = rows
@@ -33,12 +39,14 @@ export function restartForecast({ ha, storage }: HostContext, host: HostId): Pla
     if (earlier !== undefined) return earlier.host;
     const specs = group.length > 1 ? group.map((it) => it.spec) : [spec];
     const all = ha.targets().map((it) => lessStarts(it, starts));
-    const roomy = all.filter((it) => it.host !== host && !it.isDraining && holds(it, specs));
+    const roomy = all.filter(
+      (it) => !leaving.includes(it.host) && !it.isDraining && holds(it, specs),
+    );
     const others = all.filter((it) => !roomy.includes(it)).map((it) => it.host);
     if (specs.length === 1) return ha.dryRun(vm, () => ha.place(vm, others));
     // Placement would keep the VM with the rest of its group, which leaves too.
     const isAllowed = (name: HostId): boolean =>
-      specs.every(({ affinity }) => affinity?.required !== true || affinity.hosts.includes(name));
+      specs.every(({ affinity }) => !excludesHost(affinity, name, hostSites().siteOf(name)));
     return roomy.map((it) => it.host).find(isAllowed) ?? null;
   }
 

@@ -102,7 +102,7 @@ export class Returns {
     this.#isRequesting = true;
     for (const [vm, { reason }] of due) {
       if (runner.drain() !== null || !this.#attempts.isDue(vm)) continue;
-      await this.#attempts.request(vm, reason, self);
+      await this.#attempts.request(vm, reason, { to: self });
     }
     this.#isRequesting = false;
   }

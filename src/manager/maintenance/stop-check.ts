@@ -17,6 +17,14 @@ export function findHost({ ha }: HostContext, name: string): HostId {
   return found.host;
 }
 
+/** Objects that a refusal names. */
+const maxNamed = 5;
+
+export function firstReasons(reasons: readonly string[]): string {
+  const rest = reasons.length > maxNamed ? [`and ${reasons.length - maxNamed} more`] : [];
+  return [...reasons.slice(0, maxNamed), ...rest].join('; ');
+}
+
 type Question = Parameters<typeof findBlockers>;
 
 export const stopBlockers = (...question: Question): StopBlocker[] =>

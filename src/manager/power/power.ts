@@ -15,6 +15,7 @@ import {
   reworded,
 } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { affinityText } from '../../model/ha/affinity.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import { footprintText, hypervisorOf, sizingOf } from '../../model/ha/footprint.ts';
 import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
@@ -345,7 +346,7 @@ function assertHasPools({ name, spec }: VmView, { settings }: VmContext): void {
   throw new HoldfastError('no-capacity', aboutVm(name, lack.text), { hint });
 }
 
-function noHost(view: VmView, { ha, storage }: VmContext): HoldfastError {
+function noHost(view: VmView, { ha, storage, hostSites }: VmContext): HoldfastError {
   const { vm, name, needs } = view;
   const spec = nextStartSpec(view);
   const obstacle = ha.ruleObstacle(vm);
@@ -365,8 +366,7 @@ function noHost(view: VmView, { ha, storage }: VmContext): HoldfastError {
     return new HoldfastError('no-capacity', aboutVm(name, unmet), { hint });
   }
   const but = unmet === null ? '' : `${unmet}, and otherwise `;
-  const known = new Set<string>(ha.hosts().map(({ host }) => host));
-  const { affinity } = placeable(spec, (host) => known.has(host));
+  const { affinity } = placeable(spec, hostSites());
   const cpus = spec.cpus > 1 ? ` and ${spec.cpus} CPUs` : '';
   const fits = `that reaches its objects has ${footprintText(spec, hypervisorOf(online), 'of free')}${cpus}${withDevicesText(spec)}`;
   const need = { ...sizingOf(spec), requires, ...(affinity && { affinity }) };
@@ -383,7 +383,7 @@ function noHost(view: VmView, { ha, storage }: VmContext): HoldfastError {
     const hint = advise`${action('GET /v1/vms/:vm/why', { vm: name })} says what you can do.`;
     return new HoldfastError('no-capacity', aboutVm(name, `${but}no host ${fits}`), { hint });
   }
-  const only = `its affinity allows only ${affinity.hosts.join(', ')}`;
+  const only = `its affinity allows only ${affinityText(affinity)}`;
   const hint = `To start it elsewhere, change its affinity: \`holdfast vm set ${name} --affinity HOST\`.`;
   if (!online.some(({ host }) => affinity.hosts.includes(host))) {
     const which = `which ${affinity.hosts.length === 1 ? 'is' : 'are'} down or unavailable`;

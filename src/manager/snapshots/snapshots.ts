@@ -92,7 +92,7 @@ function createTask({ runner }: ManagerContext): SnapshotTask<{ create: Snapshot
 function revertTask(
   context: ManagerContext,
 ): SnapshotTask<{ revert: string; removeLater: boolean }> {
-  const { ha, runner, identities, settings } = context;
+  const { runner, identities, settings } = context;
   return {
     ...common,
     kind: 'snapshot.revert',
@@ -108,7 +108,7 @@ function revertTask(
       // A guest is not ended for hardware that cannot start.
       if (!isRunning) return;
       const reverted = withHardwareOf(spec, target);
-      assertSomeHostIsLargeEnough(reverted, ha.hosts());
+      assertSomeHostIsLargeEnough(reverted, context);
       assertPoolsHaveDevices(reverted, settings);
       assertRoomToRevert(context, view, reverted);
     },

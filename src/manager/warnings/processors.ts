@@ -4,6 +4,7 @@
 import { type GuestCpu, guestCpuOf, unmetCpu } from '../../model/cpu/cpu.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
+import { excludesHost } from '../../model/ha/affinity.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostInfo } from '../replies.ts';
 import type { VmInfo } from '../vm/info.ts';
@@ -28,10 +29,10 @@ function groupsOf(vms: readonly VmInfo[]): Group[] {
   return [...groups.values()];
 }
 
-function ofHost({ name: host, capabilities }: HostInfo, groups: readonly Group[]): Warning[] {
+function ofHost({ name: host, site, capabilities }: HostInfo, groups: readonly Group[]): Warning[] {
   if (capabilities?.cpu === undefined) return [];
   const mayUseHost = ({ spec: { affinity } }: VmInfo): boolean =>
-    affinity?.required !== true || affinity.hosts.includes(host);
+    !excludesHost(affinity, host, site);
   return groups.flatMap(({ cpu, vms }): Warning[] => {
     const unmet = unmetCpu(cpu, capabilities);
     const all = unmet === null ? [] : vms.filter(mayUseHost);

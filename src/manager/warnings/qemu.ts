@@ -4,6 +4,7 @@
 import { guestCpuOf, unmetCpu } from '../../model/cpu/cpu.ts';
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
+import { excludesHost } from '../../model/ha/affinity.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { qemuDefects, updateAdvice, warnedDefectsOf } from '../../model/qemu/defects.ts';
 import { compareVersions, isRelease } from '../../model/qemu/version.ts';
@@ -72,7 +73,7 @@ function canTake(host: HostInfo, vm: VmInfo, version: string): boolean {
   if (name === vm.host || maintenance || offer === null || vm.passedDevices !== undefined)
     return false;
   if (state !== 'master' && state !== 'connectedToMaster') return false;
-  if (affinity?.required === true && !affinity.hosts.includes(name)) return false;
+  if (excludesHost(affinity, name, host.site)) return false;
   if (hardware !== undefined && unmetCpu(guestCpuOf(hardware), offer) !== null) return false;
   return compareVersions(offer.qemuVersion ?? '', version) > 0;
 }

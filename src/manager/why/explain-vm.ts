@@ -37,7 +37,10 @@ export function explainVm(facts: VmFacts): VmExplanationReply {
 }
 
 /** Adds what Holdfast does to the guest, and has done to an earlier one. */
-function withGuestDetails(main: Finding<VmReason>, { survey, at }: VmFacts): Finding<VmReason> {
+function withGuestDetails(
+  main: Finding<VmReason>,
+  { survey, at, siteWishes }: VmFacts,
+): Finding<VmReason> {
   const stalls = survey.all
     .flatMap(({ vm }) => vm?.stalls ?? [])
     .map(
@@ -52,7 +55,7 @@ function withGuestDetails(main: Finding<VmReason>, { survey, at }: VmFacts): Fin
       (kill) =>
         `${kill.by} killed its guest ${roughDuration(Math.max(0, at - kill.at))} ago: ${kill.evidence}.`,
     );
-  return { ...main, details: [...main.details, ...stalls, ...kills] };
+  return { ...main, details: [...main.details, ...siteWishes, ...stalls, ...kills] };
 }
 
 /** Records name a host even after its removal. There is nothing to look up about it, and nothing to do on it. */

@@ -28,6 +28,7 @@ import { type Ownership, ownershipOf, successorOf } from '../records/ownership.t
 import type { ManagerContext } from '../shared-context.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { isOnline } from '../vm/views.ts';
+import { unmetSiteWishes } from './site-wishes.ts';
 import type { Survey } from './survey.ts';
 
 /** `failure` and `downForMs` are null if the master could not be asked. */
@@ -87,6 +88,8 @@ export interface VmFacts {
   readonly superseded: Ownership | null;
   readonly ruleObstacle: string | null;
   readonly violation: RuleViolation | null;
+  /** Sentences on the soft rules about sites that do not hold where it runs. */
+  readonly siteWishes: readonly string[];
   readonly networkStay: NetworkStay | null;
   readonly disarmed: SettingValues['disarmed'] | null;
   readonly shutdown: SettingValues['shutdown'] | null;
@@ -133,9 +136,7 @@ export async function vmFacts(
     servedBy: views.servedBy(view),
     isExported: noteOf(storage, view)?.disk !== undefined,
     failover: failoverOf(ha, view, survey),
-    need: placeable(restartFacts(nextStartSpec(view), view.needs), (name) =>
-      hosts.some(({ host }) => host === name),
-    ),
+    need: placeable(restartFacts(nextStartSpec(view), view.needs), context.hostSites()),
     betterCpu: suggestedCpu(view.spec, hypervisorsOf(context)),
     rivals: needsHost && start === null ? rivalsOf(context) : new Map(),
     poolLack,
@@ -148,6 +149,7 @@ export async function vmFacts(
       view.spec.standby || !successorOf(context, view.vm) ? null : ownershipOf(context, view.vm),
     ruleObstacle: needsHost ? ha.dryRun(view.vm, () => ha.ruleObstacle(view.vm)) : null,
     violation: ha.migrations.violations().find((it) => it.vm === view.vm) ?? null,
+    siteWishes: place === null ? [] : unmetSiteWishes(context, view, place.host),
     networkStay: ha.migrations.networkStay(view.vm),
     disarmed: isDisarmed(settings, at) ? settings.get('disarmed') : null,
     shutdown: settings.get('shutdown'),

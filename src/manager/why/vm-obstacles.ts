@@ -3,6 +3,7 @@
 import { withDevicesText } from '../../ha/placement/no-host.ts';
 import { fits, holds, isSuited, type Target } from '../../ha/placement/placement.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
+import { affinityText } from '../../model/ha/affinity.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import {
   footprintOf,
@@ -196,7 +197,7 @@ export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacl
   if (affinity?.required === true && targets.some((target) => fits(anywhere, target))) {
     const isOne = affinity.hosts.length === 1;
     const lacks = suited.length === 0 ? 'cannot run it' : `${isOne ? 'lacks' : 'lack'} free memory`;
-    const cause = `its affinity allows only ${named(affinity.hosts)}, which ${lacks}`;
+    const cause = `its affinity allows only ${affinityText(affinity, named)}, which ${lacks}`;
     const lift = run('Let it run on any host', 'PATCH /v1/vms/:vm', {
       vm: ref,
       body: { affinity: null },
@@ -248,6 +249,14 @@ export function ruleChanges({ view: { spec }, ref }: VmFacts): Advice[] {
           run('Make its anti-affinity a preference', 'PATCH /v1/vms/:vm', {
             vm: ref,
             body: { separateRequired: false },
+          }),
+        ]
+      : []),
+    ...(spec.separateBy === 'site'
+      ? [
+          run('Keep its anti-affinity groups only on different hosts', 'PATCH /v1/vms/:vm', {
+            vm: ref,
+            body: { separateBy: 'host' },
           }),
         ]
       : []),

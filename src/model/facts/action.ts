@@ -62,6 +62,8 @@ const commands = {
   'GET /v1/hosts/:host/why': ['host why :host'],
   'POST /v1/hosts/tokens': ['host token'],
   'DELETE /v1/hosts/:host': ['host remove :host'],
+  'PUT /v1/hosts/:host/site': ['site set :site :host'],
+  'PUT /v1/sites/:site/maintenance': ['site maintenance :on :site'],
   'GET /v1/hosts/:host/maintenance': ['host maintenance status :host'],
   'PUT /v1/hosts/:host/maintenance': ['host maintenance :on :host'],
   'GET /v1/hosts/:host/devices/:device/drain': ['host drain-device :host :device --status'],
@@ -126,6 +128,7 @@ export interface ActionInputs {
   'GET /v1/backup-jobs': { job?: string };
   'GET /v1/hosts': { host?: string };
   'PUT /v1/hosts/:host/maintenance': { body: { on: boolean } };
+  'PUT /v1/sites/:site/maintenance': { body: { on: boolean } };
   'GET /v1/cluster/ok-to-stop': { query: { hosts: string } };
   'PATCH /v1/cluster/admission': { body: { action: 'warn' } };
   'PUT /v1/ha/second-path': { body: { enabled: true } };
@@ -139,6 +142,7 @@ type VmChange = Partial<
     Record<'checks' | 'cpuFlags' | 'pci' | 'usb', []> & {
       boot: 'disk' | 'counter';
       cpuModel: string;
+      separateBy: 'host';
       whenNetworkFails: 'migrate';
     }
 >;

@@ -7,6 +7,12 @@ import { counted } from '../text/counted.ts';
 export const lossCauses = ['storage', 'memory', 'cpus', 'rules', 'unprotected', 'devices'] as const;
 export type LossCause = (typeof lossCauses)[number];
 
-export function reserveText(hostFailures: number): string {
-  return counted(hostFailures, 'host failure');
+/** The failures for which the cluster keeps capacity. */
+export interface ReserveSize {
+  readonly hostFailures: number;
+  readonly siteFailure?: boolean | undefined;
+}
+
+export function reserveText({ hostFailures, siteFailure }: ReserveSize): string {
+  return `${counted(hostFailures, 'host failure')}${siteFailure ? ' or the loss of a site' : ''}`;
 }

@@ -115,6 +115,8 @@ export interface Migration extends MigrationOrder {
 export interface MigrationRequest extends MigrationLimits {
   /** Absent: the best other host. */
   readonly to?: HostId;
+  /** Without `to`: the target is in another site than the source. From feature level 6. */
+  readonly leavesSite?: true;
   /** Afterwards, move a replica of each disk to the target, so that reads are local. */
   readonly moveReplicas?: boolean;
   readonly user?: string;

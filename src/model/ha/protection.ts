@@ -47,7 +47,9 @@ export function readProtection(value: JsonValue | undefined): ProtectionState | 
   if (typeof state['protected'] !== 'boolean' || typeof state['epoch'] !== 'number') return null;
   const { after, affinity, separate, ...rest } = value as unknown as ProtectionState;
   const hasNames = after === undefined || Array.isArray(after);
-  const hasHosts = affinity === undefined || Array.isArray(affinity?.hosts);
+  const hasHosts =
+    affinity === undefined ||
+    (Array.isArray(affinity?.hosts) && Array.isArray(affinity.sites ?? []));
   const hasLabels =
     separate === undefined || typeof separate === 'string' || Array.isArray(separate);
   return hasNames && hasHosts && hasLabels ? (value as unknown as ProtectionState) : rest;

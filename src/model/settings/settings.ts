@@ -31,7 +31,11 @@ export interface SettingValues {
     readonly evacuateData: boolean;
     /** VMs with PCI or USB devices leave it by a restart. */
     readonly allowRestart?: true;
+    /** It began with the maintenance of its whole site, so its VMs go to other sites. */
+    readonly isOfSite?: true;
   };
+  /** By host. It replaces the site of the host's configuration; null: the host is in no site. */
+  readonly hostSite: { readonly site: string | null };
   /** By the id of a device. Replicas leave it and avoid it. */
   readonly deviceDrain: { readonly host: HostId; readonly since: number };
   /** By `recordKeyOf`. */
@@ -53,7 +57,12 @@ export interface SettingValues {
   /** Storage traffic takes the HA network when its own path fails. Not set: it does not. */
   readonly secondPath: { readonly isOn: boolean };
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
-  readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
+  readonly admission: {
+    readonly hostFailures: number;
+    /** The capacity also covers the loss of any one site. */
+    readonly siteFailure?: true;
+    readonly action: 'warn' | 'refuse';
+  };
   /** Without `disks`, see `balancesDisks`. */
   readonly balancing: { readonly vms: boolean; readonly disks?: boolean };
   /** For the migrations that have no limits of their own. */
@@ -197,6 +206,7 @@ interface SettingRule {
 /** The kinds that differ from a plain last-writer-wins entry. */
 export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> = {
   maintenance: { isByHost: true },
+  hostSite: { isByHost: true },
   migrationRate: { isByHost: true },
   updateProgress: { isByHost: true, mustBeSaved: true },
   networkProgress: { isByHost: true, mustBeSaved: true },

@@ -21,7 +21,7 @@ export const capacitySteps = {
     text: ({ hostFailures, via }) =>
       hostFailures === 0
         ? `an administrator turns admission control off${at(via)}`
-        : `an administrator reserves memory for ${reserveText(hostFailures)}${at(via)}`,
+        : `an administrator reserves memory for ${reserveText({ hostFailures })}${at(via)}`,
     async request({ hostFailures, action }, { capacity }) {
       const { problem } = await capacity.admission.set({ hostFailures, ...(action && { action }) });
       return problem ?? (hostFailures === 0 ? 'it is off' : 'the reserve holds');

@@ -57,6 +57,7 @@ const settings = {
   after: optional(reference<readonly string[]>((names) => distinctList(names.vm, 1))),
   separate: optional(named('antiAffinity', key(labels))),
   separateRequired: optional(key(boolean)),
+  separateBy: optional(word('host', 'site')),
   together: optional(key(line)),
   affinity: optional(reference(({ host }) => affinityOf(distinctList(host, 1)))),
   maxRestarts: optional(key(integer(0))),

@@ -81,12 +81,18 @@ export const AdmissionRequestSchema = closed({
     'Number of host failures to keep memory for; 0 turns admission control off.',
     'unchanged, or 1',
   ),
+  siteFailure: optional(
+    Flag,
+    'Also keep memory for the loss of any one site.',
+    'unchanged, or `false`',
+  ),
   action: optional(action, 'What becomes of a start that would use it.', 'unchanged, or `warn`'),
 });
 
 export const AdmissionSchema = closed({
   reserve: objectOrNull('Null if admission control is off.', {
     hostFailures: integer('Number of host failures to keep memory for.'),
+    siteFailure: optional(Flag, 'Present if the memory also covers the loss of any one site.'),
     action: field(action, 'What becomes of a start that would use it.'),
   }),
   problem: textOrNull('How the reserve is broken.'),
@@ -129,6 +135,7 @@ export const AutoBalancingSchema = closed({
 
 export type WhatIfBody = Infer<typeof WhatIfRequestSchema>;
 export type WhatIfReply = Infer<typeof WhatIfSchema>;
+export type ReserveChange = Infer<typeof AdmissionRequestSchema>;
 export type AdmissionReply = Infer<typeof AdmissionSchema>;
 export type BalancePlanReply = Infer<typeof BalancePlanSchema>;
 export type LostVm = Infer<typeof LostVm>;

@@ -88,6 +88,9 @@ export const ClusterModelSchema = closed({
   isDisarmed: boolean('HA is disarmed.'),
   admission: objectOrNull('The failover reserve.', {
     hostFailures: integer('The failures that it covers.'),
+    siteFailure: Type.Optional(
+      field(Type.Literal(true), 'It also covers the loss of any one site.'),
+    ),
     action: field(Type.Enum(['warn', 'refuse']), 'What becomes of a start that breaks it.'),
   }),
   timingProfile: field(Type.Enum([...timingProfiles]), 'The timing profile.'),
@@ -112,7 +115,10 @@ export const ClusterModelSchema = closed({
     }),
   ),
   hosts: field(Type.Array(Host), 'All hosts.'),
-  vms: field(Type.Array(Vm), 'The VMs that run, wait for a restart, or are in a `together` group.'),
+  vms: field(
+    Type.Array(Vm),
+    'The VMs that run, wait for a restart, or have rules that bind others while they are off.',
+  ),
 });
 
 export type ClusterModel = Infer<typeof ClusterModelSchema>;

@@ -15,7 +15,7 @@ import {
   settingOf,
   storedKeys,
 } from '../../model/vm/settings/values.ts';
-import { between, closed, Flag, field, optional, orNull } from '../common.ts';
+import { between, closed, Flag, Name, optional, orNull } from '../common.ts';
 
 export const MemoryBytes = Type.Integer({
   minimum: limits.minMemoryBytes,
@@ -26,9 +26,13 @@ export const MemoryBytes = Type.Integer({
 const Count = between(1, limits.maxCpus);
 
 const Affinity = closed({
-  hosts: field(
-    Type.Array(Type.String({ minLength: 1 }), { minItems: 1, description: 'a list of hosts' }),
-    'Hosts that the VM prefers.',
+  hosts: optional(
+    Type.Array(Type.String({ minLength: 1 }), { description: 'a list of hosts' }),
+    'Hosts that the VM prefers. Give this, `sites` or both. A reply always has it.',
+  ),
+  sites: optional(
+    Type.Array(Name, { maxItems: 64, description: 'a list of at most 64 sites' }),
+    'Sites whose hosts the VM prefers. They have rank 0.',
   ),
   required: optional(Flag, 'Run the VM on no other host.', '`false`'),
   ranks: optional(

@@ -94,16 +94,26 @@ export class HardRules {
   #exclusion(all: readonly Ruled[], vm: VmId, host: HostId): string | null {
     const group = groupOf(all, vm);
     for (const { name, affinity } of group) {
-      if (affinity?.required !== true || affinity.hosts.includes(host)) continue;
-      if (affinity.hosts.some((one) => this.#isMember(one))) {
-        return `the affinity of ${name} allows only ${affinity.hosts.join(', ')}`;
+      if (affinity?.required !== true) continue;
+      const hosts = [
+        ...affinity.hosts,
+        ...(affinity.sites ?? []).flatMap((it) => this.#hostsIn(it)),
+      ];
+      if (!hosts.includes(host) && hosts.some((one) => this.#isMember(one))) {
+        return `the affinity of ${name} allows only ${hosts.join(', ')}`;
       }
     }
+    const bySite = all.flatMap((one) => (one.separateBy === 'site' ? separateLabels(one) : []));
+    const near = bySite.length === 0 ? [] : this.#hostsIn(this.#siteOf(host));
+    const meets = (other: Ruled, label: string): boolean =>
+      this.#hostsOf(other.vm).some(
+        (on) => on === host || (bySite.includes(label) && near.includes(on)),
+      );
     const rival = all.find(
       (other) =>
         !group.includes(other) &&
-        this.#hostsOf(other.vm).includes(host) &&
-        areRivals(group, groupOf(all, other.vm)),
+        this.#hostsOf(other.vm).some((on) => on === host || near.includes(on)) &&
+        rivalLabels(group, groupOf(all, other.vm)).some((label) => meets(other, label)),
     );
     return rival === undefined ? null : `it must run apart from ${rival.name}, which runs there`;
   }
@@ -134,6 +144,17 @@ export class HardRules {
     );
   }
 
+  #siteOf(host: string): string | null {
+    const settings = this.#machines.find((one) => one.host !== null)?.host?.settings;
+    const member = this.#machines.find(({ name }) => name === host)?.member;
+    return (settings?.get('hostSite', host) ?? member)?.site ?? null;
+  }
+
+  #hostsIn(site: string | null): HostId[] {
+    const full = this.#machines.filter(({ member }) => member.kind === 'full');
+    return full.flatMap(({ name }) => (site !== null && this.#siteOf(name) === site ? name : []));
+  }
+
   #isMember(host: string): boolean {
     const machine = this.#machines.find(({ name }) => name === host);
     return (
@@ -151,12 +172,11 @@ function groupOf(all: readonly Ruled[], vm: VmId): Ruled[] {
   );
 }
 
-function areRivals(ours: readonly Ruled[], theirs: readonly Ruled[]): boolean {
-  return ours.some((a) =>
-    theirs.some(
-      (b) =>
-        (a.separateRequired === true || b.separateRequired === true) &&
-        separateLabels(a).some((label) => separateLabels(b).includes(label)),
-    ),
+/** The labels that two groups share, and that either requires. */
+function rivalLabels(ours: readonly Ruled[], theirs: readonly Ruled[]): string[] {
+  return ours.flatMap((a) =>
+    theirs
+      .filter((b) => a.separateRequired === true || b.separateRequired === true)
+      .flatMap((b) => separateLabels(a).filter((label) => separateLabels(b).includes(label))),
   );
 }

@@ -18,7 +18,15 @@ const maxCommands = 4;
 const startWithinMs = 5000;
 
 /** The changes of a VM that also help before a fault, the least harmful first. */
-const changes = ['separateRequired', 'affinity', 'together', 'separate', 'cpus', 'memoryBytes'];
+const changes = [
+  'separateRequired',
+  'separateBy',
+  'affinity',
+  'together',
+  'separate',
+  'cpus',
+  'memoryBytes',
+];
 
 /** The VMs that the advice stops. No single request stops several, so that advice has only their subjects. */
 function stoppedBy({ action, subjects = [] }: Advice): string[] {

@@ -2,9 +2,11 @@
 // does not have: hosts that are down or in maintenance, settings, and changes that wait for a VM's next start.
 
 import { withoutRemovedHosts } from '../../model/ha/affinity.ts';
+import { HostSites } from '../../model/host-sites.ts';
 import { limits } from '../../model/limits.ts';
 import { countOf, requiredDevices } from '../../model/passthrough/counts.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import type { Reserve } from '../../model/settings/settings.ts';
 import { maxNics } from '../../model/vm/nic.ts';
 import type { PoolKind } from '../../scenario/cluster.ts';
 import {
@@ -47,7 +49,8 @@ export function scenarioOf(model: ClusterModel): Scenario {
       ...(model.voteRetreat !== true && { voteRetreat: false }),
       ...(model.partialReplicas !== true && { partialReplicas: false }),
       backend: model.vms.some(({ usesCeph }) => usesCeph) ? 'ceph' : 'builtin',
-      ...(admission !== null && admission.hostFailures < model.hosts.length && { admission }),
+      ...(admission !== null &&
+        admission.hostFailures < model.hosts.length && { admission: reserveOf(admission, model) }),
       ...(master !== undefined && { master }),
     },
     strategies: productStrategies,
@@ -55,6 +58,12 @@ export function scenarioOf(model: ClusterModel): Scenario {
     steps: initialSteps(model).map((step) => ({ ...step, atMs: 0 })),
     expect: [],
   };
+}
+
+/** A new cluster refuses a reserve for a site if it has only one. */
+function reserveOf({ siteFailure, ...rest }: Reserve, { hosts }: ClusterModel): Reserve {
+  const hasSites = new HostSites(hosts).withVmHosts().length > 1;
+  return { ...rest, ...(siteFailure && hasSites && { siteFailure }) };
 }
 
 function initialSteps({ hosts, vms, isDisarmed, timingProfile }: ClusterModel): StepKind[] {
@@ -123,7 +132,10 @@ function vmOf(vm: ModelVm, hosts: readonly ModelHost[], names: ReadonlySet<strin
     ...vm.size,
     ...rules,
     after: after.filter((name) => names.has(name)),
-    affinity: affinity === undefined ? null : withoutRemovedHosts(affinity, full),
+    affinity:
+      affinity === undefined
+        ? null
+        : withoutRemovedHosts(affinity, new HostSites(hosts.filter(({ kind }) => kind === 'full'))),
     ...(separateRequired === true && { separateRequired }),
     ...(suitableHosts.length > 0 && suitableHosts.length < full.length && { suitableHosts }),
     // One card is kept free for `suitableHosts`.

@@ -4,6 +4,7 @@ import { devicePoolResource } from './device-pool.ts';
 import { firewallGroupResource } from './firewall-group.ts';
 import { grantResource } from './grant.ts';
 import { hostNetworksResource } from './host-networks.ts';
+import { hostSiteResource } from './host-site.ts';
 import { imageResource } from './image.ts';
 import { jobResource } from './job.ts';
 import { policyResource } from './policy.ts';
@@ -26,5 +27,6 @@ export const resources: Readonly<Record<string, Resource>> = Object.fromEntries(
     devicePoolResource,
     hostNetworksResource,
     privateNetworkResource,
+    hostSiteResource,
   ].map((resource) => [resource.type, resource]),
 );

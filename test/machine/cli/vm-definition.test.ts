@@ -197,5 +197,5 @@ it('refuses a former name beside the current one, and never suggests it', async 
     (await cli('vm', 'create', '--help')).out,
   ].join('');
   expect(suggestions).toMatch(/antiAffinity.*heartbeat.*ignore.*--anti-affinity.*--storage-hosts/s);
-  expect(suggestions).not.toMatch(/separate\b(?!-required)|heard|leave|--hosts/);
+  expect(suggestions).not.toMatch(/separate\b(?!-required|-by)|heard|leave|--hosts/);
 });

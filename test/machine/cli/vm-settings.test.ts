@@ -64,6 +64,7 @@ const omitted: readonly SettingKey[] = [
   'secureBoot',
   'tpm',
   'separateRequired',
+  'separateBy',
 ];
 const keys = settingKeys.filter((key) => !omitted.includes(key) && !settingOf(key).isHardware);
 const onlyInVmSet: readonly SettingKey[] = [

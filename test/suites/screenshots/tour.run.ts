@@ -235,3 +235,30 @@ it('qualifies the cluster', { timeout: 1_200_000 }, async () => {
   await page.getByText('Loses writes').waitFor({ state: 'detached' });
   expect(tour.problems).toEqual([]);
 });
+
+it('pictures two rooms and a witness', { timeout: 1_200_000 }, async () => {
+  const sites = ['west', 'west', 'east', 'east'];
+  const cluster = new Cluster({ hosts: 5, witnesses: ['host-5'], sites });
+  const { page, tour, dialog, click } = await simulatedTour(cluster, '/sites', async (host) => {
+    for (const [name, on] of Object.entries({ web: 'host-1', db: 'host-3', mail: 'host-4' }))
+      await host.runVm(name, on, { hosts: ['host-2', 'host-3', 'host-5'] });
+  });
+  await click('Set site');
+  await dialog.getByLabel('Site', { exact: true }).fill('office');
+  await page.keyboard.press('Enter');
+  await page.getByRole('row', { name: /^office/ }).waitFor();
+  await page.getByRole('row', { name: /^east/ }).getByRole('button').click();
+  await dialog.getByText('2 VMs will move to other sites').waitFor();
+  await dialog.getByRole('button', { name: 'Enter maintenance' }).click();
+  await page.getByText('db, mail').waitFor();
+  await click('Leave maintenance');
+  await dialog.getByRole('button', { name: 'Leave maintenance' }).click();
+  await dialog.waitFor({ state: 'detached' });
+  await cluster.run(20_000);
+  for (const host of ['host-3', 'host-4']) cluster.machine(host).crash();
+  await cluster.run(15_000);
+  await tour.open('/');
+  await page.getByText('Site lost', { exact: true }).waitFor();
+  await tour.inspect('lost-site', '/');
+  expect(tour.problems).toEqual([]);
+});

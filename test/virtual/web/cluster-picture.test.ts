@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { layOut } from '../../../web/src/picture/layout.ts';
 import type { Scene } from '../../../web/src/picture/scene.ts';
-import { hostLabel, networkText } from '../../../web/src/picture/scene-text.ts';
+import { hostLabel, networkText, siteLabel } from '../../../web/src/picture/scene-text.ts';
 
 type Grouping = (index: number) => number | null;
 
@@ -91,4 +91,28 @@ test('the text names each partition, its master, and who is missing', () => {
     'Isolated',
     'Down',
   ]);
+});
+
+test.each(sizes)('each of %i hosts stands on the panel of its site in %i px', (count, width) => {
+  const plain = sceneOf(
+    count,
+    (at) => (at % 3 === 1 ? null : 0),
+    () => 0,
+  );
+  const hosts = plain.hosts.map((host, at) => ({ ...host, site: ['east', 'west'][at % 3] }));
+  const { cards, panels } = layOut({ ...plain, hosts }, width);
+  expect(cards).toHaveLength(count);
+  for (const card of cards) {
+    const under = panels.filter(
+      ({ x, y, width, height }) =>
+        x < card.x &&
+        card.x + card.width < x + width &&
+        y < card.y &&
+        card.y + card.height < y + height,
+    );
+    expect(under.map(({ site }) => site.name)).toEqual([card.host.site ?? null]);
+  }
+  expect(panels.filter((it) => it.x < 0 || it.x + it.width > width)).toEqual([]);
+  for (const { site } of panels)
+    expect(siteLabel(site)?.text).toBe(site.name === 'west' ? 'Site lost' : undefined);
 });

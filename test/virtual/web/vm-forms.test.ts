@@ -70,3 +70,14 @@ test("a disk's limits are set in MiB/s, removed when emptied, and otherwise left
     limits: { iops: null, writeBandwidth: 1.5 * 2 ** 20 },
   });
 });
+
+test('sites take the place of hosts in an affinity, and leave it again', () => {
+  const rules = { ...rulesOf(spec), hosts: '', sites: 'east', bySite: true };
+  const affinity = { hosts: [], sites: ['east'], required: false, failback: true };
+  expect(ruleChanges(spec, rules)).toEqual({ separateBy: 'site', affinity });
+  const changed = { ...spec, separateBy: 'site', affinity } as const;
+  expect(ruleChanges(changed, { ...rules, hosts: 'h1', sites: '', bySite: false })).toEqual({
+    separateBy: null,
+    affinity: { hosts: ['h1'], required: false, failback: true },
+  });
+});

@@ -15,7 +15,7 @@ import { isDark, toggleTheme } from './theme.ts';
 
 function Navigation() {
   const section = `/${useLocation().path.split('/')[1] ?? ''}`
-    .replace(/^\/(devices|networks|what-if|updates)$/, '/hosts')
+    .replace(/^\/(sites|devices|networks|what-if|updates)$/, '/hosts')
     .replace(/^\/import$/, '/vms');
   return (
     <nav aria-label="Main">

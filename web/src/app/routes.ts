@@ -43,6 +43,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/hosts': hosts,
   '/devices': hosts,
   '/networks': hosts,
+  '/sites': hosts,
   '/what-if': hosts,
   '/updates': hosts,
   '/hosts/:host': lazy(async () => (await import('../pages/hosts/host-page.tsx')).HostPage),

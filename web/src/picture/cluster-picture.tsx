@@ -1,4 +1,4 @@
-// The cluster picture: hosts with their VMs, between the partitions of both networks. Its caption and its table say the
+// The cluster picture: hosts with their VMs, grouped by site, between the partitions of both networks. Its caption and its table say the
 // same in words.
 
 import { Crown, Eye } from 'lucide-preact';
@@ -7,12 +7,12 @@ import { namesText } from '../../../src/model/text/names-text.ts';
 import { path } from '../api/client.ts';
 import { Badge } from '../components/badge.tsx';
 import { type Column, Table } from '../components/table.tsx';
-import { HostCard, Mark, VmChip, vmTones } from './host-card.tsx';
+import { HostCard, Mark, SitePanel, VmChip, vmTones } from './host-card.tsx';
 import { layOut } from './layout.ts';
 import './picture.css';
 import { Rails } from './rails.tsx';
-import { type Scene, type SceneHost, vmsByHost } from './scene.ts';
-import { hostLabel, networkLabels, networkText, placeText } from './scene-text.ts';
+import { type Scene, type SceneHost, sitesOf, vmsByHost } from './scene.ts';
+import { hostLabel, networkLabels, networkText, placeText, siteText } from './scene-text.ts';
 
 const maxWaiting = 12;
 const networks = ['ha', 'storage'] as const;
@@ -27,12 +27,19 @@ const waitLabels: Readonly<Record<string, string>> = {
 /** `minVms` keeps room for that many VMs on each host. */
 export function ClusterPicture({ scene, minVms = 0 }: { scene: Scene; minVms?: number }) {
   const [isText, setText] = useState(false);
+  const sites = sitesOf(scene);
   return (
     <figure class="picture">
       {isText ? <SceneTable scene={scene} /> : <Drawing scene={scene} minVms={minVms} />}
       <Waiting scene={scene} />
       <figcaption>
         <dl>
+          {sites.length > 0 && (
+            <div>
+              <dt>Sites</dt>
+              <dd>{sites.map(siteText).join(' ')}</dd>
+            </div>
+          )}
           {networks.map((network) => (
             <div key={network} class={`rail-${network}`}>
               <dt>{networkLabels[network]} network</dt>
@@ -87,6 +94,9 @@ function Drawing({ scene, minVms }: { scene: Scene; minVms: number }) {
           role="group"
           aria-label="Hosts, VMs and networks"
         >
+          {layout.panels.map((panel) => (
+            <SitePanel key={`${panel.site.name} ${panel.y}`} {...panel} />
+          ))}
           <Rails scene={scene} layout={layout} />
           {cards.map((card) => (
             <HostCard key={card.host.name} scene={scene} card={card} isCompact={isCompact} />
@@ -157,6 +167,9 @@ function SceneTable({ scene }: { scene: Scene }) {
   const vms = vmsByHost(scene);
   const columns: Column<SceneHost>[] = [
     { header: 'Host', cell: (host) => `${host.name}${host.isMaster ? ' (master)' : ''}` },
+    ...(scene.hosts.some(({ site }) => site !== undefined)
+      ? [{ header: 'Site', cell: (host: SceneHost) => host.site ?? '–' }]
+      : []),
     {
       header: 'State',
       cell: (host) => {

@@ -1,13 +1,13 @@
-// A host and a VM in the cluster picture.
+// A site, a host and a VM in the cluster picture.
 
 import { Crown, Eye } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { powerWords } from '../../../src/model/vm/vm-words.ts';
 import { path } from '../api/client.ts';
 import type { Tone } from '../components/badge.tsx';
-import type { Card } from './layout.ts';
+import type { Card, Panel } from './layout.ts';
 import type { Scene, SceneVm } from './scene.ts';
-import { hostLabel, isAbsent } from './scene-text.ts';
+import { hostLabel, isAbsent, siteLabel, siteText } from './scene-text.ts';
 
 export const vmTones: Readonly<Record<SceneVm['state'], Tone>> = {
   running: powerWords.running[1],
@@ -44,6 +44,29 @@ function MaybeLink(props: {
     <a href={props.href} {...focus}>
       {content}
     </a>
+  );
+}
+
+export function SitePanel({ site, x, y, width, height }: Panel) {
+  const label = siteLabel(site);
+  // A narrow panel keeps its name, and leaves its state to its colour.
+  const noteWidth = (label?.text.length ?? 0) * 7 + 8;
+  const note = width - 20 - noteWidth >= 40 ? label?.text : undefined;
+  return (
+    <g
+      class={`site tone-${label?.tone ?? 'good'}`}
+      data-unnamed={site.name === null}
+      transform={`translate(${x} ${y})`}
+    >
+      <title>{siteText(site)}</title>
+      <rect class="site-box" width={width} height={height} rx={12} />
+      <text class="site-name" x={10} y={19}>
+        {fitted(site.name ?? 'No site', width - 20 - (note === undefined ? 0 : noteWidth), 7.6)}
+      </text>
+      <text class="site-state" x={width - 10} y={19}>
+        {note}
+      </text>
+    </g>
   );
 }
 

@@ -1,8 +1,17 @@
 // Lays the cluster picture out as a bus diagram. Hosts stand in rows and keep their places. Each partition is a rail:
 // those of the HA network run above the hosts, those of the storage network below. Rails that would overlap take
-// separate lanes, and a trunk in the margin joins the rails of a partition that spans rows.
+// separate lanes, and a trunk in the margin joins the rails of a partition that spans rows. The hosts of a site
+// stand together, on a panel that the rails cross.
 
-import { type NetworkName, type Scene, type SceneHost, type SceneVm, vmsByHost } from './scene.ts';
+import {
+  type NetworkName,
+  type Scene,
+  type SceneHost,
+  type SceneSite,
+  type SceneVm,
+  sitesOf,
+  vmsByHost,
+} from './scene.ts';
 
 export interface Box {
   readonly x: number;
@@ -31,6 +40,11 @@ export interface Rail {
   readonly trunk: { readonly x: number; readonly fromY: number } | null;
 }
 
+/** The part of a site that is in one row. */
+export interface Panel extends Box {
+  readonly site: SceneSite;
+}
+
 export interface Layout {
   readonly width: number;
   readonly height: number;
@@ -38,6 +52,7 @@ export interface Layout {
   readonly isCompact: boolean;
   readonly cards: readonly Card[];
   readonly rails: readonly Rail[];
+  readonly panels: readonly Panel[];
 }
 
 const roomy = {
@@ -63,14 +78,17 @@ type Metrics = typeof roomy;
 const padding = 8;
 const laneHeight = 24;
 const trunkMargin = 20;
+/** The room for a site's name above its rails, and what the gaps between hosts and rows grow by. */
+const panel = { head: 24, gap: 10 };
 
 /** `minVms` keeps room for this many VMs on each host, so that the picture does not jump during a playback. */
 export function layOut(scene: Scene, width: number, minVms = 0): Layout {
-  const count = Math.max(1, scene.hosts.length);
-  const roomyGrid = gridOf(count, width, roomy);
-  const isCompact = roomyGrid.rows > 2;
-  const metrics = isCompact ? compact : roomy;
-  const { columns, rows, cardWidth } = isCompact ? gridOf(count, width, compact) : roomyGrid;
+  const sites = sitesOf(scene);
+  const roomyGrid = gridOf(scene, sites, width, roomy);
+  const isCompact = roomyGrid.rows.length > 2;
+  const { metrics, columns, rows, cardWidth } = isCompact
+    ? gridOf(scene, sites, width, compact)
+    : roomyGrid;
   const pitch = cardWidth + metrics.gap;
   const left = Math.round((width - columns * pitch + metrics.gap) / 2);
   const right = left + columns * pitch - metrics.gap;
@@ -82,7 +100,7 @@ export function layOut(scene: Scene, width: number, minVms = 0): Layout {
   const height =
     metrics.head + lines * (metrics.chip + metrics.chipGap) - metrics.chipGap + padding;
 
-  const rowOf = new Map(scene.hosts.map(({ name }, at) => [name, Math.floor(at / columns)]));
+  const rowOf = new Map(rows.flatMap((hosts, row) => hosts.map(({ name }) => [name, row])));
   const trunks = {
     ha: trunksOf(scene.ha.partitions, rowOf).map((it) => (it === null ? null : left - it)),
     storage: trunksOf(scene.storage.partitions, rowOf).map((it) =>
@@ -91,16 +109,17 @@ export function layOut(scene: Scene, width: number, minVms = 0): Layout {
   };
   const cards: Card[] = [];
   const rails: Rail[] = [];
+  const panels: Panel[] = [];
   let y = 0;
-  for (let row = 0; row < rows; row++) {
-    const hosts = scene.hosts.slice(row * columns, (row + 1) * columns);
+  for (const hosts of rows) {
+    if (panels.length > 0) y += panel.gap;
     const ports = hosts.map(({ name }, at) => ({
       host: name,
       x: left + at * pitch + cardWidth / 2,
     }));
     const above = spansOf(scene.ha.partitions, ports, trunks.ha);
     const below = spansOf(scene.storage.partitions, ports, trunks.storage);
-    const top = y + bandHeight(above);
+    const top = y + (sites.length > 0 ? panel.head : 0) + bandHeight(above);
     for (const [at, host] of hosts.entries()) {
       const box = { x: left + at * pitch, y: top, width: cardWidth, height };
       cards.push({
@@ -111,21 +130,53 @@ export function layOut(scene: Scene, width: number, minVms = 0): Layout {
     }
     for (const span of above) rails.push(railOf('ha', span, top, rails));
     for (const span of below) rails.push(railOf('storage', span, top + height, rails));
-    y = top + height + bandHeight(below);
+    const bottom = top + height + bandHeight(below);
+    for (const site of sites) {
+      const first = hosts.findIndex((host) => site.hosts.includes(host));
+      const count = hosts.filter((host) => site.hosts.includes(host)).length;
+      if (count === 0) continue;
+      const margin = metrics.gap / 2 - 3;
+      const x = left + first * pitch - margin;
+      panels.push({
+        site,
+        x,
+        y,
+        width: count * pitch - metrics.gap + 2 * margin,
+        height: bottom - y,
+      });
+    }
+    y = bottom;
   }
-  return { width, height: y, isCompact, cards, rails };
+  return { width, height: y, isCompact, cards, rails, panels };
 }
 
-function gridOf(count: number, width: number, { minWidth, maxWidth, gap }: Metrics) {
+function gridOf(scene: Scene, sites: readonly SceneSite[], width: number, plain: Metrics) {
+  const metrics = sites.length === 0 ? plain : { ...plain, gap: plain.gap + panel.gap };
+  const { minWidth, maxWidth, gap } = metrics;
+  const count = Math.max(1, scene.hosts.length);
   const fit = (space: number) => Math.max(1, Math.floor((space + gap) / (minWidth + gap)));
-  const space = count <= fit(width - 2) ? width - 2 : width - 2 * trunkMargin;
-  const rows = Math.ceil(count / fit(space));
-  const columns = Math.ceil(count / rows);
-  return {
-    rows,
-    columns,
-    cardWidth: Math.min(maxWidth, Math.floor((space + gap) / columns - gap)),
-  };
+  const whole = width - (sites.length === 0 ? 2 : gap);
+  const space = count <= fit(whole) ? whole : width - 2 * trunkMargin;
+  const groups = sites.length === 0 ? [scene.hosts] : sites.map(({ hosts }) => hosts);
+  const rows = rowsOf(groups, fit(space));
+  const columns = Math.max(1, ...rows.map(({ length }) => length));
+  const cardWidth = Math.min(maxWidth, Math.floor((space + gap) / columns - gap));
+  return { metrics, rows, columns, cardWidth };
+}
+
+/** A group shares a row with others only if it fits there whole. A longer one is cut into equal rows. */
+function rowsOf(groups: readonly (readonly SceneHost[])[], most: number): SceneHost[][] {
+  const rows: SceneHost[][] = [];
+  for (const hosts of groups) {
+    const last = rows.at(-1);
+    if (last !== undefined && last.length + hosts.length <= most) {
+      last.push(...hosts);
+      continue;
+    }
+    const length = Math.ceil(hosts.length / Math.ceil(hosts.length / most));
+    for (let at = 0; at < hosts.length; at += length) rows.push(hosts.slice(at, at + length));
+  }
+  return rows;
 }
 
 /** For each partition, how far from the cards its trunk runs; null if it has one row. */

@@ -53,6 +53,7 @@ export function liveScene(
       info !== undefined && info.memoryBytes > 0 && !view.missingOnHa.includes(name);
     return {
       name,
+      site: info?.site ?? undefined,
       state: isMissing ? absence : hasAnswered && master === null ? 'election' : 'up',
       isMaster: hasAnswered
         ? master === name

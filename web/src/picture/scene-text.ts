@@ -1,7 +1,7 @@
 // A scene in words: the labels of the picture, and its text equivalent.
 
 import { namesText } from '../../../src/model/text/names-text.ts';
-import type { NetworkName, Scene, SceneHost } from './scene.ts';
+import type { NetworkName, Scene, SceneHost, SceneSite } from './scene.ts';
 
 export const networkLabels = { ha: 'HA', storage: 'Storage' } as const;
 
@@ -46,6 +46,25 @@ export function hostLabel(scene: Scene, host: SceneHost): HostLabel {
   }
   if (state === 'election') return { text: 'Election', tone: 'warning' };
   return { text: host.isWitness ? 'Witness' : 'Connected', tone: 'good' };
+}
+
+/** The most important thing to say about a site; null if all its hosts are in service. */
+export function siteLabel({ name, hosts }: SceneSite): HostLabel | null {
+  if (name === null) return null;
+  if (hosts.every(({ inMaintenance }) => inMaintenance))
+    return { text: 'Maintenance', tone: 'info' };
+  const missing = hosts.filter(isAbsent);
+  if (missing.length === 0) return null;
+  if (missing.length < hosts.length)
+    return { text: `${hosts.length - missing.length} of ${hosts.length} up`, tone: 'warning' };
+  const isLost = missing.every(({ state }) => state === 'down');
+  return { text: isLost ? 'Site lost' : 'Unreachable', tone: 'danger' };
+}
+
+export function siteText(site: SceneSite): string {
+  const names = namesText(site.hosts.map(({ name }) => name));
+  const state = siteLabel(site)?.text.toLowerCase();
+  return `${site.name ?? 'No site'}: ${names}${state === undefined ? '' : ` (${state})`}.`;
 }
 
 export function networkText(scene: Scene, network: NetworkName): string {

@@ -10,6 +10,8 @@ export interface SceneHost {
   readonly name: string;
   /** `unreachable`: it is down or in another partition, and the viewer cannot tell which. */
   readonly state: 'up' | 'election' | 'unreachable' | 'down' | 'stalled' | 'noDaemon';
+  /** Absent: it has none. */
+  readonly site?: string | undefined;
   readonly isMaster: boolean;
   readonly isWitness: boolean;
   readonly inMaintenance: boolean;
@@ -42,4 +44,25 @@ export function vmsByHost({ vms }: Scene): Map<string, SceneVm[]> {
   const groups = new Map<string, SceneVm[]>();
   for (const vm of vms) append(groups, vm.host, vm);
   return groups;
+}
+
+export interface SceneSite {
+  /** Null for the hosts without a site. */
+  readonly name: string | null;
+  readonly hosts: readonly SceneHost[];
+}
+
+/** Empty if no host has a site. Sites that run VMs come first, and the hosts without a site last. */
+export function sitesOf({ hosts }: Scene): SceneSite[] {
+  if (hosts.every(({ site }) => site === undefined)) return [];
+  const groups = new Map<string | null, SceneHost[]>();
+  for (const host of hosts) append(groups, host.site ?? null, host);
+  const rank = (site: SceneSite): number =>
+    site.name === null ? 2 : Number(site.hosts.every(({ isWitness }) => isWitness));
+  return [...groups]
+    .map(([name, members]) => ({ name, hosts: members }))
+    .sort(
+      (a, b) =>
+        rank(a) - rank(b) || `${a.name}`.localeCompare(`${b.name}`, 'en', { numeric: true }),
+    );
 }

@@ -84,6 +84,7 @@ const parts: Readonly<Record<string, readonly Part[]>> = {
   Hosts: [
     ['Devices', '/devices', 'disks', 'drives', 'scrub'],
     ['Networks', '/networks', 'ports', 'bonds', 'bridges', 'VLANs', 'MTU'],
+    ['Sites', '/sites', 'room', 'rack'],
     ['What if', '/what-if', 'capacity'],
     ['Updates', '/updates', 'upgrade', 'versions'],
   ],

@@ -84,6 +84,10 @@ const offers: Partial<Record<ActionRoute, Offer>> = {
     'End the maintenance',
     ':host takes VMs again, and those that it gave away return.',
   ),
+  'PUT /v1/sites/:site/maintenance': offer(
+    'End the maintenance',
+    'The hosts of site :site take VMs again, and those that they gave away return.',
+  ),
   'DELETE /v1/hosts/:host': offer('Remove :host', ':host leaves the cluster for good.', {
     warning: 'This installation can never join again.',
     typeToConfirm: ':host',
@@ -181,6 +185,7 @@ const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
   ],
   '/hosts/:hosts': [':hosts', 'GET /v1/cluster/ok-to-stop'],
   '/hosts': ['Hosts', 'GET /v1/hosts', 'POST /v1/hosts/tokens'],
+  '/sites': ['Sites', 'PUT /v1/hosts/:host/site'],
   '/networks': ['Networks', 'GET /v1/network', 'POST /v1/network/change/cancel'],
   '/storage': ['Storage', 'GET /v1/objects', 'GET /v1/found-replicas'],
   '/storage?recover=:vm': ['the recovery of :vm', 'GET /v1/vms/:vm/survivors'],

@@ -4,6 +4,7 @@ import type { HaHostView } from '../../../ha/api.ts';
 import { cpuChoiceOf, offeredModels, unmetCpu } from '../../../model/cpu/cpu.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
+import { withSiteHosts } from '../../../model/ha/affinity.ts';
 import {
   footprintOf,
   footprintText,
@@ -24,6 +25,7 @@ import {
 import { legacyHardware, newHardware, withCards, withCpu } from '../../../model/vm/hardware.ts';
 import { isBridged, type Nic } from '../../../model/vm/nic.ts';
 import { hardDisks, objectDisks, requirementsOf, type VmSpec } from '../../../model/vm/vm.ts';
+import type { HostContext } from '../../context/host.ts';
 import {
   addressedBytes,
   type CpuRequest,
@@ -71,7 +73,7 @@ export const hardwarePart: Part = {
     const isResized = Object.keys({ ...sizingOf(before), ...sizingOf(spec) }).some(
       (key) => key in change,
     );
-    if (isResized || change.topology || change.affinity) assertSomeHostIsLargeEnough(spec, hosts);
+    if (isResized || change.topology || change.affinity) assertSomeHostIsLargeEnough(spec, context);
     return spec;
   },
   copy: ({ hardware }) =>
@@ -206,8 +208,10 @@ function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
 
 /** Throws if no host that the VM may run on is large enough for it, even when empty. A protected VM that runs would
  * otherwise look protected, and not come back after its next failure. */
-export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHostView[]): void {
-  const { name, cpus, affinity } = spec;
+export function assertSomeHostIsLargeEnough(spec: VmSpec, { ha, hostSites }: HostContext): void {
+  const { name, cpus } = spec;
+  const hosts = ha.hosts();
+  const affinity = spec.affinity && withSiteHosts(spec.affinity, hostSites());
   const only = affinity?.required === true ? affinity.hosts : [];
   const bound = hosts.filter(({ host }) => only.includes(host));
   const allowed = bound.length > 0 ? bound : hosts;

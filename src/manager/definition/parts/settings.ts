@@ -42,8 +42,8 @@ export const settingsPart: Part = {
     const values = withoutNulls<unknown>({
       ...before,
       ...(topology && { cpus: cpusOf(topology) }),
-      // The flag goes with the groups that it applies to.
-      ...(change.separate === null && { separateRequired: null }),
+      // These two go with the groups that they apply to.
+      ...(change.separate === null && { separateRequired: null, separateBy: null }),
       ...change,
       tags: tags.filter((tag) => !removeTags.includes(tag)),
     });
@@ -90,7 +90,9 @@ export function assertSettingLevels(
   keys?: readonly SettingKey[],
 ): void {
   for (const key of usedKeys(vm, keys)) {
-    const { feature, featureUse } = settingOf(key);
+    const { feature, featureUse, laterFeature } = settingOf(key);
+    const later = laterFeature?.(ownValue(vm, key) as never) ?? null;
+    if (later !== null) upgrade.require(later);
     const subject = featureUse?.(ownValue(vm, key) as never);
     if (feature !== undefined && subject !== null) upgrade.require(feature, subject);
   }

@@ -23,10 +23,14 @@ export function normalGroups(groups: Groups): Groups | undefined {
   return distinct.length > 1 ? distinct : distinct[0];
 }
 
-/** Drops ranks and a failback that only spell out the default, so that older releases can read the rest. */
-function normalAffinity({ ranks = {}, failback, ...rest }: Affinity): Affinity {
+/** Drops ranks and a failback that only spell out the default, so that older releases can read the rest. A request
+ * may leave `hosts` out. */
+function normalAffinity(affinity: Partial<Affinity>): Affinity {
+  const { hosts = [], sites = [], ranks = {}, failback, ...rest } = affinity;
   const ranked = Object.entries(ranks).filter(([, rank]) => rank !== 0);
   return {
+    hosts,
+    ...(sites.length === 0 ? {} : { sites: [...new Set(sites)] }),
     ...rest,
     ...(ranked.length === 0 ? {} : { ranks: Object.fromEntries(ranked) }),
     ...(failback === true ? { failback } : {}),
@@ -110,6 +114,17 @@ export const ruleSettings = {
     option: '--separate-required <yes|no>',
     help: 'whether it waits rather than share a host with a VM of its anti-affinity groups',
   },
+  separateBy: {
+    type: { kind: 'choice', choices: ['host', 'site'] },
+    default: 'host',
+    acceptsNull: true,
+    ...rule,
+    feature: 'siteRule',
+    meaning:
+      'With `site`, the VMs of its anti-affinity groups are kept in different sites, even those without this setting.',
+    option: '--separate-by <level>',
+    help: 'keep the VMs of its anti-affinity groups on different hosts, or in different sites',
+  },
   together: {
     type: { ...groupName, mark: 'together' },
     ...advanced,
@@ -121,7 +136,7 @@ export const ruleSettings = {
   affinity: {
     type: {
       kind: 'affinity',
-      description: '`hosts` and optionally `required`, `ranks` and `failback`',
+      description: '`hosts` or `sites`, and optionally `required`, `ranks` and `failback`',
     },
     normalise: normalAffinity,
     comparable: ({ required, ...rest }: Affinity) => (required ? { ...rest, required } : rest),
@@ -130,9 +145,10 @@ export const ruleSettings = {
       if (ranks !== undefined) return 'An affinity with ranks';
       return failback ? 'Failback' : null;
     },
-    meaning: 'Host affinity.',
+    laterFeature: ({ sites }: Affinity) => (sites === undefined ? null : 'siteRule'),
+    meaning: 'The hosts or sites that the VM prefers or requires.',
     option: '--affinity <hosts>',
-    help: 'preferred hosts: HOST[:RANK],...[,required=yes][,failback=yes]; a higher rank comes first',
+    help: 'preferred hosts: HOST[:RANK],...[,required=yes][,failback=yes]; a higher rank comes first, and site=SITE stands for the hosts of a site',
   },
   isolationResponse: {
     type: { kind: 'choice', choices: ['pause', 'kill'] },

@@ -47,6 +47,8 @@ export const flag = { kind: 'flag' } as const;
 export type Affinity = {
   /** Hosts on which HA starts the VM if it can. */
   readonly hosts: readonly string[];
+  /** Sites whose hosts count as if they were among `hosts`. */
+  readonly sites?: readonly string[];
   /** HA starts the VM on no other host. */
   readonly required?: boolean;
   /** By host of `hosts`: a higher rank is preferred; absent: 0. */
@@ -107,6 +109,8 @@ export interface Setting {
   readonly feature?: Feature;
   /** Names the part of a value that needs the feature, for the refusal; null if no part does. */
   readonly featureUse?: (value: never) => string | null;
+  /** The feature of a part that came with a later release; null if the value has no such part. */
+  readonly laterFeature?: (value: never) => Feature | null;
   /** The entry in the record's `needs`, if a host that ignored the setting would run the VM wrongly. */
   readonly need?: string;
   /** `start`: a running guest keeps its value, a snapshot records it, and a revert restores it. `off`: like `start`, but

@@ -232,10 +232,11 @@ const isNewImage = (run: Run, from: unknown): boolean =>
   typeof from === 'string' &&
   run.pending('holdfast_image', from.slice(imagePrefix.length)) !== undefined;
 
-/** The request without the policies, images, projects, firewall groups, device pools and VMs that do not exist yet. */
+/** The request without the policies, images, projects, firewall groups, device pools, sites and VMs that do not exist yet. */
 function existing<Request>(run: Run, request: Request): Request {
   const isNewProject = (name: unknown): boolean =>
     typeof (run.pending('holdfast_project', name) ?? { id: '' })['id'] !== 'string';
+  const changesSites = run.changesAny('holdfast_host_site');
   const replace = (value: unknown, key: string): unknown => {
     const policy = key === 'policy' && run.pending('holdfast_storage_policy', value);
     if (policy) return without(policy, ['id', 'name']);
@@ -244,6 +245,8 @@ function existing<Request>(run: Run, request: Request): Request {
       return value.filter((vm) => !run.pending('holdfast_vm', vm));
     if (key === 'groups' && Array.isArray(value))
       return value.filter((name) => !run.pending('holdfast_firewall_group', name));
+    if (changesSites && (key === 'separateBy' || valueAt(value, 'sites') !== undefined))
+      return undefined;
     if (isBus(key) && Array.isArray(value)) return withoutNewPools(run, value);
     if (key.startsWith('cdrom') && isNewImage(run, value)) return undefined;
     if (!isObject(value) || !isNewImage(run, value['from'])) return mapItems(value, replace);

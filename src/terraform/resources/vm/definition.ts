@@ -60,7 +60,7 @@ export function addressesOf(values: Values): Values {
 
 /** Leaves out where the VM runs and how it fares, so that a failover or a migration is no drift. */
 export function valuesOf(vm: VmDetailReply, known: Values): Values {
-  const { cloudInit, hardware: _, separate, nics, ...spec } = vm.spec;
+  const { cloudInit, hardware: _, separate, nics, affinity, ...spec } = vm.spec;
   const place = ({ name, mac }: Card): number => {
     const index = cardsOf(known).findIndex((it) =>
       it.name ? it.name === name : plainMac(it.mac ?? '') === mac,
@@ -79,6 +79,7 @@ export function valuesOf(vm: VmDetailReply, known: Values): Values {
     firmware: spec.firmware ?? 'bios',
     ...byKey(hardwareKeys, (key) => ownValue(vm.spec, key)),
     separate: separate && [separate].flat(),
+    affinity: affinity?.hosts.length === 0 ? { ...affinity, hosts: undefined } : affinity,
     nics: cards,
     cloudInit: cloudInit && { ...cloudInit, ip: addressBlocks(cloudInit.ip, cards ?? [], known) },
     disks: labelledDisks(vm, known),

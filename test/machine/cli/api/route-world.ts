@@ -35,6 +35,8 @@ const isLasting = ([, value]) => !(value?.expiresAt - value?.createdAt < 60_000)
 export const fixedHints: Hints = {
   host: hosts,
   hosts,
+  site: ['east', 'west'],
+  sites: ['east'],
   on: hosts,
   to: hosts,
   vm: ['web', 'db'],
@@ -110,6 +112,7 @@ const settingKinds = [
   ] as const),
   'privateNetwork',
   'daemonGrace',
+  'hostSite',
 ];
 
 export class RouteWorld {

@@ -183,6 +183,9 @@ export const races: readonly Race[] = [
   both(['PUT /v1/hosts/:host/devices/:device/drain', { force: true }]),
   both(['DELETE /v1/hosts/:host/devices/:device/drain']),
   one(['POST /v1/hosts/:host/devices/:device/accept']),
+  both(['PUT /v1/hosts/:host/site', { site: name }]),
+  both(['PUT /v1/sites/:site/maintenance', { on: true, force: true }], undefined, { on: true }),
+  both(['PUT /v1/sites/:site/maintenance', { on: false }], undefined, { on: false }),
   both(
     ['PUT /v1/hosts/:host/maintenance', { on: true, force: true, evacuateData: true }],
     ['PUT /v1/hosts/:host/maintenance', { on: true, force: true, allowRestart: true }],

@@ -13,7 +13,7 @@ const security = (key: string) => `${key}.addresses ${key}.floating ${key}.firew
 const cards = (key: string) =>
   `${key}.label ${key}.guestName ${key}.mac ${key}.forwards.hostAddress ${security(key)}`;
 const settings = `${cloudInit} ${addresses} cpuModel cpuFlags machineType uuid tags description checks
-  affinity.hosts affinity.ranks.* pci usb`;
+  affinity.hosts affinity.sites affinity.ranks.* pci usb`;
 const definition = `${settings} ${cards('nics')} disks.label disks.serial baseCpuFlags hosts objectHosts.*
   cloudInit.instanceId cloudInit.removedKeys`;
 

@@ -87,7 +87,7 @@ const dropping = {
       description: expect.stringContaining('task'),
     };
   },
-  Groups: (vm) => without(vm, 'separate', 'separateRequired', 'together'),
+  Groups: (vm) => without(vm, 'separate', 'separateRequired', 'separateBy', 'together'),
 };
 
 /** `hasDisk`: whether the content of a disk is there to be copied. */

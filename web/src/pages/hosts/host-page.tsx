@@ -28,6 +28,7 @@ import { Machine, Resources, Software } from './machine.tsx';
 import { MaintenanceButton, MaintenanceCard } from './maintenance.tsx';
 import { LostVms, Removal } from './outage.tsx';
 import { Replacement } from './replacement.tsx';
+import { SetSiteButton } from './sites.tsx';
 import { Outcome, useWhatIf } from './what-if.tsx';
 
 type Vm = ReplyOf<'GET /v1/vms'>[number];
@@ -153,6 +154,7 @@ export function HostPage() {
         <ScrollText size={16} aria-hidden="true" />
         Events
       </a>
+      <SetSiteButton host={host} />
       <MaintenanceButton host={host} />
     </>
   );

@@ -1,4 +1,4 @@
-// The hosts of the cluster, their devices and networks, what their failure would cost, and their updates.
+// The hosts of the cluster, their sites, devices and networks, what their failure would cost, and their updates.
 
 import { useLocation } from 'preact-iso';
 import { parseAddress } from '../../../../src/model/address.ts';
@@ -20,11 +20,13 @@ import { HostBadges, isConnected } from './host-state.tsx';
 import { useLoadColumns } from './load-columns.tsx';
 import { Networks } from './networks/networks.tsx';
 import { OutageNote } from './outage.tsx';
+import { Sites } from './sites.tsx';
 import { Updates } from './updates.tsx';
 import { WhatIf } from './what-if.tsx';
 
 const views = {
   hosts: 'Hosts',
+  sites: 'Sites',
   devices: 'Devices',
   networks: 'Networks',
   'what-if': 'What if',
@@ -129,6 +131,8 @@ export function HostsPage() {
         <Loading />
       ) : view === 'what-if' ? (
         <WhatIf status={status} />
+      ) : view === 'sites' ? (
+        <Sites hosts={status.hosts} />
       ) : view === 'networks' ? (
         <Networks />
       ) : view === 'updates' ? (

@@ -37,7 +37,13 @@ function useStopVerdict(host: string) {
   return useResource('GET /v1/cluster/ok-to-stop', { query: { hosts: host } });
 }
 
-function Blockers({ host, verdict: { blockers } }: { host: string; verdict: StopVerdictReply }) {
+export function Blockers({
+  host,
+  verdict: { blockers },
+}: {
+  host: string;
+  verdict: StopVerdictReply;
+}) {
   return (
     <Notice
       tone="danger"
@@ -137,7 +143,7 @@ const waits = {
   stopping: ['Stopping', 'neutral'],
 } as const;
 
-function Leaving({ name, state, to, percent, problem }: MaintenanceReply['vms'][number]) {
+export function Leaving({ name, state, to, percent, problem }: MaintenanceReply['vms'][number]) {
   if (state === 'migrating') {
     return (
       <Progress

@@ -1,5 +1,6 @@
 // What the hosts have, how much of it the VMs take, and when storage will be full.
 
+import { reserveText } from '../../../../src/model/ha/capacity.ts';
 import { trendOf } from '../../../../src/model/monitoring/forecast-text.ts';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
 import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
@@ -21,7 +22,7 @@ function Reserve() {
   return (
     <p>
       <a href="/settings/ha">Admission control</a>{' '}
-      {reserve ? `keeps memory for ${plural(reserve.hostFailures, 'host failure')}` : 'is off'}
+      {reserve ? `keeps memory for ${reserveText(reserve)}` : 'is off'}
       {problem === null ? '.' : `, but ${problem}.`}
     </p>
   );

@@ -1,27 +1,30 @@
 // Admission control: the memory that is kept free for failovers.
 
+import { reserveText } from '../../../../src/model/ha/capacity.ts';
 import type { AdmissionReply } from '../../../../src/schema/cluster/capacity.ts';
 import { call } from '../../api/client.ts';
+import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { NumberField, SelectField, useForm } from '../../components/fields.tsx';
+import { CheckField, NumberField, SelectField, useForm } from '../../components/fields.tsx';
 import { LoadedCard, Notice } from '../../components/states.tsx';
-import { plural } from '../../format.ts';
 
 const actions = { warn: 'Gets a warning', refuse: 'Is refused' };
 const actionLabel = 'A start that would use the reserve';
 
 function ReserveDialog({ reserve }: Pick<AdmissionReply, 'reserve'>) {
-  const [{ failures, action }, bind] = useForm({
+  const [{ failures, siteFailure, action }, bind] = useForm({
     failures: `${reserve?.hostFailures ?? 1}`,
+    siteFailure: reserve?.siteFailure === true,
     action: reserve?.action ?? 'warn',
   });
+  const hasSites = reserve?.siteFailure || cluster.value?.hosts.some(({ site }) => site !== null);
   const hostFailures = Number(failures);
   const save = () =>
     call('PATCH /v1/cluster/admission', {
-      body: { hostFailures, ...(hostFailures > 0 && { action }) },
+      body: { hostFailures, ...(hostFailures > 0 && { action, ...(hasSites && { siteFailure }) }) },
     });
   return (
     <Dialog title="Admission control" onSubmit={save}>
@@ -32,6 +35,12 @@ function ReserveDialog({ reserve }: Pick<AdmissionReply, 'reserve'>) {
         required
         {...bind('failures')}
       />
+      {hostFailures > 0 && hasSites && (
+        <CheckField
+          label="Also keep memory for the loss of any one site"
+          {...bind('siteFailure')}
+        />
+      )}
       {hostFailures > 0 && (
         <SelectField label={actionLabel} options={actions} {...bind('action')} />
       )}
@@ -59,7 +68,7 @@ export function Admission() {
               [
                 'Reserve',
                 reserve
-                  ? `Memory for ${plural(reserve.hostFailures, 'host failure')}`
+                  ? `Memory for ${reserveText(reserve)}`
                   : 'None: VMs may take the memory that a failover needs',
               ],
               reserve !== null && [actionLabel, actions[reserve.action]],

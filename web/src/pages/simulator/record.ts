@@ -86,6 +86,7 @@ function sceneOf(world: World, scenario: Scenario): Scene {
     const away = !machine.isPowered ? 'down' : machine.isFrozen ? 'stalled' : 'noDaemon';
     return {
       name,
+      site: machine.member.site,
       state: status === undefined ? away : status.master === null ? 'election' : 'up',
       isMaster: status?.master === name,
       isWitness,

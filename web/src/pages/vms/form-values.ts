@@ -15,7 +15,7 @@ import {
 
 type Spec = VmReply['spec'];
 type Nic = NonNullable<Spec['nics']>[number];
-type RuleSpec = Pick<Spec, 'after' | 'separate' | 'together' | 'affinity'>;
+type RuleSpec = Pick<Spec, 'after' | 'separate' | 'separateBy' | 'together' | 'affinity'>;
 
 const listOf = (text: string) =>
   text
@@ -122,34 +122,49 @@ export function cloudInitRequest(form: CloudInitForm): Pick<VmRequestBody, 'clou
 export interface Rules {
   readonly after: string;
   readonly separate: string;
+  readonly bySite: boolean;
   readonly together: string;
   readonly hosts: string;
+  readonly sites: string;
   readonly hostsRequired: boolean;
 }
 
-export function rulesOf({ after = [], separate = [], together = '', affinity }: RuleSpec): Rules {
+export function rulesOf(spec: RuleSpec): Rules {
+  const { after = [], separate = [], separateBy, together = '', affinity } = spec;
   return {
     after: after.join(', '),
     separate: [separate].flat().join(', '),
+    bySite: separateBy === 'site',
     together,
     hosts: affinity?.hosts.join(', ') ?? '',
+    sites: affinity?.sites?.join(', ') ?? '',
     hostsRequired: affinity?.required === true,
   };
 }
 
 export function ruleRequests(rules: Rules): RuleSpec {
   const { after, separate, together } = rules;
-  const hosts = listOf(rules.hosts);
+  const [hosts, sites] = [listOf(rules.hosts), listOf(rules.sites)];
+  const affinity = { hosts, ...(sites.length > 0 && { sites }), required: rules.hostsRequired };
   return {
     ...given({ after: listOf(after), separate: listOf(separate), together: together.trim() }),
-    ...(hosts.length === 0 ? {} : { affinity: { hosts, required: rules.hostsRequired } }),
+    ...(rules.bySite && listOf(separate).length > 0 && { separateBy: 'site' as const }),
+    ...(hosts.length + sites.length === 0 ? {} : { affinity }),
   };
 }
 
 export function ruleChanges(spec: RuleSpec, rules: Rules): VmChangeBody {
   const old = rulesOf(spec);
   const { after = null, separate = null, together = null, affinity: wanted } = ruleRequests(rules);
-  const { ranks = {}, ...kept } = spec.affinity ?? { ranks: {} };
+  const { separateBy = null } = ruleRequests(rules);
+  const {
+    ranks = {},
+    sites: _,
+    ...kept
+  }: Partial<NonNullable<Spec['affinity']>> = spec.affinity ?? {};
+  const isSame = (['hosts', 'sites', 'hostsRequired'] as const).every(
+    (it) => rules[it] === old[it],
+  );
   const ranked = Object.entries(ranks).filter(([host]) => wanted?.hosts.includes(host));
   const affinity =
     wanted === undefined
@@ -162,7 +177,8 @@ export function ruleChanges(spec: RuleSpec, rules: Rules): VmChangeBody {
   return {
     ...(rules.after === old.after ? {} : { after }),
     ...(rules.separate === old.separate ? {} : { separate }),
+    ...(rules.bySite === old.bySite ? {} : { separateBy }),
     ...(rules.together === old.together ? {} : { together }),
-    ...(rules.hosts === old.hosts && rules.hostsRequired === old.hostsRequired ? {} : { affinity }),
+    ...(isSame ? {} : { affinity }),
   };
 }

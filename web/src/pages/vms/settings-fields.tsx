@@ -168,6 +168,8 @@ export function CloudInitFields({ value, onChange }: Bound<CloudInitForm>) {
 
 export function RuleFields({ value, onChange }: Bound<Rules>) {
   const bind = binder(value, onChange);
+  const hasSites =
+    value.bySite || value.sites !== '' || cluster.value?.hosts.some(({ site }) => site !== null);
   return (
     <Folded summary="Placement and restart rules">
       <TextField
@@ -180,13 +182,19 @@ export function RuleFields({ value, onChange }: Bound<Rules>) {
         hint="VMs of one group run on different hosts where possible."
         {...bind('separate')}
       />
+      {hasSites && value.separate !== '' && (
+        <CheckField label="Keep these groups in different sites" {...bind('bySite')} />
+      )}
       <TextField
         label="Together group"
         hint="VMs of this group run on one host."
         {...bind('together')}
       />
       <TextField label="Preferred hosts" hint="Such as h1, h2." {...bind('hosts')} />
-      {value.hosts !== '' && <CheckField label="Run on no other host" {...bind('hostsRequired')} />}
+      {hasSites && <TextField label="Preferred sites" hint="Such as east." {...bind('sites')} />}
+      {value.hosts + value.sites !== '' && (
+        <CheckField label="Run on no other host" {...bind('hostsRequired')} />
+      )}
     </Folded>
   );
 }

@@ -101,11 +101,18 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               spec.tags !== undefined && ['Tags', <Tags vm={vm} />],
               ['Restart priority', spec.priority],
               rules.after !== '' && ['Restarts after', rules.after],
-              rules.separate !== '' && ['Anti-affinity', rules.separate],
+              rules.separate !== '' && [
+                'Anti-affinity',
+                `${rules.separate}${rules.bySite ? ', by site' : ''}`,
+              ],
               rules.together !== '' && ['Together group', rules.together],
               rules.hosts !== '' && [
                 rules.hostsRequired ? 'Required hosts' : 'Preferred hosts',
                 rules.hosts,
+              ],
+              rules.sites !== '' && [
+                rules.hostsRequired ? 'Required sites' : 'Preferred sites',
+                rules.sites,
               ],
               vm.redundancy.text !== null && ['Redundancy', vm.redundancy.text],
               vm.unreadable !== undefined && [

@@ -1,0 +1,200 @@
+// `holdfast site ...`: list the sites, put hosts into them, and empty a whole site for maintenance.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Command } from '@commander-js/extra-typings';
+import { HoldfastError } from '../../model/errors.ts';
+import { restartText } from '../../model/ha/evacuation.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { HostSiteReply, SiteMaintenanceReply, SiteReply } from '../../schema/cluster/sites.ts';
+import { plainName } from '../shell/arguments.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
+import { tableOf } from '../shell/tables.ts';
+import { counted } from '../shell/texts.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+import {
+  maxWaitMs,
+  pollMs,
+  remainingTable,
+  remainingText,
+  withProgressLine,
+} from './drain-progress.ts';
+
+const forceHelp = 'also take the last host out of a site that the affinity of a VM requires';
+
+export function siteCommands(session: Session): Command {
+  const group = new Command('site')
+    .description('Group hosts that can fail together, such as a room or a rack')
+    .examples('holdfast site list', 'holdfast site set east h1 h2');
+
+  group
+    .command('list')
+    .description('List the sites with their hosts')
+    .examples('holdfast site list')
+    .addOption(watchOption())
+    .action(({ watch }) => showReply(session, { watch, text: siteTable }, 'GET /v1/sites', {}));
+
+  group
+    .command('set')
+    .description('Put hosts into a site')
+    .argument('<site>', 'name of the site, which may be new', plainName)
+    .argument('<hosts...>', 'names of the hosts')
+    .option('--force', forceHelp)
+    .note(
+      "This replaces `site` in a host's configuration file, and needs no restart. Replicas and votes then spread over the sites, and VMs follow their placement rules.",
+    )
+    .examples('holdfast site set east h1 h2')
+    .action((site, hosts, { force = false }) => assign(session, hosts, site, force));
+
+  group
+    .command('unset')
+    .description('Take hosts out of their site')
+    .argument('<hosts...>', 'names of the hosts')
+    .option('--force', forceHelp)
+    .examples('holdfast site unset h1')
+    .action((hosts, { force = false }) => assign(session, hosts, null, force));
+
+  addMaintenance(group, session);
+  return group;
+}
+
+async function assign(
+  session: Session,
+  names: readonly string[],
+  site: string | null,
+  force: boolean,
+): Promise<void> {
+  const hosts = [...new Set(names)];
+  const known = await session.call('GET /v1/hosts');
+  const unknown = hosts.find((host) => known.every(({ name }) => name !== host));
+  if (unknown !== undefined) throw new HoldfastError('unknown-host', `There is no host ${unknown}`);
+  const changed: HostSiteReply[] = [];
+  const where = site === null ? 'no site' : `site ${site}`;
+  const text = () =>
+    `${changed.map(({ host }) => host).join(', ')} ${changed.length === 1 ? 'is' : 'are'} in ${where}.\n`;
+  try {
+    for (const host of hosts)
+      changed.push(await session.call('PUT /v1/hosts/:host/site', { host, body: { site, force } }));
+  } finally {
+    // The hosts before a refused one have changed.
+    if (changed.length > 0) session.print(changed, text);
+  }
+}
+
+function siteTable(io: Io, sites: readonly SiteReply[]): string {
+  if (sites.length === 0) return 'No host has a site. To name one: holdfast site set SITE HOST\n';
+  return tableOf(io, sites, (site) => ({
+    SITE: site.name,
+    STATE: stateText(io, site),
+    HOSTS: site.hosts.join(', '),
+    VMS: site.vms,
+    MEMORY: site.memoryBytes === 0 ? '-' : roundSize(site.memoryBytes),
+  }));
+}
+
+function stateText(io: Io, { hosts, absentHosts, maintenance }: SiteReply): string {
+  const absent =
+    absentHosts.length === hosts.length ? 'unreachable' : `without ${absentHosts.join(', ')}`;
+  if (maintenance) return absentHosts.length === 0 ? 'maintenance' : `maintenance, ${absent}`;
+  return absentHosts.length === 0 ? 'up' : io.style('red', absent);
+}
+
+function addMaintenance(group: Command, session: Session): void {
+  const maintenance = group
+    .command('maintenance')
+    .description('Empty all hosts of a site for maintenance, and bring their VMs back')
+    .examples('holdfast site maintenance on east');
+  const forSite = (verb: string) =>
+    maintenance.command(verb).argument('<site>', 'name of the site', plainName);
+
+  forSite('on')
+    .description('Migrate all VMs of a site to other sites, and keep VMs away from it')
+    .option('--force', 'begin even if objects or running VMs depend on the site')
+    .option('--allow-restart', 'restart its VMs with PCI or USB devices, which cannot migrate')
+    .option('--no-wait', 'return at once, and empty the site in the background')
+    .option('--timeout <duration>', 'stop waiting after this long', durationUpTo(maxWaitMs))
+    .note(
+      'The command waits until the site is empty. If VMs cannot move or the time is up, it names what is left and exits with status 1. The site stays in maintenance even then, and after Ctrl-C and reboots.',
+    )
+    .examples('holdfast site maintenance on east')
+    .action(async (site, { force = false, allowRestart, wait, timeout }) => {
+      if (!wait && timeout !== undefined) {
+        throw new UsageError('--timeout and --no-wait exclude each other.');
+      }
+      const body = { on: true, force, ...(allowRestart && { allowRestart }) };
+      const begun = await session.call('PUT /v1/sites/:site/maintenance', { site, body });
+      const status = wait ? await untilSettled(session, begun, timeout) : begun;
+      session.print(status, () => statusText(session.io, status));
+      if (wait && !(status.on && remaining(status).length === 0)) throw new AlreadyReported();
+    });
+
+  forSite('off')
+    .description('End the maintenance of a site; its VMs return in the background')
+    .note('A host that was in maintenance before its site stays in it.')
+    .examples('holdfast site maintenance off east')
+    .action(async (site) => {
+      const body = { on: false };
+      const status = await session.call('PUT /v1/sites/:site/maintenance', { site, body });
+      session.print(status, () => statusText(session.io, status, 'is out of maintenance now'));
+    });
+
+  forSite('status')
+    .description('Show what has yet to leave a site, and which VMs will return')
+    .examples('holdfast site maintenance status east')
+    .addOption(watchOption())
+    .action((site, { watch }) =>
+      showReply(session, { watch, text: statusText }, 'GET /v1/sites/:site/maintenance', { site }),
+    );
+}
+
+const remaining = ({ hosts }: SiteMaintenanceReply) => hosts.flatMap(({ vms }) => vms);
+
+/** Waits until the site is empty, or nothing more will happen without the user. */
+async function untilSettled(
+  session: Session,
+  begun: SiteMaintenanceReply,
+  timeoutMs = Number.POSITIVE_INFINITY,
+): Promise<SiteMaintenanceReply> {
+  const deadlineMs = performance.now() + timeoutMs;
+  const { site } = begun;
+  let status = begun;
+  await withProgressLine(session, async (show) => {
+    while (status.on && performance.now() < deadlineMs) {
+      if (remaining(status).every(({ state }) => state === 'blocked')) break;
+      show(`emptying site ${site}: ${remainingText(session, remaining(status))}`);
+      await sleep(2 * pollMs);
+      status = await session.call('GET /v1/sites/:site/maintenance', { site });
+    }
+  });
+  return status;
+}
+
+function statusText(
+  io: Io,
+  status: SiteMaintenanceReply,
+  offText = 'is not in maintenance',
+): string {
+  const { site, on, hosts } = status;
+  const vms = on ? remaining(status) : [];
+  const left =
+    vms.length === 0 ? ' and runs no VMs' : `, but still runs ${counted(vms.length, 'VM')}`;
+  const isWhole = hosts.every((it) => it.on);
+  const state = isWhole ? `is in maintenance${left}` : 'is only partly in maintenance';
+  const lines = [`Site ${site} ${on ? state : offText}.`];
+  for (const { host, on: isOn, confirmed, restarts = [] } of hosts) {
+    if (on && !isOn) lines.push(`${host} is not in maintenance, and takes VMs.`);
+    if (!on && isOn) lines.push(`${host} is in a maintenance of its own.`);
+    if (!confirmed) lines.push(`${host} has not confirmed this. It does when it is reachable.`);
+    if (on) lines.push(...restarts.map((vm) => restartText(host, vm)));
+  }
+  const away = hosts.flatMap((it) => (it.on === on ? it.away : [])).sort();
+  if (away.length > 0)
+    lines.push(`${on ? 'VMs that return after the maintenance' : 'Returning'}: ${away.join(', ')}`);
+  const summary = `${lines.join('\n')}\n`;
+  if (vms.length === 0) return summary;
+  const advice = `\nRemove the cause or stop the VM, then run \`holdfast site maintenance on ${site}\` again.\n`;
+  const isBlocked = vms.some((vm) => vm.state === 'blocked');
+  return `${summary}\n${remainingTable(io, vms)}${isBlocked ? advice : ''}`;
+}

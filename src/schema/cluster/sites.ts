@@ -1,0 +1,60 @@
+// Schemas for sites: their hosts, and their maintenance.
+
+import { Type } from 'typebox';
+import {
+  boolean,
+  closed,
+  Flag,
+  field,
+  type Infer,
+  integer,
+  Name,
+  optional,
+  orNull,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+import { MaintenanceStatusSchema } from './maintenance.ts';
+
+export const SiteParamsSchema = closed({ site: field(Name, 'Name of the site.') });
+
+export const SiteSchema = closed({
+  name: text('Name of the site.'),
+  hosts: texts('Its hosts, with its witnesses.'),
+  absentHosts: texts('Those that the answering host does not reach on the HA network.'),
+  vms: integer('Number of VMs that run on the others.'),
+  memoryBytes: integer('The memory that the others offer to VMs.'),
+  maintenance: boolean('The site is in maintenance.'),
+});
+export type SiteReply = Infer<typeof SiteSchema>;
+
+export const HostSiteRequestSchema = closed({
+  site: field(orNull(Name), 'Name of the site, which may be new. Null: the host is in no site.'),
+  force: optional(Flag, 'Also take the last host out of a site that a VM requires.', '`false`'),
+});
+export type HostSiteBody = Infer<typeof HostSiteRequestSchema>;
+
+export const HostSiteSchema = closed({
+  host: text('Name of the host.'),
+  site: textOrNull('Its site.'),
+});
+export type HostSiteReply = Infer<typeof HostSiteSchema>;
+
+export const SiteMaintenanceRequestSchema = closed({
+  on: field(Flag, 'Begin or end the maintenance.'),
+  force: optional(Flag, 'Begin it even if objects or running VMs depend on the site.', '`false`'),
+  allowRestart: optional(
+    Flag,
+    'Shut down the VMs with PCI or USB devices, so that HA starts them in another site.',
+    'unchanged',
+  ),
+});
+export type SiteMaintenanceBody = Infer<typeof SiteMaintenanceRequestSchema>;
+
+export const SiteMaintenanceSchema = closed({
+  site: text('Name of the site.'),
+  on: boolean('It is in maintenance.'),
+  hosts: field(Type.Array(MaintenanceStatusSchema), 'The maintenance of each of its hosts.'),
+});
+export type SiteMaintenanceReply = Infer<typeof SiteMaintenanceSchema>;
