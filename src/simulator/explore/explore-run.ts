@@ -91,7 +91,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
     if (options.skipsRecovery !== true)
       livenessProblems = (plan.faultBound === 'beyond' ? salvage : recover)(
         { world, plan, invariants, leftovers, operations, update, networks, isBroken },
-        faults.lostDisks,
+        faults,
       );
   }
   invariants.finish();
@@ -155,11 +155,14 @@ interface Run {
 /** Heals what is not abandoned, and returns what is still wrong when the time to recover is over. */
 function recover(
   { world, plan, invariants, leftovers, operations, update, networks, isBroken }: Run,
-  lost: ReadonlySet<string>,
+  faults: Faults,
 ): string[] {
+  const lost = faults.lostDisks;
   if (isBroken() || plan.faultBound === 'none') return [];
   world.tell('the faults stop');
-  const abandoned = hasRot(world) ? [] : plan.abandoned;
+  // A host with a damaged journal needs all other hosts to relearn its votes.
+  const mayRelearn = faults.done.some(({ step }) => step.kind === 'damageVotes');
+  const abandoned = hasRot(world) || mayRelearn ? [] : plan.abandoned;
   invariants.stepApplied(null);
   healAll(world, plan, abandoned);
   if (!keepsUplinksCut(plan)) for (const one of world.machines) one.uplinks.repair();
