@@ -18,7 +18,8 @@ import { clusterWarnings } from './warnings/warnings.ts';
 export function causesOf({ self, storage, ha }: ManagerContext, vm: VmId): Subject[] {
   const reachable = storage.reachableHosts();
   const away = ha.hosts().filter(({ host }) => host !== self && !reachable.includes(host));
-  if (away.length === 0) return [];
+  // The wait list comes over the HA network, so it can name a VM that this host has not heard of.
+  if (away.length === 0 || storage.vm(vm) === null) return [];
   const parts = storage.objects(vm).flatMap(({ components, votes }) => [...components, ...votes]);
   const used = [storage.vm(vm)?.lock.holder, ...parts.map(({ host }) => host)];
   return away.flatMap(({ host }) => (used.includes(host) ? hostSubject(host) : []));

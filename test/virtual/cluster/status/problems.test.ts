@@ -289,3 +289,19 @@ it('posts one message when the master dies, and one when it is back', async () =
   }
   expect(posts.map(({ type }) => type)).toEqual(['problem.began', 'problem.began']);
 });
+
+it('answers on a host that knows a waiting VM only from the wait list', async () => {
+  const cluster = new Cluster({ hosts: 4, writeIntervalMs: 5000 });
+  await cluster.start();
+  cluster.world.isolate('storage', 'host-4');
+  await cluster.run(6000);
+  const { manager } = cluster.machine('host-1');
+  await cluster.wait(manager.createVm({ name: 'web', memoryBytes: GiB, disks }));
+  await cluster.wait(cluster.machine('host-1').startVm('web', 'host-2'));
+  await cluster.wait(manager.ha.disarm({}));
+  cluster.machine('host-2').crash();
+  await cluster.run(20_000);
+  const apart = cluster.machine('host-4').manager;
+  expect(apart.vms()).toEqual([]);
+  expect(apart.status().waiting).toMatchObject([{ reason: 'disarmed', causes: [] }]);
+});
