@@ -194,6 +194,8 @@ export interface RetiredReplica extends PlacedComponent {
   readonly isTracked?: true;
   /** Its host needs the space, so it is released once the disk has been verified, even if that still lacks a replica. */
   readonly isInTheWay?: true;
+  /** It belonged to a target layout that was aborted, and so was never in sync. It is released once the in-sync replicas answer. */
+  readonly isAbandoned?: true;
 }
 
 /** A component that has left the in-sync set after the disk's last client had gone, and so has missed no write. */

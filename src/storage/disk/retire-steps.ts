@@ -2,6 +2,7 @@
 // docs/internals/protocols/retired-replicas.md.
 
 import type { ComponentId } from '../../model/ids.ts';
+import { replicaCount } from '../../model/policy.ts';
 import {
   type Component,
   components,
@@ -33,8 +34,23 @@ export function retaining(before: DiskRecord, after: DiskRecord): DiskRecord {
   // The marks and versions of a new layout say nothing about the replicas of the old one.
   if (isSwap)
     return withRetired(withUpToDate(after, []), capped([...earlier.map(untracked), ...left]));
-  const tracked = left.map((one): RetiredReplica => ({ ...one, isTracked: true }));
-  return withRetired(after, capped([...earlier, ...tracked, ...aborted]));
+  const needless = isMoveGivenUp(before, after, left) && ({ isInTheWay: true } as const);
+  const tracked = left.map((one): RetiredReplica => ({ ...one, isTracked: true, ...needless }));
+  const abandoned = aborted.map((one): RetiredReplica => ({ ...one, isAbandoned: true }));
+  return withRetired(after, capped([...earlier, ...tracked, ...abandoned]));
+}
+
+/** Whether the change only removes the newest mirror, which is surplus and incomplete. The next attempt needs its space. */
+function isMoveGivenUp(before: DiskRecord, after: DiskRecord, left: readonly Component[]): boolean {
+  const { blueprint, inSync, policy, upToDate = [], partials = [] } = before;
+  const { length } = after.blueprint.mirrors;
+  if (length !== blueprint.mirrors.length - 1 || length < replicaCount(policy)) return false;
+  const isNewest = ({ id }: Component): boolean =>
+    blueprint.mirrors[length]?.stripes.some((one) => one.id === id) === true;
+  const isReliedOn = ({ id }: Component): boolean =>
+    upToDate.some((one) => one.id === id) || partials.some(({ base }) => base === id);
+  const isIncomplete = left.some(({ id }) => !inSync.includes(id));
+  return isIncomplete && left.every((one) => isNewest(one) && !isReliedOn(one));
 }
 
 /** Drops these retired replicas, so that their hosts delete them. */
@@ -119,7 +135,7 @@ function edited(
 
 export function asComponent(replica: RetiredReplica): Component {
   const { stripe: _stripe, stripes: _stripes, stripeBytes: _bytes, ...rest } = replica;
-  const { isTracked: _tracked, isInTheWay: _inTheWay, ...component } = rest;
+  const { isTracked: _tracked, isInTheWay: _inTheWay, isAbandoned: _abandoned, ...component } = rest;
   return component;
 }
 

@@ -31,7 +31,8 @@ export async function reviewRetired(
       state.isSuspended ||
       state.layout !== layout ||
       state.reconciling.size > 0 ||
-      inSync.some((one) => one.state !== 'inSync' || one.isUnresponsive || one.isRefusing);
+      inSync.some((one) => one.state !== 'inSync' || one.isUnresponsive) ||
+      inSync.some((one) => one.isRefusing && !isOutOfSpace(state, one));
     return !isOver;
   };
   const work = run(state, changes, review, { inSync, isWanted });
@@ -62,14 +63,17 @@ async function run(
   for (const [stripe, mirror] of state.mirrors.entries()) {
     const isOfMirror = (one: RetiredReplica): boolean =>
       one.stripe === stripe || one.stripes !== state.mirrors.length;
-    if (leaving.some(isOfMirror) && !wasJustCopied(state, mirror))
+    // What an abandoned copy holds was read from the in-sync replicas, or written to them, while it was made.
+    const kept = leaving.filter((one) => isOfMirror(one) && one.isAbandoned !== true);
+    if (kept.length > 0 && !wasJustCopied(state, mirror))
       await readBack(state, mirror, isWanted);
   }
   const reachable = retired.filter(({ id }) => sources.includes(id));
   await restoreFromRetired(state, reachable, isWanted);
   if (!isWanted()) return;
   // A dead device's page cache still serves reads, so each replica has to complete a flush.
-  const probe = (one: Replica): Promise<boolean> => new Promise((resolve) => one.probe(resolve));
+  const probe = async (one: Replica): Promise<boolean> =>
+    isOutOfSpace(state, one) || new Promise((resolve) => one.probe(resolve));
   if (leaving.length > 0 && !(await Promise.all(inSync.map(probe))).every(Boolean))
     throw state.conflict('an in-sync replica does not respond');
   const isVerified = expected.every((id) => inSync.some(({ component }) => component.id === id));
@@ -78,6 +82,13 @@ async function run(
       ? withoutTracking(released(current, release), untrack)
       : current,
   );
+}
+
+/** Whether the replica is the last one, and its device keeps answering a write with the lack of space. That is as good as a
+ * probe, and the write may be waiting for the space of the retired replicas. */
+function isOutOfSpace({ options }: DiskState, { isRefusing, refusedAtMs }: Replica): boolean {
+  const sinceMs = options.clock.now() - options.timings.componentTimeoutMs;
+  return isRefusing && (refusedAtMs ?? -Infinity) >= sinceMs;
 }
 
 /** Whether a full copy has just read every block of the stripe, and at least two replicas have the result. */

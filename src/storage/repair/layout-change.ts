@@ -17,7 +17,6 @@ import {
 import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Records } from '../directory/records.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
-import { markedInTheWay } from '../disk/retire-steps.ts';
 import { availableBytesOn, devicesAt, shapeOf } from '../placement/offers.ts';
 import {
   blueprint,
@@ -369,19 +368,9 @@ class LayoutChanger implements LayoutChange {
     const marked: DiskRecord = { ...record, overcommitted: true };
     await this.measure(record, disk);
     const refit = refits.plan(record, this.space.dataBytes(marked));
-    if (refit === null) return this.clearWayForRefit(record);
+    if (refit === null) return;
     await this.overcommit(record);
     await this.restripe(marked, disk, refit.places);
-  }
-
-  /** The components of an aborted refit are retired, and kept while a replica is out of sync. They may take the space that
-   * the next attempt needs to end that. */
-  private async clearWayForRefit(record: DiskRecord): Promise<void> {
-    const left = (record.retired ?? [])
-      .filter((one) => one.stripes > stripeCount(record.blueprint) && one.isInTheWay !== true)
-      .map(({ id }) => id);
-    if (left.length === 0 || outOfSync(record).length === 0) return;
-    await this.options.records.changeDisk(record.id, (current) => markedInTheWay(current, left));
   }
 
   /** Places a whole layout, on the present hosts if possible. It has the present stripes, unless it is for a new policy. */

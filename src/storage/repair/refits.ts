@@ -2,7 +2,7 @@
 // it last, and a disk for which there is no better layout is repaired and moved like any other.
 
 import type { ObjectId } from '../../model/ids.ts';
-import { type Component, components, type DiskRecord } from '../../model/record.ts';
+import { type Component, components, type DiskRecord, type ObjectRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
@@ -22,7 +22,7 @@ import {
 import { hasPolicyLayout } from './layout-step.ts';
 import type { Relocations } from './relocation/relocations.ts';
 
-/** A disk for which no layout was found is not considered again for this long, unless it grows. */
+/** A disk for which no layout was found is not considered again for this long, unless it grows or retired replicas go. */
 const restMs = 30_000;
 /** A new layout should have room for this multiple of the disk's data, or its devices would be full again at once. */
 const headroom = 1.25;
@@ -44,8 +44,9 @@ export class Refits {
 
   constructor(options: RefitsOptions) {
     this.#options = options;
-    options.directory.onChange(({ id, kind }) => {
-      if (kind === 'tombstone') this.#resting.delete(id);
+    options.directory.onChange((record, previous) => {
+      const isFreed = retiredCount(record) < retiredCount(previous);
+      if (record.kind === 'tombstone' || isFreed) this.#resting.delete(record.id);
     });
   }
 
@@ -107,4 +108,8 @@ export class Refits {
     if (vm === null || guestDiskOf(record, vm) === null) return null;
     return hostsForRefit(record, vm, this.#options.placementHosts());
   }
+}
+
+function retiredCount(record: ObjectRecord | null): number {
+  return record?.kind === 'disk' ? (record.retired?.length ?? 0) : 0;
 }

@@ -97,13 +97,16 @@ export class Retirement {
     const isHealthy =
       blueprint.mirrors.length >= replicaCount(policy) &&
       components(blueprint).every((one) => inSync.includes(one.id) && isHere(one));
-    const spare = retired.filter(
-      (one) => unreadable === undefined && (isHealthy || one.isInTheWay),
-    );
+    const isWithinReach = (one: Component): boolean => isHere(one) || !isMember(one.host);
+    const eligible = unreadable === undefined ? retired : [];
+    // Abandoned copies go first, because the others wait until all data has been read.
+    const abandoned = eligible.filter((one) => one.isAbandoned && isWithinReach(one));
+    const spare =
+      abandoned.length > 0 ? abandoned : eligible.filter((one) => isHealthy || one.isInTheWay);
     return {
       inSync,
       sources: idsOf(retired.filter(({ host, store }) => isReadable(host, store))),
-      release: idsOf(spare.filter((one) => isHere(one) || !isMember(one.host))),
+      release: idsOf(spare.filter(isWithinReach)),
       untrack: idsOf(spare.filter(({ isTracked }) => isTracked)),
     };
   }
