@@ -139,6 +139,7 @@ export const features = {
   spaceBalancing: { level: 6, subject: 'Balancing disks by their used space' },
   partialReplicas: { level: 6, subject: 'A second copy of new writes while a replica is away' },
   prevailingSite: { level: 6, subject: 'Moving replicas to the site that has the majority' },
+  stripeMoves: { level: 6, subject: 'Moving a single stripe' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
   siteChange: { level: 6, subject: "Changing a host's site" },
   siteRule: { level: 6, subject: 'A placement rule with sites' },

@@ -68,6 +68,7 @@ export interface Blueprint {
   readonly deviceClass?: DeviceClass;
   /** The disk's size has needed more stripes than its policy asked for. From feature level 6. */
   readonly widened?: true;
+  /** From feature level 6, two of them may have all components but one in common: see `StripeMove`. */
   readonly mirrors: readonly { readonly stripes: readonly Component[] }[];
 }
 
@@ -263,11 +264,54 @@ export interface Tombstone extends RecordBase {
 
 export type ObjectRecord = NamespaceRecord | DiskRecord | Tombstone;
 
+/** Each component once. */
 export function components(blueprint: Blueprint): Component[] {
   // Scans call it for each disk, and `flatMap` takes ten times as long.
   const all: Component[] = [];
-  for (const { stripes } of blueprint.mirrors) for (const one of stripes) all.push(one);
+  for (const { stripes } of settledMirrors(blueprint)) for (const one of stripes) all.push(one);
+  const move = stripeMoveOf(blueprint);
+  if (move !== null) all.push(move.to);
   return all;
+}
+
+/** One stripe of a replica on its way to another device of its host. The layout then has two mirrors that differ only in
+ * this stripe, and it has at most one such pair (docs/internals/protocols/stripe-moves.md). */
+export interface StripeMove {
+  readonly stripe: number;
+  readonly from: Component;
+  readonly to: Component;
+  /** The indexes of the mirrors that have `from` and `to`. The second is the greater. */
+  readonly fromMirror: number;
+  readonly toMirror: number;
+}
+
+export function stripeMoveOf({ mirrors }: Pick<Blueprint, 'mirrors'>): StripeMove | null {
+  if (stripeCount({ mirrors }) < 2) return null;
+  for (let toMirror = 1; toMirror < mirrors.length; toMirror += 1) {
+    for (let fromMirror = 0; fromMirror < toMirror; fromMirror += 1) {
+      const older = mirrors[fromMirror]?.stripes ?? [];
+      const newer = mirrors[toMirror]?.stripes ?? [];
+      // Only one stripe differs, so one of the first two is shared.
+      if (older[0]?.id !== newer[0]?.id && older[1]?.id !== newer[1]?.id) continue;
+      const stripe = older.findIndex(({ id }, at) => id !== newer[at]?.id);
+      const [from, to] = [older[stripe], newer[stripe]];
+      if (from && to) return { stripe, from, to, fromMirror, toMirror };
+    }
+  }
+  return null;
+}
+
+/** The mirrors without the one that a stripe is moving to. They have no component in common. */
+export function settledMirrors(blueprint: Pick<Blueprint, 'mirrors'>): Blueprint['mirrors'] {
+  const move = stripeMoveOf(blueprint);
+  return move === null ? blueprint.mirrors : blueprint.mirrors.toSpliced(move.toMirror, 1);
+}
+
+/** The replicas of one stripe, each once. */
+export function componentsOfStripe(blueprint: Blueprint, stripe: number): Component[] {
+  const move = stripeMoveOf(blueprint);
+  const mirrors = move?.stripe === stripe ? blueprint.mirrors : settledMirrors(blueprint);
+  return mirrors.flatMap(({ stripes }) => stripes[stripe] ?? []);
 }
 
 /** Whether its last writer has found all in-sync replicas of a stripe damaged, and so has listed the whole disk. */
@@ -275,10 +319,14 @@ export function isUnopenable({ unreadable, sizeBytes }: DiskRecord): boolean {
   return (unreadable?.bytes ?? 0) >= sizeBytes;
 }
 
-export function placedComponents({ mirrors, stripeBytes }: Blueprint): PlacedComponent[] {
-  return mirrors.flatMap(({ stripes }) =>
-    stripes.map((one, stripe) => ({ ...one, stripe, stripes: stripes.length, stripeBytes })),
+/** Each component once. */
+export function placedComponents(blueprint: Blueprint): PlacedComponent[] {
+  const shape = { stripes: stripeCount(blueprint), stripeBytes: blueprint.stripeBytes };
+  const settled = settledMirrors(blueprint).flatMap(({ stripes }) =>
+    stripes.map((one, stripe) => ({ ...one, stripe, ...shape })),
   );
+  const move = stripeMoveOf(blueprint);
+  return move === null ? settled : [...settled, { ...move.to, stripe: move.stripe, ...shape }];
 }
 
 /** Whether both components hold the same bytes of their disk. */

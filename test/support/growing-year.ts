@@ -4,7 +4,12 @@
 import { isError } from '../../src/model/errors.ts';
 import { componentId, hostId, objectId, type StoreId } from '../../src/model/ids.ts';
 import { sum } from '../../src/model/primitives/totals.ts';
-import { type Component, components, type DiskRecord } from '../../src/model/record.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  stripeMoveOf,
+} from '../../src/model/record.ts';
 import { atOnce } from '../../src/ports/slices.ts';
 import { SeededRandom } from '../../src/simulator/world/random.ts';
 import { defaultOvercommitRatio } from '../../src/storage/devices/fullness.ts';
@@ -286,9 +291,12 @@ class Year {
 
   #addMirror(disk: Disk, to: PlannedRelocation['order']['to'], move: Disk['move']): void {
     const { blueprint: layout } = disk.record;
-    const stripes = (layout.mirrors[0]?.stripes ?? []).map((one, at) =>
-      this.#newComponent(one, { host: to.host, store: to.stores[at] as StoreId }),
-    );
+    const from = move?.from ?? [];
+    const old = layout.mirrors.find(({ stripes }) => stripes.some(({ id }) => from.includes(id)));
+    const stripes = (old?.stripes ?? []).map((one) => {
+      const store = to.stores[from.indexOf(one.id)];
+      return store === undefined ? one : this.#newComponent(one, { host: to.host, store });
+    });
     const mirrors = [...layout.mirrors, { stripes }];
     disk.record = { ...disk.record, blueprint: { ...layout, mirrors } };
     disk.move = move;
@@ -306,7 +314,9 @@ class Year {
     const isCrowded = ({ store }: Component) =>
       hosts.flatMap(devicesAt).some((one) => one.store === store && availableBytesOn(one) < 0);
     if (disk.move !== null) {
-      const added = disk.record.blueprint.mirrors.at(-1)?.stripes ?? [];
+      const { blueprint: layout } = disk.record;
+      const successor = stripeMoveOf(layout)?.to;
+      const added = successor ? [successor] : (layout.mirrors.at(-1)?.stripes ?? []);
       if (!components(disk.record.blueprint).some(isLost) && !added.some(isCrowded)) return;
       this.#removeMirror(
         disk,
@@ -401,7 +411,16 @@ class Year {
     }));
     const wanted = isRepairing ? goals.critical : goals.automatic;
     const plan = atOnce(
-      planBalance({ hosts, disks, sites, measured, goals: wanted, running, isImmediate: true }),
+      planBalance({
+        hosts,
+        disks,
+        sites,
+        measured,
+        goals: wanted,
+        running,
+        isImmediate: true,
+        mayMoveStripes: true,
+      }),
     );
     for (const planned of plan) this.#begin(planned);
     this.#count.mostAtOnce = Math.max(this.#count.mostAtOnce, running.length + plan.length);

@@ -3,6 +3,7 @@
 import { replicaCount } from '../../model/policy.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { isWholeReplica } from '../../model/storage/whole-replica.ts';
 import { placesText } from '../../model/text/unreadable-text.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
@@ -96,13 +97,13 @@ function mirrorBranches(io: Io, components: readonly Part[]): Branch[] {
   return mirrorsOf(components).map(
     ([mirror, parts]): Branch => ({
       text: `mirror ${mirror}`,
-      branches: parts.map((part) => ({
-        text: `stripe ${part.stripe}`,
-        branches: [
-          {
+      branches: [...new Set(parts.map(({ stripe }) => stripe))].map((stripe) => ({
+        text: `stripe ${stripe}`,
+        branches: parts
+          .filter((part) => part.stripe === stripe)
+          .map((part) => ({
             text: `${part.component} on ${part.host}${deviceText(part)}: ${colored(io, part.state)}`,
-          },
-        ],
+          })),
       })),
     }),
   );
@@ -150,9 +151,7 @@ export function replicas(
   object: Pick<ObjectReply, 'kind' | 'components' | 'policy' | 'partials'>,
 ): string {
   if (object.kind === 'namespace') return '-';
-  const whole = mirrorsOf(object.components).filter(([, parts]) =>
-    parts.every((part) => part.state === 'active'),
-  );
+  const whole = mirrorsOf(object.components).filter(([, parts]) => isWholeReplica(parts));
   const hasPartial = object.partials?.some(({ state }) => state === 'active') === true;
   return `${whole.length} of ${replicaCount(object.policy)}${hasPartial ? ' + partial' : ''}`;
 }

@@ -35,15 +35,19 @@ export interface SpaceUsage {
   /** All other files in its file system. */
   readonly otherFiles: { readonly bytes: number; readonly bytesPerDay: number };
   readonly mountPoint: string | null;
-  /** How replicas could leave for other devices. `moving`: they do. Null: that is not known yet. */
-  readonly relief: 'balance' | 'drain' | 'moving' | 'none' | null;
+  readonly relief: Relief;
 }
+
+/** How replicas could leave a device for others. `moving`: they do, or will without a request. Null: that is not known yet. */
+export type Relief = 'balance' | 'drain' | 'moving' | 'none' | null;
 
 export interface SpaceOutlook {
   /** Absent: there is too little history. */
   readonly forecast?: SpaceForecast;
   /** Only while the device is nearly full, or will be full soon. */
   readonly usage?: SpaceUsage;
+  /** Only of a system drive that has replicas, once it is known. */
+  readonly systemDriveRelief?: NonNullable<Relief>;
 }
 
 export function isFullSoon(forecast: Pick<SpaceForecast, 'fullInMs'> | null | undefined): boolean {

@@ -29,7 +29,7 @@ export const ComponentSchema = closed({
   component: text('Id of the component.'),
   host: text('Host that stores it.'),
   mirror: integer('Index of the replica that it belongs to.'),
-  stripe: integer('Index of its stripe in that replica.'),
+  stripe: integer('Index of its stripe in that replica. A stripe that moves has two components.'),
   state: field(
     Type.Enum(['active', 'absent', 'stale', 'resyncing', 'degraded']),
     'Only an `active` component is reachable and in sync.',

@@ -19,6 +19,7 @@ import {
   hasPolicyStripes,
   homeVoters,
   type ObjectRecord,
+  stripeMoveOf,
   votersOf,
 } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
@@ -324,6 +325,7 @@ function isChanging(record: ObjectRecord): boolean {
   const { mirrors } = record.blueprint;
   return (
     record.next !== undefined ||
+    stripeMoveOf(record.blueprint) !== null ||
     mirrors.length !== replicaCount(policy) ||
     !hasPolicyStripes(record.blueprint, policy)
   );

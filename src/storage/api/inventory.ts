@@ -142,6 +142,8 @@ export interface DeviceView {
 export interface StorageHostView {
   /** Absent: it has none. */
   readonly foundReplicas?: number;
+  /** See `SpaceOutlook`. */
+  readonly systemDriveRelief?: SpaceOutlook['systemDriveRelief'];
   readonly host: HostId;
   readonly reachable: boolean;
   /** Changes with each start of its daemon; null if it was never heard. */

@@ -15,6 +15,8 @@ export type ReplicaRelocation = {
   readonly toDevices: readonly string[];
   /** Absent: the plan comes from an older release. */
   readonly reason?: MoveReason;
+  /** Only for `withPlan`: it is made without a request. Absent also if the plan comes from an older release. */
+  readonly isAutomatic?: true;
 };
 
 /** A replica that is being copied to another place. */
@@ -75,8 +77,9 @@ export interface StorageRelocation {
   dataOn(host: HostId): { readonly replicas: number; readonly votes: number };
   /** Why the evacuation of the host's data cannot finish; null if nothing is in its way, or none was asked for. */
   evacuationProblem(host: HostId): string | null;
-  /** What the device has, by the directory, and what a drain meets or would meet. */
-  replicasOn(store: StoreId): Promise<ReplicaOnDevice[]>;
+  /** What the device has, by the directory, and what a drain meets or would meet. With `isForRelief`, a device that would
+   * become nearly full counts as having no room. */
+  replicasOn(store: StoreId, isForRelief?: boolean): Promise<ReplicaOnDevice[]>;
   /** The objects with a replica or vote that cannot leave the devices that are not encrypted, or could not. */
   stuckUnencrypted(): Promise<StuckObject[]>;
   /** What the requirement of encryption excludes, as a clause; null if nothing. */

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
-import type { DiskRecord } from '../../model/record.ts';
+import { type DiskRecord, placedComponents } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Share, SpaceDemand, StorageSpace } from '../api/space.ts';
 import { defaultThresholds } from './fullness.ts';
@@ -91,10 +91,9 @@ export class OperationSpace implements StorageSpace {
       });
     for (const share of newComponents) add(share);
     const layouts = objects.flatMap((object) => this.#options.diskOf(object)?.blueprint ?? []);
-    for (const { stripes } of layouts.flatMap(({ thick, mirrors }) => (thick ? [] : mirrors))) {
-      const stripeBytes = Math.ceil((bytes ?? 0) / stripes.length);
-      for (const { host, store } of stripes) add({ host, store, bytes: stripeBytes });
-    }
+    const thin = layouts.flatMap((layout) => (layout.thick ? [] : placedComponents(layout)));
+    for (const { host, store, stripes } of thin)
+      add({ host, store, bytes: Math.ceil((bytes ?? 0) / stripes) });
     return [...shares.values()];
   }
 

@@ -4,7 +4,7 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import type { Blueprint, Component } from '../../model/record.ts';
+import { type Blueprint, type Component, componentsOfStripe } from '../../model/record.ts';
 import { isDamage } from '../block/messages.ts';
 import { allRegions, RegionSet } from '../block/region-set.ts';
 import { diskOffset } from '../block/stripe-map.ts';
@@ -41,11 +41,9 @@ export class LayoutBuilder {
     const mirrors: Mirror[] = [];
     const layout = layoutOf(blueprint, mirrors);
     for (let stripe = 0; stripe < (blueprint.mirrors[0]?.stripes.length ?? 0); stripe += 1) {
-      const replicas = blueprint.mirrors.flatMap(({ stripes }) => {
-        const component = stripes[stripe];
-        if (component === undefined) return [];
-        return this.replica(component, layout, stripe, stateOf(component.id));
-      });
+      const replicas = componentsOfStripe(blueprint, stripe).map((component) =>
+        this.replica(component, layout, stripe, stateOf(component.id)),
+      );
       mirrors.push(
         new Mirror(replicas, {
           clock,

@@ -355,6 +355,10 @@ class Disk implements OpenDisk {
     return this.layoutChanges.addMirror(stripes);
   }
 
+  addSuccessor(old: ComponentId, added: Component): Promise<void> {
+    return this.layoutChanges.addSuccessor(old, added);
+  }
+
   removeMirror(gone: ReadonlySet<ComponentId>): Promise<void> {
     return this.layoutChanges.removeMirror(gone);
   }

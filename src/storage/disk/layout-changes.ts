@@ -1,17 +1,17 @@
-// Adds a mirror to an open disk's layout, removes one, or replaces a component. Each of these is one change of the
-// disk's record (docs/internals/protocols/policy.md). They run one at a time, because each begins with what the one before has
-// left.
+// Adds a mirror or the successor of one stripe to an open disk's layout, removes either, or replaces a component. Each of
+// these is one change of the disk's record (docs/internals/protocols/policy.md). They run one at a time, because each begins
+// with what the one before has left.
 
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
-import type { Component } from '../../model/record.ts';
+import { type Component, type DiskRecord, placedComponents } from '../../model/record.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { mayBeInSet } from '../mirror/replica-states.ts';
 import type { LayoutBuilder } from './build-layout.ts';
 import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 import type { RecordChanges } from './record-changes.ts';
-import { replaced, withMirror, withoutMirror } from './record-steps.ts';
+import { replaced, withMirror, withoutMirror, withSuccessor } from './record-steps.ts';
 
 export class LayoutChanges {
   private readonly state: DiskState;
@@ -76,16 +76,27 @@ export class LayoutChanges {
     this.onAbsent();
   }
 
-  async addMirror(stripes: readonly Component[]): Promise<void> {
+  addMirror(stripes: readonly Component[]): Promise<void> {
+    return this.add(stripes, (current) => withMirror(current, this.state.fence, stripes));
+  }
+
+  addSuccessor(old: ComponentId, added: Component): Promise<void> {
+    return this.add([added], (current) => withSuccessor(current, this.state.fence, old, added));
+  }
+
+  private async add(
+    stripes: readonly Component[],
+    step: (current: DiskRecord) => DiskRecord | null,
+  ): Promise<void> {
     const { state } = this;
     const { layout } = state;
-    const { policy } = await this.alone(() =>
-      this.changes.commit((current) => withMirror(current, state.fence, stripes)),
-    );
+    const { policy, blueprint } = await this.alone(() => this.changes.commit(step));
     if (state.isClosed || state.layout !== layout) return;
     const { probe, object, name, onEvent } = state.options;
     probe.reached({ at: 'mirror.added', object, components: stripes.map(({ id }) => id) });
-    for (const [stripe, component] of stripes.entries()) {
+    for (const { id, stripe } of placedComponents(blueprint)) {
+      const component = stripes.find((one) => one.id === id);
+      if (component === undefined) continue;
       const mirror = state.mirror(stripe);
       const added = this.builder.replica(component, layout, stripe, 'absent');
       const had = mirror.replicas.filter((one) => !state.additions.has(one)).length;
@@ -94,7 +105,10 @@ export class LayoutChanges {
       state.filledAtMs.set(added, null);
       mirror.add(added);
     }
-    onEvent('copyAdded', `Added a replica of ${name} on ${hostsOf(stripes)}`);
+    onEvent(
+      'copyAdded',
+      `Added a replica of ${this.partOf(stripes)}${name} on ${hostsOf(stripes)}`,
+    );
     this.onAbsent();
   }
 
@@ -144,7 +158,12 @@ export class LayoutChanges {
         if (mirror.replicas.includes(replica)) mirror.remove(replica);
     }
     for (const mirror of layout.mirrors) mirror.retryReads();
-    onEvent('copyRemoved', `Removed the replica of ${name} on ${hostsOf(components)}`);
+    const what = `${this.partOf(components)}${name}`;
+    onEvent('copyRemoved', `Removed the replica of ${what} on ${hostsOf(components)}`);
+  }
+
+  private partOf({ length }: readonly Component[]): string {
+    return length < this.state.mirrors.length ? 'one stripe of ' : '';
   }
 
   /** Runs a change during which no other begins. */

@@ -111,7 +111,10 @@ export interface OpenDisk extends BlockDevice {
   newSuffix(): string;
   /** Adds a mirror of components that exist and hold nothing yet. Rejects as `replaceReplica` does. */
   addMirror(stripes: readonly Component[]): Promise<void>;
-  /** Removes the mirror of these components. Rejects with `conflict` if another one is not as good. */
+  /** Adds a component that exists and holds nothing yet beside `old`, to succeed it. Rejects as `replaceReplica` does. */
+  addSuccessor(old: ComponentId, added: Component): Promise<void>;
+  /** Removes the mirror of these components, or one of the two components of a moving stripe. Rejects with `conflict` if
+   * another one is not as good. */
   removeMirror(gone: ReadonlySet<ComponentId>): Promise<void>;
   /** Copies the disk to a target layout, which then replaces the current one. `make` creates its components once the
    * record names them. Resolves when copying has begun; rejects if it cannot begin. */

@@ -11,6 +11,7 @@ import {
   components,
   type DiskRecord,
   type Fence,
+  stripeMoveOf,
   stripeSizeBytes,
   underPolicy,
   type Voter,
@@ -86,6 +87,7 @@ export function withMirror(
   const named = new Set(components(blueprint).map(({ id }) => id));
   if (stripes.every(({ id }) => named.has(id))) return current;
   if (blueprint.mirrors[0]?.stripes.length !== stripes.length) return null;
+  if (stripes.some(({ id }) => named.has(id))) return null;
   if (!isLargeEnough(stripes, blueprint, current)) return null;
   return {
     ...current,
@@ -93,8 +95,34 @@ export function withMirror(
   };
 }
 
-/** Removes the mirror of these components. Returns `current` itself if it is gone already. Null: a stripe would be left
- * without an in-sync replica, or the policy, which may have changed since this was decided, asks for the mirror. */
+/** Adds a mirror that has `added`, which holds nothing yet, in the place of `old`, and shares all other components with the
+ * mirror of `old`. Returns `current` itself if `added` is there already. Null: `old` is not there or has grown, or
+ * another stripe is moving. */
+export function withSuccessor(
+  current: DiskRecord,
+  fence: Fence,
+  old: ComponentId,
+  added: Component,
+): DiskRecord | null {
+  assertFence(current, fence);
+  const { blueprint } = current;
+  const all = components(blueprint);
+  if (all.some(({ id }) => id === added.id)) return current;
+  const former = all.find(({ id }) => id === old);
+  const mirror = blueprint.mirrors.find(({ stripes }) => stripes.some(({ id }) => id === old));
+  if (former === undefined || mirror === undefined || stripeMoveOf(blueprint) !== null) return null;
+  if (added.host !== former.host || added.sizeBytes < former.sizeBytes) return null;
+  const stripes = mirror.stripes.map((one) => (one.id === old ? added : one));
+  return { ...current, blueprint: { ...blueprint, mirrors: [...blueprint.mirrors, { stripes }] } };
+}
+
+/**
+ * Removes the mirror of these components. Returns `current` itself if it is gone already. Null: a stripe would be left
+ * without an in-sync replica, or the policy, which may have changed since this was decided, asks for the mirror.
+ *
+ * The layout loses exactly the components in `gone`, because the writer goes on using all others. While a stripe moves, only
+ * one of its two components can go.
+ */
 export function withoutMirror(
   current: DiskRecord,
   fence: Fence,
@@ -107,8 +135,14 @@ export function withoutMirror(
   );
   if (mirrors.length === blueprint.mirrors.length) return current;
   const inSync = current.inSync.filter((id) => !gone.has(id));
-  const isSpare = mirrors.length >= replicaCount(current.policy);
-  return isSpare && isEveryStripeInSync(mirrors, inSync)
+  const move = stripeMoveOf(blueprint);
+  const isSpare =
+    move === null
+      ? mirrors.length >= replicaCount(current.policy)
+      : gone.size === 1 && (gone.has(move.from.id) || gone.has(move.to.id));
+  const isExact =
+    components(blueprint).length - components({ ...blueprint, mirrors }).length === gone.size;
+  return isSpare && isExact && isEveryStripeInSync(mirrors, inSync)
     ? { ...current, blueprint: { ...blueprint, mirrors }, inSync }
     : null;
 }

@@ -135,7 +135,12 @@ function edited(
 
 export function asComponent(replica: RetiredReplica): Component {
   const { stripe: _stripe, stripes: _stripes, stripeBytes: _bytes, ...rest } = replica;
-  const { isTracked: _tracked, isInTheWay: _inTheWay, isAbandoned: _abandoned, ...component } = rest;
+  const {
+    isTracked: _tracked,
+    isInTheWay: _inTheWay,
+    isAbandoned: _abandoned,
+    ...component
+  } = rest;
   return component;
 }
 

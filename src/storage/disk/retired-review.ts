@@ -65,8 +65,7 @@ async function run(
       one.stripe === stripe || one.stripes !== state.mirrors.length;
     // What an abandoned copy holds was read from the in-sync replicas, or written to them, while it was made.
     const kept = leaving.filter((one) => isOfMirror(one) && one.isAbandoned !== true);
-    if (kept.length > 0 && !wasJustCopied(state, mirror))
-      await readBack(state, mirror, isWanted);
+    if (kept.length > 0 && !wasJustCopied(state, mirror)) await readBack(state, mirror, isWanted);
   }
   const reachable = retired.filter(({ id }) => sources.includes(id));
   await restoreFromRetired(state, reachable, isWanted);

@@ -4,6 +4,7 @@
 import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { type Blueprint, isOnClass } from '../../model/record.ts';
+import { isWholeReplica } from '../../model/storage/whole-replica.ts';
 import { counted } from '../../model/text/counted.ts';
 import type { ComponentView, ObjectView } from '../api/storage.ts';
 import type { Sites } from '../placement/sites.ts';
@@ -101,11 +102,10 @@ function replicaProblem({ kind, components, policy }: Omit<ObjectView, 'problems
   for (const part of components) {
     mirrors.set(part.mirror, [...(mirrors.get(part.mirror) ?? []), part]);
   }
-  const isWhole = (parts: readonly ComponentView[]) =>
-    parts.every((part) => part.state === 'active');
   // A replica and its successor on the same host count as one.
-  const hostsOf = (parts: readonly ComponentView[]) => parts.map(({ host }) => host).join();
-  const whole = new Set([...mirrors.values()].filter(isWhole).map(hostsOf)).size;
+  const hostsOf = (parts: readonly ComponentView[]) =>
+    [...new Set(parts.map(({ host }) => host))].join();
+  const whole = new Set([...mirrors.values()].filter(isWholeReplica).map(hostsOf)).size;
   if (whole >= wanted) return null;
   const missing = components
     .filter((part) => part.state !== 'active')

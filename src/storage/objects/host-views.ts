@@ -4,6 +4,8 @@
 import { mainDeviceName } from '../../model/device.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
+import type { Relief } from '../../model/monitoring/device-space.ts';
+import type { Component } from '../../model/record.ts';
 import type { DeviceView, StorageHostView } from '../api/inventory.ts';
 import { defaultThresholds, type Fullness, fullnessOf } from '../devices/fullness.ts';
 import {
@@ -110,6 +112,12 @@ export class HostViews {
       .flatMap((member) => this.#placementHost(member, sites, () => false) ?? []);
   }
 
+  /** How replicas could leave a device that runs out of space, as its host has last reported it. */
+  reliefOf({ host, store }: Pick<Component, 'host' | 'store'>): Relief {
+    const report = this.#heartbeats.lastFrom(host)?.store;
+    return (report && deviceWith(report, store)?.usage?.relief) ?? null;
+  }
+
   /** The space of a working device, as its host has last reported it. */
   readonly spaceOf: SpaceOf = ({ host, store }) => {
     const report = this.#heartbeats.lastFrom(host)?.store;
@@ -133,6 +141,7 @@ export class HostViews {
       incarnation: last?.incarnation ?? null,
       faults: report?.hostFaults ?? {},
       ...(report?.foundReplicas ? { foundReplicas: report.foundReplicas } : {}),
+      ...(report?.systemDriveRelief && { systemDriveRelief: report.systemDriveRelief }),
       store: report === undefined ? 'unknown' : problem === null ? 'ok' : 'failed',
       ...(problem === null ? {} : { problem }),
       site,

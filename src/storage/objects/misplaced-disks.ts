@@ -1,7 +1,7 @@
 // Finds the disks that lie on a system drive, or that are too large for their devices, for the warnings of the status.
 
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
-import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
+import { type DiskRecord, type NamespaceRecord, settledMirrors } from '../../model/record.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
 import type { MisplacedDisk } from '../api/inventory.ts';
 import type { Directory } from '../directory/directory.ts';
@@ -56,7 +56,7 @@ function reliefOf(hosts: readonly PlacementHost[]): ReadonlyMap<StoreId, Placeme
 }
 
 function systemDrivesOf(record: DiskRecord, relief: ReadonlyMap<StoreId, PlacementHost>): HostId[] {
-  return record.blueprint.mirrors.flatMap(({ stripes }) => {
+  return settledMirrors(record.blueprint).flatMap(({ stripes }) => {
     const [host] = stripes.flatMap(({ store }) => relief.get(store) ?? []);
     if (host === undefined) return [];
     const shape = { ...shapeOf(record), isCopy: false, stripes: stripes.length };

@@ -9,6 +9,8 @@ import {
   type DiskRecord,
   type NamespaceRecord,
   namedComponents,
+  settledMirrors,
+  stripeMoveOf,
   votersOf,
 } from '../../model/record.ts';
 import type {
@@ -193,15 +195,19 @@ export class ObjectViews {
     layout: Blueprint,
     stateOf: (component: Component) => ComponentState,
   ): ComponentView[] {
-    return layout.mirrors.flatMap(({ stripes }, mirror) =>
-      stripes.map((component, stripe) => ({
-        component: component.id,
-        host: component.host,
-        mirror,
-        stripe,
-        state: stateOf(component),
-        device: this.#deviceName(component),
-      })),
+    const move = stripeMoveOf(layout);
+    const withSuccessor = (one: Component) => (one.id === move?.from.id ? [one, move.to] : [one]);
+    return settledMirrors(layout).flatMap(({ stripes }, mirror) =>
+      stripes.flatMap((one, stripe) =>
+        withSuccessor(one).map((component) => ({
+          component: component.id,
+          host: component.host,
+          mirror,
+          stripe,
+          state: stateOf(component),
+          device: this.#deviceName(component),
+        })),
+      ),
     );
   }
 

@@ -3,7 +3,12 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { type DiskRecord, stripeCount, stripeSizeBytes } from '../../model/record.ts';
+import {
+  type DiskRecord,
+  placedComponents,
+  stripeCount,
+  stripeSizeBytes,
+} from '../../model/record.ts';
 import {
   devicesAt,
   type PlacementDevice,
@@ -25,11 +30,9 @@ export function checkGrowth(
 ): { readonly isOvercommitted: boolean } {
   const { name, blueprint, policy, sizeBytes: presentBytes } = record;
   const needs = new Map<StoreId, { readonly host: HostId; readonly bytes: number }>();
-  for (const { stripes } of blueprint.mirrors) {
-    for (const [stripe, { host, store, sizeBytes: hasBytes }] of stripes.entries()) {
-      const wanted = stripeSizeBytes(sizeBytes, blueprint.stripeBytes, stripes.length, stripe);
-      needs.set(store, { host, bytes: (needs.get(store)?.bytes ?? 0) + wanted - hasBytes });
-    }
+  for (const { host, store, sizeBytes: hasBytes, stripe, stripes } of placedComponents(blueprint)) {
+    const wanted = stripeSizeBytes(sizeBytes, blueprint.stripeBytes, stripes, stripe);
+    needs.set(store, { host, bytes: (needs.get(store)?.bytes ?? 0) + wanted - hasBytes });
   }
   const devices = hosts.map(withReplicasBuilt).flatMap(devicesAt);
   const shape = { stripes: 1, isNew: true };

@@ -13,6 +13,7 @@ import {
   stripeCount,
 } from '../../model/record.ts';
 import { isScratch, objectDisks, specOf } from '../../model/vm/vm.ts';
+import { offerForStripe } from './moved-stripe.ts';
 import {
   availableBytesOn,
   type DeviceSpace,
@@ -111,10 +112,18 @@ export function isCramped(
   const { blueprint, policy, sizeBytes } = record;
   const stripes = stripeCount(blueprint);
   const shape = { ...policy, stripes, mayOvercommit: true, isCopy: true, dataBytes };
+  const canMoveAlone = (from: Component, home: PlacementHost): boolean => {
+    const stores = components(blueprint).flatMap((one) =>
+      one.host === from.host ? one.store : [],
+    );
+    const offer = offerForStripe(home, stores, from, shape);
+    return offer !== null && !offer.isLastChoice && !offer.isTooSmall;
+  };
   const canMove = (from: Component) =>
-    hosts.some(
-      (to) =>
-        (to.host === from.host || !isOn(record, to.host)) && hasGoodSpace(to, shape, sizeBytes),
+    hosts.some((to) =>
+      to.host === from.host && stripes > 1
+        ? canMoveAlone(from, to)
+        : (to.host === from.host || !isOn(record, to.host)) && hasGoodSpace(to, shape, sizeBytes),
     );
   return onFullDevices(blueprint, spaceOf).some((component) => !canMove(component));
 }

@@ -1,12 +1,14 @@
-// Moves the last copy of a disk off a full device, by giving it a twin, which stays when the full one goes. Balancing
+// Moves the last copy of a disk off a full device, by giving it a twin, or by moving the stripe that is there. Balancing
 // moves no replica while another is out of sync, and here that one has no place, so the guest would wait for good.
 // docs/internals/protocols/policy.md, "A twin for the last copy".
 
 import { isError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { type Component, components, type DiskRecord } from '../../model/record.ts';
-import { devicesAt, type PlacementHost, shapeOf } from '../placement/offers.ts';
+import { offerForStripe } from '../placement/moved-stripe.ts';
+import { availableBytesOn, devicesAt, type PlacementHost, shapeOf } from '../placement/offers.ts';
 import { placeAnother } from '../placement/placement.ts';
+import type { Evacuation } from './evacuation.ts';
 import { hasPolicyLayout } from './layout-step.ts';
 import { type ReplicaAt, replicasOf } from './relocation/rules.ts';
 import { canRebuild } from './targets.ts';
@@ -30,26 +32,37 @@ export function crowdedLastCopy(
   return hasPolicyLayout(record) && last.stripes.some(isCrowded) ? last : null;
 }
 
-/** The devices for the twin; a thin one needs room only for `dataBytes`. Null: there are none, or repair has a place for
- * a missing replica, which also frees the guest. */
-export function placeCrowdedCopy(
+/** A thin copy needs room only for `dataBytes`. Null: there is none, or repair has a place for a missing replica, which also
+ * frees the guest. `alone` is the stripe that can move without the others. */
+export function planRelief(
   record: DiskRecord,
   last: ReplicaAt,
   hosts: readonly PlacementHost[],
-  dataBytes: number,
-): ReturnType<typeof placeAnother> | null {
+  { dataBytes, alone }: { readonly dataBytes: number; readonly alone: Component | undefined },
+): Evacuation | null {
+  const { host: from, stripes, sizeBytes } = last;
   const stale = components(record.blueprint).filter(({ id }) => !record.inSync.includes(id));
-  const home = hosts.find(({ host }) => host === last.host);
-  if (home === undefined || stale.some((one) => canRebuild(hosts, record, one))) return null;
+  const home = hosts.find(({ host }) => host === from);
+  const roomy = hosts.map((host) => ({
+    ...host,
+    devices: devicesAt(host).filter((one) => availableBytesOn(one) >= dataBytes / stripes.length),
+  }));
+  if (home === undefined || stale.some((one) => canRebuild(roomy, record, one))) return null;
   const devices = devicesAt(home).map((device) => ({
     ...device,
     fullAtPercent: (device.fullAtPercent ?? limits.fullAtPercent) - marginPercent,
   }));
   const needs =
     record.blueprint.thick === true ? record.policy : shapeOf({ ...record, overcommitted: true });
-  const shape = { ...needs, stripes: last.stripes.length, dataBytes };
+  const shape = { ...needs, stripes: stripes.length, dataBytes };
+  if (alone !== undefined) {
+    const stores = stripes.map(({ store }) => store);
+    const offer = offerForStripe({ ...home, devices }, stores, alone, shape);
+    return offer && { by: 'stripe', from, stripe: alone, store: offer.store };
+  }
   try {
-    return placeAnother([{ ...home, devices }], new Set(), last.sizeBytes, shape);
+    const to = placeAnother([{ ...home, devices }], new Set(), sizeBytes, shape);
+    return { by: 'mirror', from, to };
   } catch (error) {
     if (isError(error, 'no-capacity')) return null;
     throw error;

@@ -1,11 +1,12 @@
 // Chooses where a replica goes whose device is slow. A replica moves only to a device that is much faster, and never to
 // a worse site, from which repair would move it back. Without such a device it stays: a slow replica is better than none.
 
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, StoreId } from '../../model/ids.ts';
 import { type Component, components, type DiskRecord } from '../../model/record.ts';
 import type { MoveReason } from '../../model/storage/move-reasons.ts';
 import type { DeviceReport } from '../devices/report.ts';
 import { isMuchFaster } from '../devices/slow-devices.ts';
+import { offerForStripe } from '../placement/moved-stripe.ts';
 import { devicesAt, type ReplicaShape, shapeOf } from '../placement/offers.ts';
 import {
   hasGoodSpace,
@@ -23,15 +24,25 @@ export interface EvacuationView {
   /** The last report on the device; null if its host is unreachable. */
   readonly deviceOf: (device: Target) => DeviceReport | null;
   readonly sites: Sites;
+  readonly mayMoveStripes: () => boolean;
 }
 
 type Place = ReturnType<typeof placeAnother>;
 
-/** `why` is absent for a slow device. The other reasons come from moves/relocations.ts. */
+/** `why` is absent for a slow device. The other reasons come from relocation/relocations.ts. */
 export type Evacuation = {
   readonly why?: MoveReason;
+  /** The size of the disk fits nowhere, so it is placed by its data. */
+  readonly goesByData?: true;
 } /** Add a mirror, on another host unless the device is drained or balanced. The slow one is removed when that is complete. */ & (
   | { readonly by: 'mirror'; readonly from: HostId; readonly to: Place }
+  /** Move one stripe to another device of its host. */
+  | {
+      readonly by: 'stripe';
+      readonly from: HostId;
+      readonly stripe: Component;
+      readonly store: StoreId;
+    }
   /** Only the replica's own host has a faster device. Two mirrors must not share a host, so a whole layout is built on
    * these hosts and devices. */
   | { readonly by: 'layout'; readonly from: HostId; readonly hosts: readonly PlacementHost[] }
@@ -68,6 +79,13 @@ function planFor(view: EvacuationView, record: DiskRecord, slow: Component): Eva
   const stripes = blueprint.mirrors[0]?.stripes ?? [];
   const sizeBytes = stripes.reduce((sum, one) => sum + one.sizeBytes, 0);
   const shape: ReplicaShape = { ...shapeOf(record), stripes: stripes.length };
+  const home = hosts.find(({ host }) => host === from);
+  if (home !== undefined && stripes.length > 1 && view.mayMoveStripes()) {
+    const stores = components(blueprint).flatMap((one) => (one.host === from ? one.store : []));
+    const offer = offerForStripe(home, stores, slow, shape);
+    if (offer !== null && !offer.isAvoided && !offer.isLastChoice && !offer.isTooSmall)
+      return { by: 'stripe', from, stripe: slow, store: offer.store };
+  }
   const able = hosts.filter((host) => hasSpace(host, shape, sizeBytes));
   const others = able.filter(
     (host) => !current.has(host.host) && isAtGoodSite(host) && host.maintenance === undefined,

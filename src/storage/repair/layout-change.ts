@@ -1,7 +1,7 @@
 // Changes the layout of a disk that this host has open, one step at a time: towards its policy, or to rebuild a lost
 // replica. It places and creates the new components, and then hands them to the open disk, which changes the record.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ComponentId, HostId, StoreId } from '../../model/ids.ts';
 import { componentId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
@@ -13,6 +13,7 @@ import {
   namedComponents,
   type ObjectRecord,
   stripeCount,
+  stripeMoveOf,
 } from '../../model/record.ts';
 import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Records } from '../directory/records.ts';
@@ -26,13 +27,14 @@ import {
 } from '../placement/placement.ts';
 import { sitesFor } from '../placement/sites.ts';
 import { stripesFor } from '../placement/stripes.ts';
-import { crowdedLastCopy, placeCrowdedCopy, wholeReplicas } from './crowded-copy.ts';
+import { crowdedLastCopy, planRelief, wholeReplicas } from './crowded-copy.ts';
 import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } from './evacuation.ts';
 import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
 import type { Refits } from './refits.ts';
 import type { Relocations } from './relocation/relocations.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from './remote-components.ts';
 import {
+  byItsData,
   isOvercommitted,
   outOfSync,
   ReplicaSpace,
@@ -47,7 +49,7 @@ export type LayoutAction =
   | { readonly kind: 'spread'; readonly to: Place }
   | { readonly kind: 'evacuate'; readonly plan: Evacuation }
   | TwinStep
-  /** Give the last copy a twin, because its device is full. */
+  /** Move the last copy, because its device is full. */
   | { readonly kind: 'relieve'; readonly host: HostId }
   /** Copy a disk that has outgrown its devices to a better layout, if its data fits one. */
   | { readonly kind: 'refit' }
@@ -138,11 +140,15 @@ class LayoutChanger implements LayoutChange {
       isEvacuated(this.options, component) || relocations.isLeaving(record, component);
     // A drain or an ordered move gives up a successor whose device has filled up or fails, and is planned again.
     const { mirrors } = record.blueprint;
+    const move = stripeMoveOf(record.blueprint);
     const hasSuccessor =
       mirrors.length > replicaCount(record.policy) && relocations.choosesSuccessor(record);
+    const isSuccessor = (one: Component): boolean =>
+      move === null
+        ? hasSuccessor && mirrors.at(-1)?.stripes.includes(one) === true
+        : one.id === move.to.id;
     const isStuck = (one: Component): boolean =>
-      hasSuccessor &&
-      mirrors.at(-1)?.stripes.includes(one) === true &&
+      isSuccessor(one) &&
       !record.inSync.includes(one.id) &&
       disk.refusedReplicas().includes(one.id);
     const view = {
@@ -154,8 +160,11 @@ class LayoutChanger implements LayoutChange {
       ...(mayAddTwins() && { isCrowded: (one: Component) => this.isOnFullDevice(one) }),
     };
     const step = layoutStep(record, view);
-    if (step === null && mayAddTwins()) {
-      const host = this.placeRelief(record)?.host;
+    if (step === null && move === null && mayAddTwins()) {
+      // Whether the missing replica has a place depends on the amount of data.
+      if (this.isLastCopyCrowded(record) && record.blueprint.thick !== true)
+        this.space.measure(record, disk).catch(() => undefined); // the disk was closed
+      const host = this.planRelief(record)?.from;
       return host ? { kind: 'relieve', host } : twinStep(record, view, this.options.placementHosts);
     }
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
@@ -164,13 +173,18 @@ class LayoutChanger implements LayoutChange {
       if (to !== null) return { kind: 'spread', to };
     }
     if (!canEvacuate(record, view)) return null;
-    const plan = this.space.place(
+    const plan = this.planMove(record);
+    return plan === null ? null : { kind: 'evacuate', plan };
+  }
+
+  private planMove(record: DiskRecord): Evacuation | null {
+    const { options } = this;
+    return this.space.place(
       record,
       (hosts) =>
-        relocations.plan(record, hosts) ??
-        planEvacuation({ ...this.options, placementHosts: () => hosts }, record),
+        options.relocations.plan(record, hosts) ??
+        planEvacuation({ ...options, placementHosts: () => hosts }, record),
     );
-    return plan === null ? null : { kind: 'evacuate', plan };
   }
 
   hasSlowReplica({ blueprint: current }: DiskRecord): boolean {
@@ -188,11 +202,10 @@ class LayoutChanger implements LayoutChange {
       await this.measure(record, disk);
     switch (action.kind) {
       case 'restripe':
-        return this.restripe(
-          record,
-          disk,
-          this.space.place(record, (hosts) => this.placeLayout(record, hosts, true)),
-        );
+        return this.bySizeOrData(record, disk, (shaped) => {
+          const places = this.space.place(shaped, (hosts) => this.placeLayout(shaped, hosts, true));
+          return () => this.restripe(shaped, disk, places);
+        });
       case 'refit':
         return this.refit(record, disk);
       case 'abortTarget':
@@ -200,9 +213,12 @@ class LayoutChanger implements LayoutChange {
       case 'dropAborted':
         return disk.abortLayoutChange(action.next, 'no host is copying to the new layout');
       case 'addMirror':
-        return this.addMirror(record, disk, this.placeMirror(record));
+        return this.bySizeOrData(record, disk, (shaped) => {
+          const to = this.placeMirror(shaped);
+          return () => this.addMirror(shaped, disk, to);
+        });
       case 'evacuate':
-        return this.evacuate(record, disk, action.plan);
+        return this.move(record, disk, action.plan);
       case 'spread':
       case 'addTwin':
         return this.addMirror(record, disk, action.to);
@@ -260,14 +276,12 @@ class LayoutChanger implements LayoutChange {
     else if (await this.overcommitIfNeeded(record, disk, old, choose)) return null;
     const { host, store } = this.space.place(record, (hosts) => choose(hosts, record));
     await disk.assertReplaceable(old.id);
-    const [position = old.id] = /^.*\.m\d+\.s\d+/.exec(old.id) ?? [];
-    const id = componentId(`${position}.${disk.newSuffix()}`);
-    const added: Component = { id, host, store, sizeBytes: old.sizeBytes };
+    const added = successorOf(old, disk, { host, store });
     const givenUp = this.building.get(old.id)?.concat(old.store) ?? [];
     await this.space.reserve(record, disk, [added], () =>
       this.remote.createAndCommit(record, [added], () => disk.replaceReplica(old.id, added)),
     );
-    this.building.set(id, givenUp);
+    this.building.set(added.id, givenUp);
     return added;
   }
 
@@ -327,40 +341,77 @@ class LayoutChanger implements LayoutChange {
     throw new HoldfastError('conflict', "the disk's record was changed concurrently");
   }
 
-  private evacuate(record: DiskRecord, disk: OpenDisk, plan: Evacuation): Promise<void> {
+  /** `place` chooses the devices for a copy, and returns the function that begins it. A thin disk whose size fits nowhere is
+   * placed by its data. */
+  private async bySizeOrData(
+    record: DiskRecord,
+    disk: OpenDisk,
+    place: (record: DiskRecord) => () => Promise<void>,
+  ): Promise<void> {
+    const marked = this.options.mayAddStripes() ? byItsData(record) : null;
+    let begin: () => Promise<void>;
+    try {
+      begin = place(record);
+    } catch (error) {
+      if (marked === null || !isError(error, 'no-capacity')) throw error;
+      // Throws if there is no device at all, which saves the estimate.
+      place(marked);
+      await this.measure(record, disk);
+      begin = place(marked);
+    }
+    await begin();
+  }
+
+  /** The plan was made before the data was measured, and may have chosen a device that is too full for that. */
+  private async move(record: DiskRecord, disk: OpenDisk, plan: Evacuation): Promise<void> {
+    const shaped = (plan.goesByData && byItsData(record)) || record;
+    if (!isOvercommitted(shaped)) return this.evacuate(record, disk, plan);
+    await this.measure(record, disk);
+    await this.evacuate(shaped, disk, this.planMove(shaped) ?? plan);
+  }
+
+  private async evacuate(record: DiskRecord, disk: OpenDisk, plan: Evacuation): Promise<void> {
     if (plan.by === 'mirror') return this.addMirror(record, disk, plan.to);
-    return this.restripe(record, disk, this.placeLayout(record, plan.hosts));
+    if (plan.by === 'layout')
+      return this.restripe(record, disk, this.placeLayout(record, plan.hosts));
+    const added = successorOf(plan.stripe, disk, { host: plan.from, store: plan.store });
+    await this.overcommit(record, [added]);
+    await this.space.reserve(record, disk, [added], () =>
+      this.remote.createAndCommit(record, [added], () => disk.addSuccessor(plan.stripe.id, added)),
+    );
   }
 
   /** It goes by the last estimate of the data, so a copy that fits nowhere keeps no other step waiting. */
-  private placeRelief(record: DiskRecord) {
-    const last = crowdedLastCopy(record, (one) => this.isOnFullDevice(one));
+  private planRelief(record: DiskRecord): Evacuation | null {
+    const { placementHosts, mayMoveStripes } = this.options;
+    const isFull = (one: Component): boolean => this.isOnFullDevice(one);
+    const last = crowdedLastCopy(record, isFull);
     if (last === null) return null;
     const dataBytes = this.space.dataBytes({ ...record, overcommitted: true });
-    return placeCrowdedCopy(record, last, this.options.placementHosts(), dataBytes);
+    const alone =
+      last.stripes.length > 1 && mayMoveStripes() ? last.stripes.find(isFull) : undefined;
+    return planRelief(record, last, placementHosts(), { dataBytes, alone });
   }
 
   private async relieve(record: DiskRecord, disk: OpenDisk): Promise<void> {
-    const marked: DiskRecord = { ...record, overcommitted: true };
-    if (isOvercommitted(marked)) await this.measure(record, disk);
-    const to = this.placeRelief(record);
-    if (to === null)
+    const shaped = byItsData(record) ?? record;
+    if (isOvercommitted(shaped)) await this.measure(record, disk);
+    const plan = this.planRelief(record);
+    if (plan === null)
       throw new HoldfastError(
         'no-capacity',
         'its last copy is on a full device, and fits on no other',
       );
-    await this.overcommit(record);
-    await this.addMirror(marked, disk, to);
+    await this.evacuate(shaped, disk, plan);
   }
 
-  /** The hosts of new components then go by the data of a thin disk, and not by its size. */
-  private async overcommit(record: DiskRecord): Promise<void> {
-    if (record.overcommitted === true || !isOvercommitted({ ...record, overcommitted: true }))
-      return;
-    await this.options.records.changeDisk(record.id, (current) => ({
-      ...current,
-      overcommitted: true,
-    }));
+  /** Stores the mark of a `record` that was placed by its data, if that data fits. The hosts of new components then go by
+   * the data too. */
+  private async overcommit(record: DiskRecord, added: readonly Component[]): Promise<void> {
+    const { directory, records } = this.options;
+    if (!isOvercommitted(record) || directory.disk(record.id)?.overcommitted === true) return;
+    this.space.assertRoom(record, added);
+    await records.changeDisk(record.id, (current) => ({ ...current, overcommitted: true }));
   }
 
   private async refit(record: DiskRecord, disk: OpenDisk): Promise<void> {
@@ -369,7 +420,6 @@ class LayoutChanger implements LayoutChange {
     await this.measure(record, disk);
     const refit = refits.plan(record, this.space.dataBytes(marked));
     if (refit === null) return;
-    await this.overcommit(record);
     await this.restripe(marked, disk, refit.places);
   }
 
@@ -409,6 +459,7 @@ class LayoutChanger implements LayoutChange {
       store: stores[stripe] ?? store,
       sizeBytes: one.sizeBytes,
     }));
+    await this.overcommit(record, stripes);
     await this.space.reserve(record, disk, stripes, () =>
       this.remote.createAndCommit(record, stripes, () => disk.addMirror(stripes)),
     );
@@ -432,8 +483,15 @@ class LayoutChanger implements LayoutChange {
       })),
     };
     const added = components(next);
+    await this.overcommit(record, added);
     await this.space.reserve(record, disk, added, () =>
       disk.restripe(next, () => this.remote.createAll(record, added, next.thick === true)),
     );
   }
+}
+
+function successorOf(old: Component, disk: OpenDisk, { host, store }: Target): Component {
+  const [position = old.id] = /^.*\.m\d+\.s\d+/.exec(old.id) ?? [];
+  const id = componentId(`${position}.${disk.newSuffix()}`);
+  return { id, host, store, sizeBytes: old.sizeBytes };
 }

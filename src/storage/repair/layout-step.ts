@@ -10,6 +10,8 @@ import {
   type DiskRecord,
   hasPolicyStripes,
   isOnClass,
+  type StripeMove,
+  stripeMoveOf,
 } from '../../model/record.ts';
 import { isBetterSite, replicaRole, type Sites, siteCost } from '../placement/sites.ts';
 
@@ -42,8 +44,13 @@ export interface LayoutView {
 export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | null {
   const { policy, blueprint, next } = record;
   if (next !== undefined) return isWanted(next, policy) ? null : { kind: 'abortTarget', next };
+  const move = stripeMoveOf(blueprint);
+  const needless = move && needlessOf(move, record, view);
+  if (needless) return { kind: 'removeMirror', gone: new Set([needless.id]) };
   if (!hasShape(blueprint, policy)) return { kind: 'restripe' };
   const spare = blueprint.mirrors.length - replicaCount(policy);
+  // The two mirrors of a moving stripe count as one replica, and no other goes meanwhile.
+  if (move !== null) return spare > 0 ? null : { kind: 'addMirror' };
   // Twins count as one replica.
   if (spare === 0 && twinsOf(blueprint).length > 0) return { kind: 'addMirror' };
   const scattered = blueprint.mirrors.filter((one) => hostsOf(one).size > 1);
@@ -58,6 +65,27 @@ export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | n
   return gone === null ? null : { kind: 'removeMirror', gone };
 }
 
+/** The component whose removal ends the move of a stripe; null while the move goes on. One that is in sync goes only if the
+ * other is in sync too, and answers. */
+function needlessOf(
+  { from, to }: StripeMove,
+  { inSync }: DiskRecord,
+  { isAway, isLost, isSlow, isCrowded }: LayoutView,
+): Component | null {
+  const isServing = (one: Component): boolean => inSync.includes(one.id) && !isAway(one);
+  const isWorse = to.host !== from.host || (isSlow(to) && !isSlow(from));
+  if (inSync.includes(to.id)) {
+    if (!inSync.includes(from.id)) return from;
+    if (isServing(from) && (isWorse || isAway(to))) return to;
+    return isServing(to) ? from : null;
+  }
+  // The successor of a component that is full or out of sync is needed whoever has ordered it.
+  const isNeeded = isSlow(from) || isCrowded?.(from) === true || !inSync.includes(from.id);
+  // Hours of copying are not thrown away because their host restarts.
+  const isGivenUp = isAway(from) ? isLost(to) : isAway(to);
+  return !isNeeded || isGivenUp || isWorse || isSlow(to) ? to : null;
+}
+
 /** Only a disk that has all of its replicas is copied elsewhere for a better place. */
 function canSpread(
   { policy, blueprint, inSync }: DiskRecord,
@@ -69,13 +97,15 @@ function canSpread(
   );
 }
 
-/** The slow replica itself need not be in sync: it may be so slow that it keeps timing out. */
+/** The slow replica itself need not be in sync: it may be so slow that it keeps timing out, or have stripes on full devices. */
 export function canEvacuate({ blueprint, inSync }: DiskRecord, view: LayoutView): boolean {
-  const all = components(blueprint);
-  return (
-    all.some(view.isSlow) &&
-    all.every((one) => view.isSlow(one) || (inSync.includes(one.id) && !view.isAway(one)))
-  );
+  const isReady = ({ stripes }: Blueprint['mirrors'][number]): boolean => {
+    const mayLag = stripes.some(view.isSlow);
+    return stripes.every(
+      (one) => view.isSlow(one) || (!view.isAway(one) && (mayLag || inSync.includes(one.id))),
+    );
+  };
+  return components(blueprint).some(view.isSlow) && blueprint.mirrors.every(isReady);
 }
 
 const hostOf = ({ stripes }: Blueprint['mirrors'][number]) => stripes[0]?.host as HostId;

@@ -206,8 +206,11 @@ function waitOf(
   if (homeless.some((one) => !canRebuild(hosts, record, one, -Infinity))) return { reason: 'host' };
   for (const { host, store } of lacking) {
     const device = view.devices.get(store);
-    if (device !== undefined && availableBytesOn(device) <= 0)
-      return { reason: 'space', detail: `the device ${device.name} of ${host} is full` };
+    if (device === undefined || availableBytesOn(device) > 0) continue;
+    const detail = `the device ${device.name} of ${host} is full`;
+    return view.hostViews.reliefOf({ host, store }) === 'moving'
+      ? { reason: 'turn', detail: `${detail}, and replicas leave it by themselves` }
+      : { reason: 'space', detail };
   }
   const obstacle = view.obstacles.of(record.id);
   if (obstacle !== null)

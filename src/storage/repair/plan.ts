@@ -11,6 +11,7 @@ import {
   isQuorum,
   type NamespaceRecord,
   type ObjectRecord,
+  stripeMoveOf,
   type Voter,
 } from '../../model/record.ts';
 import { canSpread, siteCost } from '../placement/sites.ts';
@@ -161,12 +162,13 @@ function dataSteps(view: PlanView, disk: DiskRecord, vm: NamespaceRecord): Repai
   return steps;
 }
 
-/** Components that are out of sync, and whose host or device is gone, full or failing. */
+/** Components that are out of sync, and whose host or device is gone, full or failing. One that has a successor waits for that. */
 function lostComponents(view: PlanView, record: DiskRecord): Component[] {
   const { absence, layoutChange } = view;
+  const succeeded = stripeMoveOf(record.blueprint)?.from.id;
   return components(record.blueprint).filter((one) => {
     const { id, host, store } = one;
-    if (record.inSync.includes(id)) return false;
+    if (record.inSync.includes(id) || id === succeeded) return false;
     if (absence.isGone(host, store) || keepsFailing(view, record, one)) return true;
     if (layoutChange.isCrowdedOut(record, one)) return true;
     return absence.isFull(host, store) && layoutChange.wasRefused(record, one);

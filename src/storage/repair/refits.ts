@@ -2,7 +2,12 @@
 // it last, and a disk for which there is no better layout is repaired and moved like any other.
 
 import type { ObjectId } from '../../model/ids.ts';
-import { type Component, components, type DiskRecord, type ObjectRecord } from '../../model/record.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  type ObjectRecord,
+} from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';

@@ -2,6 +2,7 @@
 // the data of such a disk fits. See docs/internals/protocols/space.md.
 
 import type { ComponentId } from '../../model/ids.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { allComponents, type Component, type DiskRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { SpaceDemand, StorageSpace } from '../api/space.ts';
@@ -12,7 +13,9 @@ import type { OpenDisk } from '../disk/open-disk.ts';
 import { devicesAt, type PlacementHost } from '../placement/offers.ts';
 import type { Target } from './targets.ts';
 
-const estimateLifeMs = 300_000;
+/** An estimate is renewed after the longer time, or after the shorter one if the use of the disk's devices has changed by
+ * `changeShare` of it. */
+const estimateLife = { minMs: 5000, maxMs: 300_000, changeShare: 0.02 };
 
 export interface ReplicaSpaceOptions {
   readonly clock: Clock;
@@ -29,9 +32,17 @@ interface Reservation {
   readonly release: () => void;
 }
 
+interface Estimate {
+  readonly bytes: number;
+  readonly atMs: number;
+  /** `usedOnSources` at that time. */
+  readonly usedBytes: number;
+}
+
 export class ReplicaSpace {
   readonly #options: ReplicaSpaceOptions;
-  readonly #estimates = new WeakMap<OpenDisk, { readonly bytes: number; readonly atMs: number }>();
+  readonly #estimates = new WeakMap<OpenDisk, Estimate>();
+  readonly #measuring = new WeakMap<OpenDisk, Promise<void>>();
   readonly #reservations = new Set<Reservation>();
 
   constructor(options: ReplicaSpaceOptions) {
@@ -40,11 +51,26 @@ export class ReplicaSpace {
 
   /** Estimates the disk's data, unless a recent estimate exists. */
   async measure(record: DiskRecord, disk: OpenDisk): Promise<void> {
+    if (this.#isRecent(record, disk)) return;
+    const estimate = () => this.#estimate(record, disk).finally(() => this.#measuring.delete(disk));
+    await getOrInsert(this.#measuring, disk, estimate);
+  }
+
+  async #estimate(record: DiskRecord, disk: OpenDisk): Promise<void> {
     const { clock } = this.#options;
+    const sampledBytes = await estimateDataBytes(clock, disk);
+    const usedBytes = this.#usedOnSources(record);
+    const bytes = Math.min(sampledBytes, usedBytes);
+    this.#estimates.set(disk, { bytes, atMs: clock.now(), usedBytes });
+  }
+
+  #isRecent(record: DiskRecord, disk: OpenDisk): boolean {
     const last = this.#estimates.get(disk);
-    if (last !== undefined && clock.now() - last.atMs < estimateLifeMs) return;
-    const bytes = Math.min(await estimateDataBytes(clock, disk), this.#usedOnSources(record));
-    this.#estimates.set(disk, { bytes, atMs: clock.now() });
+    if (last === undefined) return false;
+    const { minMs, maxMs, changeShare } = estimateLife;
+    const changeBytes = Math.abs(this.#usedOnSources(record) - last.usedBytes);
+    const lifeMs = changeBytes > last.bytes * changeShare ? minMs : maxMs;
+    return this.#options.clock.now() - last.atMs < lifeMs;
   }
 
   /** Places on the devices that have room for a stripe's data. If that fails it places on any, so that `reserve` can
@@ -175,4 +201,10 @@ export function isOvercommitted({ overcommitted, blueprint, policy }: DiskRecord
 
 export function outOfSync(record: DiskRecord): Component[] {
   return allComponents(record).filter(({ id }) => !record.inSync.includes(id));
+}
+
+/** The record as it will be once its copies go by its data. Null: they do already, or the disk is thick. */
+export function byItsData(record: DiskRecord): DiskRecord | null {
+  const marked: DiskRecord = { ...record, overcommitted: true };
+  return record.overcommitted !== true && isOvercommitted(marked) ? marked : null;
 }

@@ -84,13 +84,14 @@ async function changeLayout(
   if (action.kind !== 'evacuate') return;
   const { plan } = action;
   const to = plan.by === 'mirror' && plan.to.host !== plan.from ? plan.to.host : 'another device';
+  const what = plan.by === 'stripe' ? 'a stripe' : 'a replica';
   if (plan.why !== undefined) {
-    const text = `Moving a replica of ${objectName(record, vm)} from ${plan.from} to ${to}, ${moveReasons[plan.why]}`;
+    const text = `Moving ${what} of ${objectName(record, vm)} from ${plan.from} to ${to}, ${moveReasons[plan.why]}`;
     return context.emit('storage.moving', text, vm);
   }
   context.emit(
     'storage.evacuating',
-    `Moving a replica of ${objectName(record, vm)} from a slow device of ${plan.from} to ${to}`,
+    `Moving ${what} of ${objectName(record, vm)} from a slow device of ${plan.from} to ${to}`,
     vm,
   );
 }

@@ -4,6 +4,7 @@
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import {
+  type Blueprint,
   type Component,
   components,
   type DiskRecord,
@@ -81,9 +82,8 @@ export function canRebuild(
   lost: Component,
   sizeBytes = lost.sizeBytes,
 ): boolean {
-  const { mirrors, deviceClass, thick } = blueprint;
-  const others = mirrors.filter(({ stripes }) => !stripes.includes(lost));
-  const taken = hostsOf(others.flatMap(({ stripes }) => stripes));
+  const { deviceClass, thick } = blueprint;
+  const taken = hostsOf(splitAt(blueprint, lost).others);
   const needs = { stripes: 1, mayOvercommit: thick !== true, isCopy: true };
   const hasRoom = (device: PlacementDevice): boolean =>
     (deviceClass ?? device.class) === device.class && roomOn(device, needs) >= sizeBytes;
@@ -92,19 +92,26 @@ export function canRebuild(
   );
 }
 
+/** The stripes of the component's replica, and the components of all other replicas. */
+function splitAt({ mirrors }: Blueprint, part: Component) {
+  const own =
+    mirrors.find(({ stripes }) => stripes.some(({ id }) => id === part.id))?.stripes ?? [];
+  // The two mirrors of a moving stripe are one replica.
+  const others = mirrors.flatMap(({ stripes }) =>
+    stripes.some(({ id }, stripe) => id === own[stripe]?.id) ? [] : stripes,
+  );
+  return { own, others };
+}
+
 function targetWith(
   needs: ReplicaShape,
   view: ClusterView,
   record: DiskRecord,
   lost: Component,
 ): Target {
-  const { mirrors } = record.blueprint;
-  const mirror = mirrors.find(({ stripes }) => stripes.includes(lost));
-  const others = mirrors.filter((one) => one !== mirror).flatMap(({ stripes }) => stripes);
+  const { own, others } = splitAt(record.blueprint, lost);
   const isFree = ({ host }: Target) => others.every((one) => one.host !== host);
-  const siblings = (mirror?.stripes ?? []).filter(
-    (one) => isFree(one) && !view.absence.isGone(one.host, one.store),
-  );
+  const siblings = own.filter((one) => isFree(one) && !view.absence.isGone(one.host, one.store));
   const canStay = isFree(lost) && mainDeviceOf(view, lost.host) !== null;
   const homes = new Set(hostsOf(siblings.length > 0 || !canStay ? siblings : [lost]));
   type Test = (device: PlacementDevice, host: PlacementHost) => boolean;

@@ -129,6 +129,8 @@ export async function openLocalState(options: StoreOptions) {
       (options.level?.() ?? supportedLevel) >= features.lastCopyTwin.level,
     mayAddStripes: (): boolean =>
       (options.level?.() ?? supportedLevel) >= features.automaticStripes.level,
+    mayMoveStripes: (): boolean =>
+      (options.level?.() ?? supportedLevel) >= features.stripeMoves.level,
     mayRetire: (): boolean =>
       (options.level?.() ?? supportedLevel) >= features.retiredReplicas.level,
     rollbacks,

@@ -55,9 +55,12 @@ export function addRepair(parts: WithVmObjects) {
     log: log.child('balance'),
     members: parts.memberHosts,
     deviceOf: (device) => reportOn(parts, device),
+    spaceOf: hostViews.spaceOf,
     progressOf: (disk) => parts.resyncReports.of(disk),
     measureUse: (store) => measureUse(parts.devices, store),
-    goesByUse: () => hasFeature(options.level?.() ?? supportedLevel, 'spaceBalancing'),
+    goesByUse: () => goesByUse(parts),
+    mayMoveStripes: parts.mayMoveStripes,
+    obstacles: parts.obstacles,
     workingHosts: () => hostViews.workingHosts(),
     settings: options.settings,
   });
@@ -112,6 +115,10 @@ export function addRepair(parts: WithVmObjects) {
     partialRepair: wirePartials(parts, view),
     tombstones,
   };
+}
+
+function goesByUse({ options }: WithVmObjects): boolean {
+  return hasFeature(options.level?.() ?? supportedLevel, 'spaceBalancing');
 }
 
 function wireVoterChange(parts: WithVmObjects) {
@@ -222,6 +229,8 @@ function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
     ...view,
     clock,
     isStepRunning,
+    mayMoveStripes: parts.mayMoveStripes,
+    goesByUse: () => goesByUse(parts),
     records: parts.records,
     members: parts.memberHosts,
     settings: options.settings,

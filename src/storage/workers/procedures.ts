@@ -172,6 +172,7 @@ export type DiskMethod = keyof Pick<
   | 'removePartial'
   | 'grow'
   | 'addMirror'
+  | 'addSuccessor'
   | 'removeMirror'
   | 'abortLayoutChange'
 >;

@@ -4,6 +4,7 @@ import type { HostId, StoreId } from '../../../model/ids.ts';
 import type { Timings } from '../../../model/limits.ts';
 import {
   type Component,
+  componentsOfStripe,
   type DiskRecord,
   type NamespaceRecord,
   namedComponents,
@@ -30,7 +31,7 @@ export interface PartialView {
 }
 
 function replicasOf({ blueprint }: DiskRecord, stripe: number): Component[] {
-  return blueprint.mirrors.flatMap(({ stripes }) => stripes[stripe] ?? []);
+  return componentsOfStripe(blueprint, stripe);
 }
 
 function inSyncOf(record: DiskRecord, stripe: number): Component[] {

@@ -1,5 +1,5 @@
-// Finds the best move of one replica off a device, for one goal. A move copies all stripes of the replica, so a stripe
-// that keeps its device needs room there for a second copy.
+// Finds the best move of one replica off a device, for one goal. Within a host one stripe moves alone. A move to another
+// host, and any move below feature level 6, copies all stripes.
 
 import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
@@ -31,6 +31,8 @@ const preference = { otherHost: 0.7, leavesVm: 0.25, otherClass: 0.5, systemDriv
 export interface Move extends HeldReplica {
   /** The device of each stripe. */
   readonly places: readonly DeviceLoad[];
+  /** The only stripe that is copied. Null: all are. */
+  readonly alone: Component | null;
   /** Only the disk's data fits on the devices, and its size may not. */
   readonly isOvercommitted: boolean;
 }
@@ -39,6 +41,7 @@ interface SearchOptions {
   readonly loads: DeviceLoads;
   readonly sites: Sites;
   readonly goal: Goal;
+  readonly mayMoveStripes: boolean;
   readonly slots: { isFree(store: StoreId): boolean; mayReceive(host: HostId): boolean };
   /** A disk has one move at a time. */
   readonly moved: ReadonlySet<ObjectId>;
@@ -47,8 +50,10 @@ interface SearchOptions {
 /** A replica that may leave a device. */
 interface Candidate extends HeldReplica {
   readonly source: DeviceLoad;
-  /** Its first stripe on the source. */
+  /** Its stripe on the source that is to leave first. */
   readonly stripe: Component;
+  /** `stripe`: that moves alone, within its host. `away`: the replica goes to another host. `replica`: it goes anywhere. */
+  readonly way: 'stripe' | 'away' | 'replica';
   /** What leaves the source for each byte that is copied: more if the disk grows, and less if it is striped. */
   readonly efficiency: number;
   /** No move of it scores higher. */
@@ -119,7 +124,7 @@ export class MoveSearch {
 
   /** The most promising first. */
   #candidates(source: DeviceLoad, isCritical: boolean): Candidate[] {
-    const { goal, moved, slots } = this.#options;
+    const { goal, moved, slots, mayMoveStripes } = this.#options;
     const { store, totalBytes = 0 } = source.state;
     // Even an empty replica leaves a system drive, or a full device on which its guest would wait.
     const takesAny =
@@ -128,17 +133,24 @@ export class MoveSearch {
       (isCritical && source.level('used') >= source.fullAt);
     const found: Candidate[] = [];
     for (const { disk, replica } of source.replicas) {
-      if (moved.has(disk.record.id) || !replica.stripes.every((one) => slots.isFree(one.store)))
-        continue;
-      const here = replica.stripes.filter((one) => one.store === store);
-      const freedBytes = sum(here.map((one) => source.weigh(goal.measure, disk, one)));
-      if (freedBytes < minGain * totalBytes && !takesAny) continue;
-      const copiedBytes = sum(replica.stripes.map((one) => source.weigh('used', disk, one)));
-      const efficiency =
-        goal.measure === 'provisioned' ? 1 : Math.min(2, (freedBytes + 1) / (copiedBytes + 1));
-      const bestScore = (efficiency * freedBytes) / Math.max(1, totalBytes);
-      const stripe = here[0] as Component;
-      found.push({ disk, replica, stripe, source, isCritical, efficiency, bestScore });
+      if (moved.has(disk.record.id)) continue;
+      const { stripes } = replica;
+      const here = stripes.filter((one) => one.store === store);
+      const stripe =
+        here.find(({ id }) => !disk.record.inSync.includes(id)) ?? (here[0] as Component);
+      const add = (way: Candidate['way'], freed: readonly Component[], copied = freed): void => {
+        const freedBytes = sum(freed.map((one) => source.weigh(goal.measure, disk, one)));
+        if (freedBytes < minGain * totalBytes && !takesAny) return;
+        const copiedBytes = sum(copied.map((one) => source.weigh('used', disk, one)));
+        const efficiency =
+          goal.measure === 'provisioned' ? 1 : Math.min(2, (freedBytes + 1) / (copiedBytes + 1));
+        const bestScore = (efficiency * freedBytes) / Math.max(1, totalBytes);
+        found.push({ disk, replica, stripe, way, source, isCritical, efficiency, bestScore });
+      };
+      const hasTwoWays = mayMoveStripes && stripes.length > 1;
+      if (hasTwoWays) add('stripe', [stripe]);
+      if (stripes.every((one) => slots.isFree(one.store)))
+        add(hasTwoWays ? 'away' : 'replica', here, stripes);
     }
     return found.sort((a, b) => b.bestScore - a.bestScore);
   }
@@ -160,11 +172,11 @@ export class MoveSearch {
     return belowLimitBytes < 0 ? [] : [{ host, devices, belowLimitBytes, freeBytes }];
   }
 
-  #mayGoTo({ disk, replica, isCritical }: Candidate, to: HostId): boolean {
+  #mayGoTo({ disk, replica, way, isCritical }: Candidate, to: HostId): boolean {
     const { goal, sites } = this.#options;
     const { record, runsOn, reach } = disk;
-    if (to === replica.host) return true;
-    if (reach !== 'cluster' || goal.why === 'system-drive') return false;
+    if (to === replica.host) return way !== 'away';
+    if (way === 'stripe' || reach !== 'cluster' || goal.why === 'system-drive') return false;
     if (replica.host === runsOn && goal.why !== 'filling') return false;
     // A VM whose disks have one replica each would depend on one more host.
     if (replicaCount(record.policy) === 1 && goal.measure !== 'provisioned' && !isCritical)
@@ -183,10 +195,14 @@ export class MoveSearch {
     const isMarked = isOvercommitted(disk.record);
     const places = this.#spread(candidate, devices, mayOvercommit || isMarked);
     if (places === null) return null;
+    const alone = candidate.way === 'stripe' ? candidate.stripe : null;
+    const copies = replica.stripes.flatMap((one, at) =>
+      (alone ?? one) === one ? { sizeBytes: one.sizeBytes, device: places[at] as DeviceLoad } : [],
+    );
     const sizeOn = (device: DeviceLoad): number =>
-      sum(replica.stripes.map(({ sizeBytes }, at) => (places[at] === device ? sizeBytes : 0)));
-    const fits = places.every((device) => sizeOn(device) <= availableBytesOn(device.state));
-    return { disk, replica, places, isOvercommitted: mayOvercommit && (isMarked || !fits) };
+      sum(copies.map((one) => (one.device === device ? one.sizeBytes : 0)));
+    const fits = copies.every(({ device }) => sizeOn(device) <= availableBytesOn(device.state));
+    return { disk, replica, places, alone, isOvercommitted: mayOvercommit && (isMarked || !fits) };
   }
 
   /** One stripe leaves the source, and the others keep their devices if they can. A stripe that needs a device takes the
@@ -196,17 +212,22 @@ export class MoveSearch {
     devices: readonly DeviceLoad[],
     mayOvercommit: boolean,
   ): DeviceLoad[] | null {
-    const { goal } = this.#options;
+    const { goal, loads } = this.#options;
     const { disk, replica, source } = candidate;
     const { stripes } = replica;
+    const isAlone = candidate.way === 'stripe';
     const places: (DeviceLoad | undefined)[] = stripes.map(() => undefined);
     const countOn = (device: DeviceLoad) => places.filter((one) => one === device).length;
     const hasRoom = (device: DeviceLoad, stripe: Component) =>
-      this.#hasRoom(disk, device, stripe, countOn(device) + 1, mayOvercommit);
+      this.#hasRoom(disk, device, stripe, isAlone ? 1 : countOn(device) + 1, mayOvercommit);
     for (const [at, stripe] of stripes.entries()) {
-      const present = devices.find(({ state }) => state.store === stripe.store);
-      if (stripe === candidate.stripe || present === undefined || present.isSystemDrive) continue;
-      if (hasRoom(present, stripe)) places[at] = present;
+      if (stripe === candidate.stripe) continue;
+      const present = loads.of(stripe.store);
+      if (present === undefined && isAlone) return null;
+      if (present === undefined) continue;
+      // Unless the stripe moves alone, a stripe that keeps its device needs room there for a second copy.
+      const mayStay = devices.includes(present) && !present.isSystemDrive;
+      if (isAlone || (mayStay && hasRoom(present, stripe))) places[at] = present;
     }
     for (const [at, stripe] of stripes.entries()) {
       if (places[at] !== undefined) continue;

@@ -89,9 +89,9 @@ function plan(devices: readonly string[], placed: readonly Disk[], more: More = 
   );
   const sites = { ...sitesOf(), of: more.siteOf ?? (() => '') };
   const wanted = { goals: more.goals ?? goals.automatic, isImmediate: more.goals === undefined };
-  return atOnce(planBalance({ hosts, disks, sites, measured, running: [], ...wanted })).map(
-    ({ relocation: it }) => `${it.disk}: ${it.fromDevices.join()} > ${it.toDevices.join()}`,
-  );
+  return atOnce(
+    planBalance({ hosts, disks, sites, measured, running: [], mayMoveStripes: true, ...wanted }),
+  ).map(({ relocation: it }) => `${it.disk}: ${it.fromDevices.join()} > ${it.toDevices.join()}`);
 }
 
 const twice = (disk: Disk): Disk[] => [disk, disk];
@@ -190,6 +190,11 @@ it('moves one stripe to a device that has none of the replica', () => {
   const disks = [{ on: ['a/1+a/2'], data: 40 }];
   const other = { 'a/1': 65, 'a/3': 30 };
   expect(plan(['a/1', 'a/2', 'a/3'], disks, { other })).toEqual(['d0: a/1 > a/3']);
+});
+
+it('needs no room for the stripes that stay', () => {
+  const disks = [{ on: ['a/1+a/2'], data: 140 }];
+  expect(plan(['a/1', 'a/2', 'a/3'], disks, { other: { 'a/1': 28 } })).toEqual(['d0: a/1 > a/3']);
 });
 
 it('leaves a replica on the host of its VM, and a pinned one on its own', () => {

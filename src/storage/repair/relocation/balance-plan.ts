@@ -25,6 +25,7 @@ export interface BalanceInput {
   readonly sites: Sites;
   readonly measured: Measurements | null;
   readonly goals: readonly Goal[];
+  readonly mayMoveStripes: boolean;
   /** The moves that are under way. */
   readonly running: readonly PlannedRelocation[];
   /** All moves of the plan can begin now. Otherwise some wait for earlier ones. */
@@ -36,9 +37,11 @@ export interface PlannedRelocation {
   readonly relocation: ReplicaRelocation;
   /** The devices that lose a stripe. */
   readonly left: readonly StoreId[];
+  readonly goal: Goal;
 }
 
 export function* planBalance(input: BalanceInput): Work<PlannedRelocation[]> {
+  const { sites, mayMoveStripes } = input;
   const loads = new DeviceLoads(input.hosts, input.measured);
   const largestFirst = input.disks.toSorted(
     (a, b) => b.record.sizeBytes - a.record.sizeBytes || (a.name < b.name ? -1 : 1),
@@ -53,14 +56,14 @@ export function* planBalance(input: BalanceInput): Work<PlannedRelocation[]> {
     const stuck = new Set<DeviceLoad>();
     while (!isComplete()) {
       const slots = new Slots(occupying());
-      const search = new MoveSearch({ loads, sites: input.sites, goal, slots, moved });
+      const search = new MoveSearch({ loads, sites, mayMoveStripes, goal, slots, moved });
       const move = yield* firstMove(search, stuck);
       if (move === null) break;
       moved.add(move.disk.record.id);
       plan.push(taken(loads, goal, move));
     }
     const [fullest] = stuck;
-    if (goal.claimsRoom && fullest !== undefined) yield* claimRoom(loads, input.sites, fullest);
+    if (goal.claimsRoom && fullest !== undefined) yield* claimRoom(loads, input, fullest);
   }
   return plan;
 }
@@ -99,8 +102,9 @@ export class Slots {
 }
 
 /** Counts the move as done. */
-function taken(loads: DeviceLoads, { why }: Goal, move: Move): PlannedRelocation {
-  const { disk, replica, places, isOvercommitted } = move;
+function taken(loads: DeviceLoads, goal: Goal, move: Move): PlannedRelocation {
+  const { why } = goal;
+  const { disk, replica, places, alone, isOvercommitted } = move;
   const { record } = disk;
   const to = (places[0] as DeviceLoad).host.host;
   const left = new Map<StoreId, string>();
@@ -116,18 +120,21 @@ function taken(loads: DeviceLoads, { why }: Goal, move: Move): PlannedRelocation
     left.set(component.store, source?.state.name ?? component.store);
     gaining.add(target.state.name ?? target.state.store);
   }
+  const isCopied = (_: unknown, at: number): boolean =>
+    alone === null || alone === replica.stripes[at];
   return {
     left: [...left.keys()],
+    goal,
     order: {
       disk: record.id,
-      from: replica.stripes.map(({ id }) => id),
-      to: { host: to, stores: places.map(({ state }) => state.store) },
+      from: replica.stripes.filter(isCopied).map(({ id }) => id),
+      to: { host: to, stores: places.filter(isCopied).map(({ state }) => state.store) },
       why,
       ...(isOvercommitted && { isOvercommitted }),
     },
     relocation: {
       disk: disk.name,
-      sizeBytes: record.sizeBytes,
+      sizeBytes: alone?.sizeBytes ?? record.sizeBytes,
       from: replica.host,
       fromDevices: [...left.values()],
       to,

@@ -23,7 +23,11 @@ interface Claim extends HeldReplica {
 }
 
 /** `source` is a critical device for which no move was found. */
-export function* claimRoom(loads: DeviceLoads, sites: Sites, source: DeviceLoad): Work<void> {
+export function* claimRoom(
+  loads: DeviceLoads,
+  { sites, mayMoveStripes }: { readonly sites: Sites; readonly mayMoveStripes: boolean },
+  source: DeviceLoad,
+): Work<void> {
   const data = loads.all.filter(({ isSystemDrive }) => !isSystemDrive);
   const capacityBytes = sum(data.map((one) => bytesAt(one, 1)));
   if (sum(data.map((one) => bytesAt(one, one.level('used')))) > maxMeanLevel * capacityBytes)
@@ -41,7 +45,9 @@ export function* claimRoom(loads: DeviceLoads, sites: Sites, source: DeviceLoad)
         replicasOf(disk.record).every((one) => one.host !== host) &&
         keepsSites(sites, disk.record, replica.host, host);
       if (maintenance !== undefined || !(host === replica.host || isFree)) continue;
-      const claim = claimOn(devices, held, stripeBytes, source.level('used') >= source.fullAt);
+      const count = host === replica.host && mayMoveStripes ? 1 : replica.stripes.length;
+      const isLastResort = source.level('used') >= source.fullAt;
+      const claim = claimOn(devices, held, { count, stripeBytes }, isLastResort);
       if (claim !== null && claim.lackingBytes < (best?.lackingBytes ?? Infinity)) best = claim;
     }
   }
@@ -50,11 +56,11 @@ export function* claimRoom(loads: DeviceLoads, sites: Sites, source: DeviceLoad)
     device.expect(copyBytes('expected', best.disk, best.replica.stripes[0] as Component));
 }
 
-/** One device for each stripe. Null: too few of them could be emptied far enough. */
+/** One device for each of the `count` stripes that move. Null: too few of them could be emptied far enough. */
 function claimOn(
   devices: readonly DeviceLoad[],
   held: HeldReplica,
-  stripeBytes: number,
+  { count, stripeBytes }: { readonly count: number; readonly stripeBytes: number },
   isLastResort: boolean,
 ): Claim | null {
   const { disk, replica } = held;
@@ -77,8 +83,8 @@ function claimOn(
       ({ device, lackingBytes }) => lackingBytes <= smallReplicaBytes(device, stripeBytes / 2),
     )
     .sort((a, b) => a.lackingBytes - b.lackingBytes)
-    .slice(0, replica.stripes.length);
-  if (able.length < replica.stripes.length) return null;
+    .slice(0, count);
+  if (able.length < count) return null;
   const places = able.map(({ device }) => device);
   return { ...held, places, lackingBytes: sum(able.map(({ lackingBytes }) => lackingBytes)) };
 }

@@ -1,6 +1,6 @@
 // Gathers what `balance-plan.ts` needs: it has each host measure its devices, and finds the disks that may move.
 
-import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
+import type { ObjectId, StoreId } from '../../../model/ids.ts';
 import { dayMs } from '../../../model/monitoring/device-space.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import {
@@ -14,7 +14,7 @@ import { settlesWithin } from '../../../ports/clock.ts';
 import { flatMapOf, type Work } from '../../../ports/slices.ts';
 import type { DevicePool } from '../../devices/pool.ts';
 import { isSupported } from '../../directory/needs.ts';
-import { availableBytesOn, devicesAt } from '../../placement/offers.ts';
+import { availableBytesOn, devicesAt, type PlacementHost } from '../../placement/offers.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
 import { objectName } from '../steps.ts';
 import type { BalancedDisk } from './balance-loads.ts';
@@ -40,6 +40,20 @@ export async function measureUse(pool: DevicePool, store: StoreId): Promise<Devi
   return { store, components: Object.fromEntries(sizes), otherBytes };
 }
 
+/** Has these hosts measure their devices. A host that does not answer is left out. */
+export async function measureDevices(
+  { peer }: Pick<RelocationContext, 'peer'>,
+  hosts: readonly PlacementHost[],
+): Promise<Measurements> {
+  const answers = await Promise.all(
+    hosts.map((one) => {
+      const stores = devicesAt(one).map(({ store }) => store);
+      return peer.ask(one.host, 'storage.deviceUse', stores, 2 * measureWithinMs).catch(() => []);
+    }),
+  );
+  return new Map(answers.flat().map((use) => [use.store, use]));
+}
+
 export class BalanceSurvey {
   readonly #context: RelocationContext;
   readonly #history: MoveHistory;
@@ -54,23 +68,10 @@ export class BalanceSurvey {
     context.peer.serve('storage.deviceUse', (stores) => this.#measureOwn(stores));
   }
 
-  /** Callers that come at the same time share one round. A host that does not answer is left out. */
+  /** Callers that come at the same time share one round. */
   measure(): Promise<Measurements> {
-    const { peer, placementHosts } = this.#context;
-    const ask = (host: HostId, stores: readonly StoreId[]) =>
-      peer.ask(host, 'storage.deviceUse', stores, 2 * measureWithinMs).catch(() => []);
-    this.#asking ??= Promise.all(
-      placementHosts()
-        .filter(({ kind }) => kind === 'full')
-        .map((one) =>
-          ask(
-            one.host,
-            devicesAt(one).map(({ store }) => store),
-          ),
-        ),
-    )
-      .then((answers) => new Map(answers.flat().map((use) => [use.store, use])))
-      .finally(() => (this.#asking = null));
+    const hosts = this.#context.placementHosts().filter(({ kind }) => kind === 'full');
+    this.#asking ??= measureDevices(this.#context, hosts).finally(() => (this.#asking = null));
     return this.#asking;
   }
 

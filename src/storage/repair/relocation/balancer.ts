@@ -7,7 +7,7 @@ import { replicaCount } from '../../../model/policy.ts';
 import { components, type DiskRecord } from '../../../model/record.ts';
 import { balancesDisks, isDisarmed } from '../../../model/settings/settings.ts';
 import { inSlices } from '../../../ports/slices.ts';
-import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
+import type { BalanceRequest, DiskBalance, ReplicaRelocation } from '../../api/relocation.ts';
 import { devicesAt, isLastChoice, type PlacementHost } from '../../placement/offers.ts';
 import { type Goal, goals, toleratedGap } from './balance-goals.ts';
 import { type PlannedRelocation, planBalance } from './balance-plan.ts';
@@ -81,18 +81,30 @@ export class Balancer {
     // Another plan may have begun meanwhile.
     const plan = needsPlan() ? fresh.filter(({ order }) => !runner.has(order.disk)) : [];
     if (apply) runner.add(plan);
-    const moves = [...runner.moves, ...(apply ? [] : plan)].map(({ relocation }) => relocation);
+    const moves = [...runner.moves, ...(apply ? [] : plan)].map((move): ReplicaRelocation => {
+      const isAutomatic = withPlan && (!plan.includes(move) || this.#makesByItself(move));
+      return { ...move.relocation, ...(isAutomatic && { isAutomatic }) };
+    });
     const isRunning = runner.running.length > 0;
     return { moves, isRunning, blocker: moves.length > 0 ? null : blocker, error: runner.error };
   }
 
+  #isOn(): boolean {
+    const { settings, clock, goesByUse } = this.#context;
+    const isPaused = settings !== undefined && isDisarmed(settings, clock.wallTime());
+    return balancesDisks(settings, goesByUse()) && !isPaused;
+  }
+
+  /** Whether `automaticRun` will come to a move that was planned on request. */
+  #makesByItself({ goal, order }: PlannedRelocation): boolean {
+    const isOnlyOnRequest = this.#context.goesByUse() && goal.measure === 'provisioned';
+    return this.#isOn() && !isOnlyOnRequest && !this.#runner.hasFailedLately(order.disk);
+  }
+
   async #automaticRun(): Promise<void> {
-    const { settings, clock, timings, peer, placementHosts, goesByUse } = this.#context;
+    const { clock, timings, peer, placementHosts, goesByUse } = this.#context;
     const isDue = (): boolean =>
-      balancesDisks(settings, goesByUse()) &&
-      !(settings !== undefined && isDisarmed(settings, clock.wallTime())) &&
-      this.#coordinator() === peer.self &&
-      this.#runner.waiting.length === 0;
+      this.#isOn() && this.#coordinator() === peer.self && this.#runner.waiting.length === 0;
     if (this.#coordinator() !== peer.self) return;
     const hosts = placementHosts();
     const devices = hosts
@@ -146,6 +158,7 @@ export class Balancer {
         disks,
         sites,
         measured,
+        mayMoveStripes: this.#context.mayMoveStripes(),
         goals: wanted ?? goals.critical,
         running: runner.running,
         isImmediate: isAutomatic,

@@ -16,14 +16,16 @@ import { objectAccessibility } from '../../directory/accessibility.ts';
 import { isSupported } from '../../directory/needs.ts';
 import { awaitingRelease } from '../../directory/usage.ts';
 import type { Excluded } from '../../placement/exclusions.ts';
-import { devicesAt } from '../../placement/offers.ts';
+import { devicesAt, type PlacementDevice } from '../../placement/offers.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
 import { hasClient } from '../partial/partial-plan.ts';
 import { isOvercommitted } from '../replica-space.ts';
 import { objectName } from '../steps.ts';
+import { measureDevices } from './balance-survey.ts';
 import type { RelocationContext } from './context.ts';
+import type { Measurements } from './disk-growth.ts';
 import { drainedReplica, misfits, type PendingMove } from './drain-plan.ts';
-import { responsibleFor } from './rules.ts';
+import { type ReplicaAt, responsibleFor } from './rules.ts';
 
 type Leaver = ReplicaOnDevice & { readonly lacksSpace: boolean };
 
@@ -51,14 +53,18 @@ export async function replicasLeaving(
     context,
     await inSlices(context.clock, moversOf(context, stores)),
   );
-  return inSlices(context.clock, leaversOf(context, stores, excluded, failures));
+  const measured = await measureDrained(context, stores);
+  return inSlices(context.clock, leaversOf(context, stores, excluded, { failures, measured }));
 }
 
 function* leaversOf(
   context: RelocationContext,
   stores: ReadonlySet<StoreId>,
   excluded: Excluded,
-  failures: ReadonlyMap<ObjectId, string>,
+  {
+    failures,
+    measured,
+  }: { readonly failures: ReadonlyMap<ObjectId, string>; readonly measured: Measurements },
 ): Work<Leaver[]> {
   const { directory, relocations } = context;
   const isDrained = (one: StoreId): boolean => stores.has(one) || relocations.isDrained(one);
@@ -69,7 +75,11 @@ function* leaversOf(
   yield* forEachOf(disks, (one) => obstacles.set(one, obstacleOf(context, one, isDrained)));
   const unblocked = disks.filter((record) => obstacles.get(record) === null);
   const shares = yield* usedShares(context, disks);
-  const shortages = yield* shortagesOf(context, unblocked, shares, isDrained, excluded.hosts);
+  const shareOf = (record: DiskRecord, { stripes }: ReplicaAt): number | null => {
+    const guessed = Math.max(...stripes.map(({ store }) => shares.get(store) ?? 0));
+    return measuredShare(record, stripes, measured) ?? (isOvercommitted(record) ? guessed : null);
+  };
+  const shortages = yield* shortagesOf(context, unblocked, shareOf, isDrained, excluded.hosts);
   const retired = yield* flatMapOf(
     records,
     (record) => partialOn(context, record, stores) ?? retiredOn(context, record, stores),
@@ -177,7 +187,7 @@ function obstacleOf(
 function* shortagesOf(
   context: RelocationContext,
   disks: readonly DiskRecord[],
-  shares: ReadonlyMap<StoreId, number>,
+  shareOf: (record: DiskRecord, leaving: ReplicaAt) => number | null,
   isDrained: (store: StoreId) => boolean,
   excludedHosts: ReadonlySet<HostId>,
 ): Work<Map<ObjectId, string>> {
@@ -189,16 +199,46 @@ function* shortagesOf(
       devices: devicesAt(host).filter(({ store }) => !isDrained(store)),
     }));
   const moves = yield* flatMapOf(disks, (record): PendingMove[] => {
-    const leaving = hasPolicyLayout(record) ? drainedReplica(record, isDrained) : undefined;
-    if (leaving === undefined) return [];
-    const known = leaving.stripes.map(({ store }) => shares.get(store) ?? 0);
-    return [{ record, leaving, usedShare: isOvercommitted(record) ? Math.max(...known) : 1 }];
+    const leaving = drainedReplica(record, isDrained, context.mayMoveStripes());
+    if (leaving === undefined || !hasPolicyLayout(record)) return [];
+    return [{ record, leaving, usedShare: shareOf(record, leaving) }];
   });
   const reasons = yield* misfits(hosts, context.sites, moves, excludedHosts);
   return new Map([...reasons].map(([{ record }, reason]) => [record.id, reason]));
 }
 
-/** How full the overcommitted disks on each device are, at least and on average: they hold what the other disks cannot
+/** Measures these devices and those that are being drained. One that does not answer is left out. */
+async function measureDrained(
+  context: RelocationContext,
+  stores: ReadonlySet<StoreId>,
+): Promise<Measurements> {
+  if (!context.goesByUse()) return new Map();
+  const isWanted = ({ store }: PlacementDevice): boolean =>
+    stores.has(store) || context.relocations.isDrained(store);
+  const hosts = context
+    .workingHosts()
+    .map((host) => ({ ...host, devices: devicesAt(host).filter(isWanted) }));
+  return measureDevices(
+    context,
+    hosts.filter(({ devices }) => devices.length > 0),
+  );
+}
+
+/** The part of its size that the fullest of these stripes holds. Null: the disk is thick, or none of them was measured. */
+function measuredShare(
+  record: DiskRecord,
+  stripes: readonly Component[],
+  measured: Measurements,
+): number | null {
+  const shares = stripes.flatMap(({ id, store, sizeBytes }) => {
+    const bytes = record.inSync.includes(id) ? measured.get(store)?.components[id] : undefined;
+    return bytes === undefined ? [] : Math.min(1, bytes / sizeBytes);
+  });
+  const isThin = isOvercommitted({ ...record, overcommitted: true });
+  return isThin && shares.length > 0 ? Math.max(...shares) : null;
+}
+
+/** How full the overcommitted disks on each device are if it was not measured, at least and on average: they hold what the other disks cannot
  * account for. The host that moves one measures it. */
 function* usedShares(
   context: RelocationContext,

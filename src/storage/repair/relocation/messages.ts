@@ -7,9 +7,9 @@ import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
 /** One replica is to relocate. */
 export type RelocationOrder = {
   readonly disk: ObjectId;
-  /** The replica's components. */
+  /** The replica's components. From feature level 6, a move within a host may name only one of them. */
   readonly from: readonly ComponentId[];
-  /** The device of each stripe. */
+  /** The new device of each of those. */
   readonly to: { readonly host: HostId; readonly stores: readonly StoreId[] };
   /** `filling` and `system-drive` are sent from feature level 6 on. */
   readonly why: 'filling' | 'system-drive' | 'balance' | 'locality';

@@ -3,11 +3,17 @@
 
 import type { HostId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
-import type { Component, DiskRecord, NamespaceRecord } from '../../../model/record.ts';
+import {
+  type Component,
+  type DiskRecord,
+  type NamespaceRecord,
+  stripeMoveOf,
+} from '../../../model/record.ts';
 import type { MoveReason } from '../../../model/storage/move-reasons.ts';
 import { flatMapOf, inSlices } from '../../../ports/slices.ts';
 import type { ReplicaMoving } from '../../api/relocation.ts';
 import { nameOf } from '../../devices/report.ts';
+import { availableBytesOn } from '../../placement/offers.ts';
 import type { RelocationContext } from './context.ts';
 import type { RelocationOrder } from './messages.ts';
 import { type ReplicaAt, replicasOf } from './rules.ts';
@@ -56,6 +62,12 @@ function copiesOf(context: RelocationContext, record: DiskRecord, order?: Reloca
       return { leaving, arriving, reason };
     });
   }
+  const move = stripeMoveOf(record.blueprint);
+  if (move !== null) {
+    const alone = (one: Component): ReplicaAt => ({ ...one, stripes: [one] });
+    const leaving = alone(move.from);
+    return [{ leaving, arriving: alone(move.to), reason: reasonFor(leaving) ?? 'other' }];
+  }
   // A new mirror is appended. It is listed until the old one has gone, unless no replica is known to leave.
   const arriving = replicas.at(-1) as ReplicaAt;
   const marked = replicas.slice(0, -1).filter(reasonFor);
@@ -66,7 +78,7 @@ function copiesOf(context: RelocationContext, record: DiskRecord, order?: Reloca
 }
 
 function reasonToLeave(
-  { relocations, exclusions, deviceOf }: RelocationContext,
+  { relocations, exclusions, deviceOf, spaceOf }: RelocationContext,
   component: Component,
   order?: RelocationOrder,
 ): MoveReason | undefined {
@@ -75,7 +87,10 @@ function reasonToLeave(
   if (relocations.isEvacuated(host)) return 'maintenance';
   if (exclusions.now.stores.has(store)) return 'encryption';
   if (relocations.isDrained(store)) return 'drain';
-  return deviceOf(component)?.slow === 'evacuate' ? 'slow-device' : undefined;
+  if (deviceOf(component)?.slow === 'evacuate') return 'slow-device';
+  // Repair moves a last copy off a full device without an order.
+  const space = order === undefined ? spaceOf(component) : null;
+  return space !== null && availableBytesOn(space) <= 0 ? 'filling' : undefined;
 }
 
 function described(

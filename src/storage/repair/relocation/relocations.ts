@@ -5,7 +5,7 @@
 // An evacuation or a drain follows from the cluster settings, so any host resumes it. An order is kept only in the memory of the
 // responsible host. If it is lost, repair finds one replica too many and removes the least useful one.
 
-import { HoldfastError } from '../../../model/errors.ts';
+import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import type { StoragePolicy } from '../../../model/policy.ts';
 import { sum } from '../../../model/primitives/totals.ts';
@@ -29,6 +29,7 @@ import { type PlacementHost } from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
 import type { Evacuation } from '../evacuation.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
+import { byItsData } from '../replica-space.ts';
 import { drainedReplica, placeDrained } from './drain-plan.ts';
 import type { RelocationOrder } from './messages.ts';
 import { placeEvacuated, replicaShape, replicasOf } from './rules.ts';
@@ -48,6 +49,9 @@ interface RelocationOptions {
   readonly members: () => readonly HostId[];
   readonly placementHosts: () => PlacementHost[];
   readonly isStoreReachable: StoreReachable;
+  readonly mayMoveStripes: () => boolean;
+  /** Whether the cluster's feature level lets moves go by used space. */
+  readonly goesByUse: () => boolean;
   /** A step may show in the record only when it ends. */
   readonly isStepRunning: (disk: ObjectId) => boolean;
 }
@@ -180,9 +184,7 @@ export class Relocations {
     const isSettled =
       record !== null &&
       hasPolicyLayout(record) &&
-      components(record.blueprint).every(
-        ({ id }) => record.inSync.includes(id) || from.includes(id),
-      );
+      areOthersInSync(record, ({ id }) => from.includes(id));
     if (isSettled && !this.hasLeavingReplica(record)) return record;
     throw new HoldfastError('conflict', 'the disk is being repaired or moved');
   }
@@ -208,32 +210,53 @@ export class Relocations {
 
   /** Like `plan`, but throws the reason if a replica is to leave and cannot. */
   planOrExplain(record: DiskRecord, hosts?: PlacementHost[]): Evacuation | null {
-    const { placementHosts, sites, exclusions, isStoreReachable } = this.#options;
+    const { placementHosts, isStoreReachable, goesByUse } = this.#options;
     if (!this.hasLeavingReplica(record) || !hasPolicyLayout(record)) return null;
     const staying = components(record.blueprint).filter((one) => !this.isLeaving(record, one));
     const away = staying.find(({ host, store }) => !isStoreReachable(host, store));
     if (away !== undefined) {
       throw new HoldfastError('inaccessible', `its replica on ${away.host} is unreachable`);
     }
-    if (staying.some(({ id }) => !record.inSync.includes(id))) return null;
-    const leaving = replicasOf(record).find(({ host }) => this.isEvacuated(host));
-    const drained = drainedReplica(record, (store) => this.isDrained(store));
-    if (leaving === undefined && drained !== undefined) {
-      const to = placeDrained(hosts ?? placementHosts(), sites, record, drained);
-      const isExcluded = drained.stripes.some(({ store }) => exclusions.now.stores.has(store));
-      return { by: 'mirror', from: drained.host, to, why: isExcluded ? 'encryption' : 'drain' };
+    if (!areOthersInSync(record, (one) => this.isLeaving(record, one))) return null;
+    const candidates = hosts ?? placementHosts();
+    try {
+      return this.#planOn(record, candidates);
+    } catch (error) {
+      const marked = goesByUse() && !this.isOrdered(record.id) ? byItsData(record) : null;
+      if (marked === null || !isError(error, 'no-capacity')) throw error;
+      const plan = this.#planOn(marked, candidates);
+      return plan && { ...plan, goesByData: true };
     }
-    if (leaving === undefined) {
+  }
+
+  #planOn(record: DiskRecord, hosts: PlacementHost[]): Evacuation | null {
+    const { sites, exclusions, mayMoveStripes } = this.#options;
+    const leaving = replicasOf(record).find(({ host }) => this.isEvacuated(host));
+    if (leaving !== undefined) {
+      const to = placeEvacuated(hosts, sites, record, leaving);
+      return { by: 'mirror', from: leaving.host, to, why: 'maintenance' };
+    }
+    const drained = drainedReplica(record, (store) => this.isDrained(store), mayMoveStripes());
+    if (drained === undefined) {
       const order = this.#orderFor(record.id);
       return order === null ? null : this.#planOrdered(record, order);
     }
-    const to = placeEvacuated(hosts ?? placementHosts(), sites, record, leaving);
-    return { by: 'mirror', from: leaving.host, to, why: 'maintenance' };
+    const { alone: [stripe] = [], ...to } = placeDrained(hosts, sites, record, drained);
+    const isExcluded = drained.stripes.some(({ store }) => exclusions.now.stores.has(store));
+    const move = { from: drained.host, why: isExcluded ? 'encryption' : 'drain' } as const;
+    return stripe === undefined
+      ? { ...move, by: 'mirror', to }
+      : { ...move, by: 'stripe', stripe, store: to.store };
   }
 
   #planOrdered(record: DiskRecord, { from, to, why }: RelocationOrder): Evacuation {
     const replicas = replicasOf(record);
-    const leaving = replicas.find(({ stripes }) => stripes.every(({ id }) => from.includes(id)));
+    const isNamed = ({ id }: Component): boolean => from.includes(id);
+    const mayGoAlone = (host: HostId): boolean =>
+      from.length === 1 && host === to.host && this.#options.mayMoveStripes();
+    const leaving = replicas.find(({ host, stripes }) =>
+      mayGoAlone(host) ? stripes.some(isNamed) : stripes.every(isNamed),
+    );
     const target = this.#options.placementHosts().find(({ host }) => host === to.host);
     if (leaving === undefined || replicas.some((one) => one !== leaving && one.host === to.host)) {
       throw new HoldfastError('conflict', 'its replicas have moved meanwhile');
@@ -242,15 +265,19 @@ export class Relocations {
       throw new HoldfastError('conflict', `${to.host} is unreachable or in maintenance`);
     }
     const shape = { ...replicaShape(record), isCopy: why === 'filling' || why === 'system-drive' };
+    const moved = leaving.stripes.filter(isNamed);
     for (const store of new Set(to.stores)) {
       const device = devicesAt(target).find((one) => one.store === store);
-      const sizes = leaving.stripes.map((one, at) => (to.stores[at] === store ? one.sizeBytes : 0));
+      const sizes = moved.map((one, at) => (to.stores[at] === store ? one.sizeBytes : 0));
       if (device === undefined || sum(sizes) > roomOn(device, shape)) {
         throw new HoldfastError('no-capacity', `${to.host} has no space for another replica`);
       }
     }
     const place = { ...to, store: to.stores[0] ?? target.store };
-    return { by: 'mirror', from: leaving.host, to: place, why };
+    const [stripe] = moved;
+    return stripe !== undefined && moved.length < leaving.stripes.length
+      ? { by: 'stripe', from: leaving.host, stripe, store: place.store, why }
+      : { by: 'mirror', from: leaving.host, to: place, why };
   }
 
   #orderFor(disk: ObjectId): RelocationOrder | null {
@@ -302,6 +329,16 @@ export class Relocations {
     });
     void inSlices(clock, wanting);
   }
+}
+
+/** Whether all replicas are in sync, apart from those of which a component leaves. */
+function areOthersInSync(
+  { blueprint, inSync }: DiskRecord,
+  isLeaving: (one: Component) => boolean,
+): boolean {
+  return blueprint.mirrors.every(
+    ({ stripes }) => stripes.some(isLeaving) || stripes.every(({ id }) => inSync.includes(id)),
+  );
 }
 
 function mirrorCount(record: ObjectRecord | null): number {

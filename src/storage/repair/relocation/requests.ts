@@ -3,6 +3,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
+import { limits } from '../../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../../model/policy.ts';
 import {
   allComponents,
@@ -19,6 +20,7 @@ import type { StorageRelocation } from '../../api/relocation.ts';
 import { objectAccessibility } from '../../directory/accessibility.ts';
 import { requireVm } from '../../directory/directory.ts';
 import { isSupported } from '../../directory/needs.ts';
+import { devicesAt, type PlacementDevice } from '../../placement/offers.ts';
 import { placeAnother } from '../../placement/placement.ts';
 import { objectName } from '../steps.ts';
 import type { RepairableRecord } from '../targets.ts';
@@ -38,7 +40,8 @@ export function createRelocation(context: RelocationContext): {
   context.peer.serve('storage.failedMoves', () => context.relocations.failures());
   context.peer.serve('storage.orders', () => context.relocations.orders());
   const api: StorageRelocation = {
-    replicasOn: (store) => replicasOn(context, store),
+    replicasOn: (store, isForRelief) =>
+      replicasOn(isForRelief ? belowNearFull(context) : context, store),
     stuckUnencrypted: () => stuckUnencrypted(context),
     exclusionText: () => context.exclusions.text(),
     relocateReplicasTo: async (vm, host) => relocateReplicasTo(context, vm, host),
@@ -49,6 +52,17 @@ export function createRelocation(context: RelocationContext): {
     balanceDisks: (request) => balancer.request(request),
   };
   return { api, balancer };
+}
+
+/** The cluster as if a device were full when it is nearly full. */
+function belowNearFull(context: RelocationContext): RelocationContext {
+  const lowered = (device: PlacementDevice): PlacementDevice => ({
+    ...device,
+    fullAtPercent: Math.min(limits.nearFullAtPercent, device.fullAtPercent ?? 100),
+  });
+  const placementHosts = () =>
+    context.placementHosts().map((host) => ({ ...host, devices: devicesAt(host).map(lowered) }));
+  return { ...context, placementHosts };
 }
 
 function relocateReplicasTo(context: RelocationContext, id: VmId, host: HostId): void {
@@ -161,8 +175,10 @@ function obstacleOf(
   }
   try {
     const isLowered = needed < hostsNeeded(record.policy);
-    if (record.kind === 'disk' && !isLowered) relocations.planOrExplain(record);
-    return null;
+    const plan = record.kind === 'disk' && !isLowered ? relocations.planOrExplain(record) : null;
+    // Only the disk's writer measures its data, and so knows whether that fits.
+    const obstacle = plan && context.obstacles.of(record.id);
+    return obstacle?.isSpace === true ? obstacle.text : null;
   } catch (error) {
     return asHoldfastError(context.exclusions.explained(error)).message;
   }

@@ -9,6 +9,7 @@ import {
   components,
   type DiskRecord,
   type ObjectRecord,
+  settledMirrors,
 } from '../../../model/record.ts';
 import type { Job, Jobs } from '../../../ports/jobs.ts';
 import type { Log } from '../../../ports/log.ts';
@@ -95,7 +96,7 @@ export class Retirement {
     const { retired = [], blueprint, inSync, policy, unreadable } = record;
     const isHere = ({ host, store }: Component): boolean => isReachable(host, store);
     const isHealthy =
-      blueprint.mirrors.length >= replicaCount(policy) &&
+      settledMirrors(blueprint).length >= replicaCount(policy) &&
       components(blueprint).every((one) => inSync.includes(one.id) && isHere(one));
     const isWithinReach = (one: Component): boolean => isHere(one) || !isMember(one.host);
     const eligible = unreadable === undefined ? retired : [];

@@ -118,6 +118,10 @@ export class RemoteDisk implements OpenDisk {
     return this.#adding(stripes, () => this.#method('addMirror')(stripes));
   }
 
+  addSuccessor(old: ComponentId, added: Component): Promise<void> {
+    return this.#adding([added], () => this.#method('addSuccessor')(old, added));
+  }
+
   restripe(next: Blueprint, make: () => Promise<void>): Promise<void> {
     return this.#adding(components(next), () =>
       this.#options.lend(make, (lent) => this.seat.call('restripe', next, lent)),

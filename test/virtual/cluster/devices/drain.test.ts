@@ -5,6 +5,7 @@ import type { VmRequest } from '../../../../src/manager/api.ts';
 import { deviceDrainTask } from '../../../../src/manager/request-tasks/cluster-tasks.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
+import { isWholeReplica } from '../../../../src/model/storage/whole-replica.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
 import { Cluster, type ClusterOptions, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
@@ -39,7 +40,7 @@ function helpers(cluster: Cluster) {
   const copies = () =>
     objects().map(({ object, components }) => {
       const isWhole = (mirror: number) =>
-        components.every((one) => one.mirror !== mirror || one.state === 'active');
+        isWholeReplica(components.filter((one) => one.mirror === mirror));
       const hosts = components.filter(({ mirror }) => isWhole(mirror)).map(({ host }) => host);
       return [object, new Set(hosts).size] as const;
     });
@@ -265,7 +266,10 @@ it("is refused if an overcommitted disk's data does not fit", async () => {
     for (const { virtual } of machines) virtual.hostOptions = { thresholds };
   });
   await make('big', { policy: triple, disks: [{ sizeBytes: 3 * GiB }] });
-  const used = vi.spyOn(device('old').disk, 'usedBytes', 'get').mockReturnValue(1.5 * GiB);
+  const [, data] = [...device('old').disk.files].find(([name]) => name.endsWith('.data')) ?? [];
+  const used = vi
+    .spyOn(data?.content ?? { heldBytes: 0 }, 'heldBytes', 'get')
+    .mockReturnValue(1.5 * GiB);
   await cluster.run(1000);
   await expect(drain()).rejects.toThrow('big/disk0: it holds about 1.5 GiB');
   used.mockRestore();

@@ -65,8 +65,9 @@ function Mirror({ label, components }: { label: string; components: readonly Com
       {replicas.map((parts, index) => {
         const leaves = parts.map((part) => <Leaf key={part.component} component={part} />);
         if (parts.length === 1) return leaves;
+        const stripes = new Set(parts.map(({ stripe }) => stripe)).size;
         return (
-          <Node key={index} icon={Layers} label="Stripe set" note={plural(parts.length, 'stripe')}>
+          <Node key={index} icon={Layers} label="Stripe set" note={plural(stripes, 'stripe')}>
             {leaves}
           </Node>
         );
