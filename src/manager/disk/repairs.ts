@@ -112,6 +112,6 @@ function waitFor(
 export function repairWarnings(outlook: RepairOutlook | undefined): Warning[] {
   const wait = outlook?.waits.find(({ reason }) => reason === 'space');
   if (wait === undefined) return [];
-  const fix = advise`Free space or add a device, on a host that has no in-sync replica of the disk. ${action('GET /v1/hosts')} shows the free space.`;
+  const fix = advise`If a device is full, follow the warning about it. Otherwise free space or add a device, on a host that has no in-sync replica of the disk. ${action('GET /v1/hosts')} shows the free space.`;
   return [warning('repair-lacks-space', wait.text, fix, anyVm)];
 }

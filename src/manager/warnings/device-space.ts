@@ -2,7 +2,7 @@
 
 import { type Action, action, advise, type Hint, shellWord } from '../../model/facts/action.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
-import { isFullSoon, type SpaceUsage } from '../../model/monitoring/device-space.ts';
+import { isFullSoon, type Relief, type SpaceUsage } from '../../model/monitoring/device-space.ts';
 import { rateText, timeLeftText } from '../../model/monitoring/forecast-text.ts';
 import { isVmRecord, ownerText } from '../../model/names.ts';
 import { sum } from '../../model/primitives/totals.ts';
@@ -121,7 +121,9 @@ export function spaceSteps(host: string, device: DeviceView): SpaceStep[] {
   if (usage === null) return [measuringStep(host)];
   const isOfFiles = blamesOtherFiles(usage);
   const cause = isOfFiles ? filesStep(host, usage) : guestStep(usage);
-  if (cause === null) return [roomStep(host, name, usage, false)];
+  // Until the planners have answered, any step that makes room may be needless.
+  if (cause === null)
+    return [usage.relief === null ? planningStep(host) : roomStep(host, name, usage, false)];
   const isOnlyStep = components === 0 || usage.relief === null || (isOfFiles && holdsLittle(usage));
   return isOnlyStep ? [cause] : [cause, roomStep(host, name, usage, true)];
 }
@@ -132,10 +134,18 @@ function measuringStep(host: string): SpaceStep {
   };
 }
 
+export function planningStep(host: string): SpaceStep {
+  return { text: `Wait a few seconds while ${host} finds out whether replicas can move` };
+}
+
 function fixOf(host: string, device: DeviceView): Hint {
   return spaceSteps(host, device)
-    .map(({ text, action: made }) => (made ? advise`${text}: ${made}.` : advise`${text}.`))
+    .map(hintOf)
     .reduce((before, next) => advise`${before} ${next}`);
+}
+
+export function hintOf({ text, action: made }: SpaceStep): Hint {
+  return made ? advise`${text}: ${made}.` : advise`${text}.`;
 }
 
 function filesStep(host: string, { rankedBy, mountPoint }: SpaceUsage): SpaceStep {
@@ -158,27 +168,35 @@ function guestStep({ rankedBy, vms: [first], replicas }: SpaceUsage): SpaceStep 
 }
 
 function roomStep(host: string, device: string, usage: SpaceUsage, isSecond: boolean): SpaceStep {
-  const step = (text: string) => (isSecond ? `Otherwise ${text}` : capitalised(text));
-  switch (usage.relief) {
+  const step = reliefStep(host, device, usage.relief) ?? additionStep(host, usage);
+  return { ...step, text: isSecond ? `Otherwise ${step.text}` : capitalised(step.text) };
+}
+
+/** Its text begins in lower case. Null: no replica can leave the device, or that is not known yet. */
+export function reliefStep(host: string, device: string, relief: Relief): SpaceStep | null {
+  switch (relief) {
     case 'moving':
       return {
-        text: step('wait: replicas are moving to other devices, as `holdfast cluster moves` shows'),
+        text: 'wait: replicas move to other devices by themselves, and `holdfast cluster moves` shows those under way',
       };
     case 'balance':
       return {
-        text: step('move replicas to the devices that have room'),
+        text: 'move replicas to the devices that have room',
         action: action('POST /v1/cluster/balance/disks'),
       };
     case 'drain':
       return {
-        text: step('move its replicas to the devices that have room'),
+        text: 'move its replicas to the devices that have room',
         action: action('PUT /v1/hosts/:host/devices/:device/drain', { host, device }),
       };
-    default: {
-      const why = usage.relief === 'none' ? ': its replicas cannot all move elsewhere now' : '';
-      const add = `add a device to ${host} with \`holdfast host add-device\``;
-      const remove = holdsLittle(usage) ? '' : 'remove VMs or snapshots, or ';
-      return { text: step(`${remove}${add}${why}`) };
-    }
+    default:
+      return null;
   }
+}
+
+function additionStep(host: string, usage: SpaceUsage): SpaceStep {
+  const why = usage.relief === 'none' ? ': its replicas cannot all move elsewhere now' : '';
+  const add = `add a device to ${host} with \`holdfast host add-device\``;
+  const remove = holdsLittle(usage) ? '' : 'remove VMs or snapshots, or ';
+  return { text: `${remove}${add}${why}` };
 }

@@ -75,7 +75,7 @@ export function* clusterWarnings(
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
     ...liveRestoreWarnings(vms),
-    ...placementWarnings(yield* storage.misplacedDisks()),
+    ...placementWarnings(yield* storage.misplacedDisks(), storage.hosts()),
     ...foundWarnings(storage.hosts()),
     ...repairWarnings(status.repair),
     ...(yield* step(() => conversionWarnings(context))),

@@ -1,6 +1,7 @@
 // Samples the growth of one of this host's devices into the load archive, and gives the store its forecast, which the
 // other hosts get with the heartbeats. So the status needs no request, and a host that is down takes its forecast along.
 
+import { mainDeviceName } from '../../../model/device.ts';
 import type { StoreId } from '../../../model/ids.ts';
 import {
   isFullSoon,
@@ -11,6 +12,7 @@ import {
 import { loadRanges } from '../../../model/monitoring/load-ranges.ts';
 import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { sum } from '../../../model/primitives/totals.ts';
+import { inSlices } from '../../../ports/slices.ts';
 import type { DeviceView, MeasuredSpace, ReplicaSpace } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 import type { LoadArchive } from './archive.ts';
@@ -47,10 +49,14 @@ export class SpaceMeter {
       return;
     }
     this.#readingSinceMs = clock.now();
+    const isMisused = await this.#isMisusedSystemDrive(device);
     const space = await storage.measureSpace(this.#store).catch(() => null); // the store reports a device that fails
     this.#readingSinceMs = null;
     if (space !== null) this.#record(space);
-    storage.setOutlook(this.#store, space === null ? {} : this.#outlookOf(device, space));
+    storage.setOutlook(
+      this.#store,
+      space === null ? {} : this.#outlookOf(device, space, isMisused),
+    );
   }
 
   #record(space: MeasuredSpace): void {
@@ -83,7 +89,7 @@ export class SpaceMeter {
     ]);
   }
 
-  #outlookOf(device: DeviceView, space: MeasuredSpace): SpaceOutlook {
+  #outlookOf(device: DeviceView, space: MeasuredSpace, isMisused: boolean): SpaceOutlook {
     const byVm = new Map<string, ReplicaSpace[]>();
     for (const one of space.replicas) getOrInsert(byVm, one.vm, () => []).push(one);
     const estimate = estimateSpace({
@@ -99,9 +105,24 @@ export class SpaceMeter {
       })),
     });
     const outlook = estimate === null ? {} : { forecast: withoutSources(estimate) };
-    if (device.fill === 'ok' && !isFullSoon(estimate)) return outlook;
+    const isShort = device.fill !== 'ok' || isFullSoon(estimate);
+    if (!isShort && !isMisused) return outlook;
     const usage = usageOf(device, space, [...byVm.values()], estimate);
-    return { ...outlook, usage: { ...usage, relief: this.#relief.of(device, usage) } };
+    const relief = this.#relief.of(device, usage);
+    return {
+      ...outlook,
+      ...(isShort && { usage: { ...usage, relief } }),
+      ...(isMisused && relief !== null && { systemDriveRelief: relief }),
+    };
+  }
+
+  /** Whether it is a system drive with a replica that the data devices could take. */
+  async #isMisusedSystemDrive({ name, components }: DeviceView): Promise<boolean> {
+    const { self, storage, clock } = this.#context;
+    if (name !== mainDeviceName || components === 0) return false;
+    if (storage.hosts().find(({ host }) => host === self)?.devices.length === 1) return false;
+    const disks = await inSlices(clock, storage.misplacedDisks());
+    return disks.some(({ onSystemDriveOf }) => onSystemDriveOf.includes(self));
   }
 
   #seriesOf(vm?: string): string {

@@ -1,16 +1,16 @@
-// Finds out whether replicas could leave a device that runs out of space. It asks the planners of `cluster balance` and
-// `host drain-device`, so that a warning names only a command that would work.
+// Finds out whether replicas could leave a device that runs out of space, or a system drive. It asks the planners of
+// `cluster balance` and `host drain-device`, so that a warning names only a command that is needed and would help. All
+// warnings about such a device take their advice from here.
 
 import type { StoreId } from '../../../model/ids.ts';
-import type { SpaceUsage } from '../../../model/monitoring/device-space.ts';
+import type { Relief, SpaceUsage } from '../../../model/monitoring/device-space.ts';
 import { balancesDisks, isDisarmed } from '../../../model/settings/settings.ts';
 import type { DeviceView, ReplicaMoving } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 
-type Relief = SpaceUsage['relief'];
 type Users = Pick<SpaceUsage, 'vms'>;
 
-/** Plans are costly, so an answer is kept for this long, or until the devices, the first VM or the mode of balancing change. */
+/** Plans are costly, so an answer is kept for this long, or until the devices, their number of replicas, the first VM or the mode of balancing change. */
 const keptMs = 60_000;
 /** One host makes the plans for all devices, and these tend to fill together. So each of many devices asks less often. */
 const pauseMsPerDevice = { afterChange: 250, otherwise: 4000 };
@@ -36,7 +36,7 @@ export class ReliefCheck {
     const about = JSON.stringify([
       users.vms[0]?.vm,
       this.#isAutomatic(),
-      devices.map(({ store, problem, drain, fill }) => [store, problem === null, drain, fill]),
+      devices.map((it) => [it.store, it.problem === null, it.drain, it.fill, it.components]),
     ]);
     const pauseMs =
       about === this.#asked.about
@@ -69,14 +69,16 @@ export class ReliefCheck {
         it.from === self && it.fromDevices.includes(name);
       const leaving = moves.filter(isLeaving);
       if ((await storage.replicaMoves()).some(isLeaving)) return 'moving';
-      if (leaving.some(({ reason }) => reason === 'filling' || reason === 'system-drive')) {
-        return this.#isAutomatic() ? 'moving' : 'balance';
-      }
       // The other moves may go by the disks' sizes, and take only idle or empty ones.
-      if (leaving.some(({ disk }) => disk.startsWith(`${vms[0]?.name}/`))) return 'balance';
+      const helpful = leaving.filter(
+        ({ reason, disk }) =>
+          reason === 'filling' || reason === 'system-drive' || disk.startsWith(`${vms[0]?.name}/`),
+      );
+      if (helpful.some(({ isAutomatic }) => isAutomatic)) return 'moving';
+      if (helpful.length > 0) return 'balance';
     }
     if (!upgrade.has('deviceDrain')) return 'none';
-    const replicas = await storage.replicasOn(this.#store);
+    const replicas = await storage.replicasOn(this.#store, true);
     return replicas.every(({ problem }) => problem === null) ? 'drain' : 'none';
   }
 }

@@ -1,86 +1,14 @@
 // Replicas leave devices that fill up, with default settings. The data is really written, to devices of a few dozen MiB.
 
 import { expect, it } from 'vitest';
-import type { VmRequest } from '../../../../src/manager/api.ts';
 import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { sum } from '../../../../src/model/primitives/totals.ts';
-import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
-import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
-import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
+import { MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { install } from '../../../support/upgrades.ts';
-
-const drive = (name: string) => ({ name, class: 'fast', diskBytes: 32 * MiB }) as const;
-const single = { failuresToTolerate: 0, stripes: 1, deviceClass: 'fast' } as const;
-const double = { ...single, failuresToTolerate: 1 };
-/** The balancer plans every second, and repair leaves a replica on a full device alone for a minute. */
-const timings = { repairIntervalMs: 500, repairDelayMs: 60_000 };
-
-async function site(options: Partial<ClusterOptions> = {}) {
-  const devices = ['d1', 'd2', 'd3'].map(drive);
-  const cluster = new Cluster({ hosts: 1, devices, timings, writeIntervalMs: 5000, ...options });
-  const overcommit = { ratio: 2, isStrict: false };
-  for (const { virtual } of cluster.machines)
-    virtual.hostOptions = { thresholds: { ...defaultThresholds, overcommit } };
-  await cluster.start();
-  await cluster.run(1000);
-  const asked = () =>
-    (cluster.machines[Math.min(2, cluster.machines.length - 1)] as Machine).manager;
-  const holders = () => cluster.machines.filter(({ host }) => host !== null).slice(0, 2);
-
-  /** Creates the VMs while the other data devices are drained. */
-  async function crowd(names: string[], sizeMiB: number, more: Partial<VmRequest> = {}) {
-    const { deviceDrains } = asked();
-    const others = cluster.machines.flatMap(({ name }) =>
-      (options.devices ?? devices).slice(1).map((device) => [name, device.name] as const),
-    );
-    for (const other of others) await cluster.wait(deviceDrains.start(...other, { force: true }));
-    const request = {
-      memoryBytes: 96 * MiB,
-      disks: [{ sizeBytes: sizeMiB * MiB }],
-      policy: single,
-    };
-    for (const name of names) await cluster.wait(asked().createVm({ name, ...request, ...more }));
-    for (const other of others) await cluster.wait(deviceDrains.cancel(...other));
-  }
-
-  async function open(vm: string) {
-    const { manager, virtual } = holders().at(-1) as Machine;
-    const socket = `/s/${vm}.sock`;
-    const request = { disk: 'disk0', socket, readOnly: false, onEnded() {} };
-    const served = await cluster.wait(manager.serveDisk(vm, request));
-    const receiver = { receive: (call: () => void) => call() };
-    const client = new NbdClient(cluster.world.time, virtual.streams, socket, receiver);
-    const disk = {
-      writtenMiB: 0,
-      close: () => cluster.wait(served.close()),
-      async fillTo(mebibytes: number): Promise<void> {
-        for (; disk.writtenMiB < mebibytes; disk.writtenMiB += 1) {
-          const data = new Uint8Array(MiB).fill(7);
-          const error = await new Promise((done) =>
-            client.write(disk.writtenMiB * MiB, data, true, done),
-          );
-          expect(error).toBe(0);
-        }
-      },
-    };
-    return disk;
-  }
-
-  const places = (vm: string) =>
-    asked()
-      .object(`${vm}/disk0`)
-      .components.map(({ host, device }) => `${host} ${device}`)
-      .sort();
-  const moves = () =>
-    cluster.machines
-      .flatMap(({ events }) => events)
-      .flatMap(({ type, text }) => (type === 'storage.moving' ? text : []));
-  const isSettled = () => asked().objects({ problems: true }).length === 0;
-  return { cluster, asked, crowd, open, places, moves, isSettled };
-}
-
-type Machine = Cluster['machines'][number];
+import { double, drive, single, site } from './small-drives.ts';
 
 it('relieves a drive at 90% beside empty ones on request, so that both of its disks can be filled', async () => {
   const { cluster, asked, crowd, open, places } = await site();
@@ -277,4 +205,77 @@ it('begins only when the upgrade is finished', async () => {
   expect(moves()).toEqual([]);
   await cluster.wait(asked().upgrade.finish());
   await cluster.until(() => moves().length === 1, 10_000, 500);
+});
+
+it.each(
+  firstOf(2, [
+    ['a live migration', 2],
+    ['a backup', 1],
+    ['a live migration', 1],
+    ['a backup', 2],
+  ] as const),
+)('relieves a drive during %s of a guest with %d stripes', async (what, stripes) => {
+  const { cluster, asked, places, isSettled } = await site({ hosts: 3, writeIntervalMs: 100 });
+  cluster.hideHoles();
+  await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: { ...double, stripes } });
+  const { virtual } = cluster.machine('host-2');
+  const crowded = places('web').find((one) => one.startsWith('host-2')) as string;
+  for (const { name, disk } of virtual.devices) {
+    if (crowded.endsWith(name)) disk.isFull = true;
+    else disk.slowerByMs = 100;
+  }
+  const isMoving = () => places('web').length > 2 * stripes;
+  await cluster.until(isMoving, 10_000, 5);
+  const { copies } = cluster.world;
+  if (what === 'a backup') {
+    const { truth } = cluster.world.vm({ vm: asked().vm('web').id, name: 'web', disks: [] });
+    const repository = copies.expectBackup(truth);
+    let task = await cluster.wait(asked().createBackup('web', { repository }, null));
+    await cluster.run(20);
+    task = await cluster.wait(asked().tasks.get(task.id));
+    expect([isMoving(), hasTaskEnded(task)]).toEqual([true, false]);
+    for (; !hasTaskEnded(task); task = await cluster.wait(asked().tasks.get(task.id)))
+      await cluster.run(200);
+    expect(task.error).toBeNull();
+    await cluster.until(() => copies.unread.size === 0, 20_000);
+  } else {
+    await cluster.wait(asked().migrations.start('web', { to: hostId('host-3') }));
+    await cluster.until(() => cluster.running('web').join() === 'host-3', 10_000, 5);
+    expect(isMoving()).toBe(true);
+  }
+  await cluster.until(() => !places('web').includes(crowded) && isSettled(), 30_000, 200);
+  const writes = cluster.writes('web');
+  await cluster.until(() => cluster.writes('web') > writes + 3, 5000);
+  expect([places('web').length, cluster.boots('web')]).toEqual([2 * stripes, 1]);
+});
+
+it('advises no drain that would only fill another drive', async () => {
+  const { cluster, asked, crowd, open, places } = await site();
+  const fix = () =>
+    asked()
+      .status()
+      .warnings.find(({ code }) => code === 'device-full')?.fix;
+  await crowd(['a'], 29);
+  await cluster.wait((await open('a')).fillTo(28));
+  await cluster.until(() => /add a device/.test(fix() ?? ''), 40_000, 1000);
+  expect([places('a'), fix()]).toEqual([['host-1 d1'], expect.not.stringContaining('drain')]);
+});
+
+it('does not ask for space for a repair that balancing is about to bring', async () => {
+  // Balancing plans once a minute.
+  const { cluster, asked, crowd, open } = await site({ hosts: 3, timings: {} });
+  await crowd(['a'], 8, { policy: double, hosts: ['host-1', 'host-2', 'host-3'].map(hostId) });
+  const disk = await open('a');
+  cluster.machine('host-1').virtual.device('d1').disk.isFull = true;
+  await cluster.wait(disk.fillTo(1));
+  const codes = () =>
+    asked()
+      .status()
+      .warnings.map(({ code }) => code);
+  await cluster.until(() => asked().status().repair?.waits[0]?.reason === 'turn', 30_000, 1000);
+  expect(asked().status().repair?.waits[0]?.text).toContain('replicas leave it by themselves');
+  expect([codes().includes('device-full'), codes().includes('repair-lacks-space')]).toEqual([
+    true,
+    false,
+  ]);
 });

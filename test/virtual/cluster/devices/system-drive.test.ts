@@ -59,4 +59,13 @@ it('tells of replicas on the system drive that the data devices could take', asy
   expect(warnings()).toEqual([
     'data-on-system-drive: The system drive of host-1 holds 1 replica, although its data devices have room',
   ]);
+  const fix = () =>
+    manager.status().warnings.find(({ code }) => code === 'data-on-system-drive')?.fix;
+  await cluster.until(
+    () => /^Wait: replicas move .* by themselves/.test(fix() ?? ''),
+    30_000,
+    1000,
+  );
+  await cluster.wait(manager.diskBalancing.setAutomatic(false));
+  await cluster.until(() => /balance --only disks --apply/.test(fix() ?? ''), 30_000, 1000);
 });

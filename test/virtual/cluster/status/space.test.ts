@@ -105,7 +105,7 @@ it('says that replicas move to a new host, and suggests a rebalance if that is t
   const fix = () => manager.status().warnings.find(({ code }) => code === 'device-full')?.fix;
   await cluster.run(25_000);
   expect(fix()).toBe(
-    'Wait: replicas are moving to other devices, as `holdfast cluster moves` shows.',
+    'Wait: replicas move to other devices by themselves, and `holdfast cluster moves` shows those under way.',
   );
   await cluster.wait(manager.diskBalancing.setAutomatic(false));
   await cluster.run(21_000);
