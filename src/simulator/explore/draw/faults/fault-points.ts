@@ -121,6 +121,15 @@ export function drawRefitFaultPoints(random: SeededRandom, resizes: readonly Ste
   );
 }
 
+/** Fault points in the moves that follow one of these steps. */
+export function drawMoveFaultPoints(random: SeededRandom, fills: readonly Step[]): FaultPoint[] {
+  return drawFaultPointsFrom(random, fills, [
+    ['mirror.added', 2],
+    ['resync.joining', 2],
+    ['mirror.removed', 2],
+  ]);
+}
+
 /** Fault points while a disk is between two workers. */
 export function drawWorkerFaultPoints(random: SeededRandom, durationMs: number): FaultPoint[] {
   return Array.from({ length: random.pick([0, 1, 2]) }, (_, index) =>
