@@ -106,6 +106,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PUT /v1/cluster/encryption': { required: true },
   'PUT /v1/ha/grace': { graceMs: 90_000 },
   'PUT /v1/ha/second-path': { enabled: true },
+  'PUT /v1/ha/preferred-site': { site: 'east' },
   'PUT /v1/ha/vote-retreat': { enabled: true },
   'PUT /v1/cluster/balance/auto': { vms: true },
   'PUT /v1/cluster/balance/disks/auto': { disks: true },

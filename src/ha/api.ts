@@ -59,6 +59,18 @@ export interface HaHostView {
   readonly drain?: DrainReason | undefined;
   /** How far its machine's clock is ahead of the cluster's time; null or undefined if that is not known. */
   readonly clockOffsetMs?: number | null;
+  /** It is up, at a site to which the link from this host's site is lost. */
+  readonly isBeyondLostLink?: true;
+}
+
+/** Two sites that are up, and do not reach each other on the storage network. */
+export interface LostLink {
+  /** In alphabetical order. */
+  readonly sites: readonly [string, string];
+  /** When this host noticed it, in Unix milliseconds. */
+  readonly since: number;
+  /** The hosts that are known to reach both sites. */
+  readonly inContact: readonly HostId[];
 }
 
 export interface Waiting {
@@ -105,6 +117,7 @@ export interface Ha {
   term(): Term;
   /** Every host that this agent knows, itself included. */
   hosts(): HaHostView[];
+  lostLinks(): LostLink[];
   protectionStatus(vm: VmId): ProtectionStatus;
   /** Chooses the host on which to start a VM now, by capacity, access to its objects, its placement rules, data
    * locality and load. Null if no host can run it. */

@@ -10,7 +10,7 @@ import type { HostKind } from '../model/host.ts';
 import type { HostSites } from '../model/host-sites.ts';
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
-import type { ClusterSettings } from '../model/settings/settings.ts';
+import { type ClusterSettings, preferredSiteOf } from '../model/settings/settings.ts';
 import {
   type FailoverTimings,
   followTimingProfile,
@@ -49,6 +49,9 @@ import { FaultWatch } from './networks/fault-watch.ts';
 import { MeasuredLoad, type Measurement } from './placement/measured-load.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
+import { Gathering } from './sites/gathering.ts';
+import { SiteLinks } from './sites/site-links.ts';
+import type { StuckContext } from './stuck/context.ts';
 import { StuckGuests } from './stuck/stuck-guests.ts';
 import { lessStarts, Targets } from './targets.ts';
 import { TurnLoop } from './turn-loop.ts';
@@ -64,7 +67,7 @@ export interface HaOptions {
   readonly hostSites?: () => HostSites;
   /** Connects to the other hosts over the HA network. */
   readonly peer: Peer;
-  /** Carries the reports of stuck guests to hosts that the HA network does not reach. */
+  /** Carries the reports of stuck guests, and requests to the preferred site, to hosts that the HA network does not reach. */
   readonly storagePeer?: Peer;
   readonly clock: ClusterClock;
   readonly random: Random;
@@ -111,6 +114,8 @@ class HaModule implements Ha {
   readonly #waitList: WaitListCache;
   readonly #evacuation: Evacuation;
   readonly #stuck: StuckGuests;
+  readonly #links: SiteLinks;
+  readonly #gathering: Gathering;
   readonly #disarm: DisarmWatch;
   readonly #quarantines: QuarantineEvents;
   readonly #faults: FaultWatch;
@@ -151,8 +156,10 @@ class HaModule implements Ha {
     this.#election = this.#createElection();
     this.#quarantines = new QuarantineEvents(this.#emit);
     this.#stalls = new StallDetector(this.#inForce);
+    this.#links = this.#createLinks();
     this.#detector = new FailureDetector({
       self,
+      links: this.#links,
       membership: this.#membership,
       states: this.#states,
       election: this.#election,
@@ -192,7 +199,8 @@ class HaModule implements Ha {
     });
     options.settings.onChange(() => this.#turns.schedule());
     this.#evacuation = this.#createEvacuation();
-    this.#stuck = this.#createStuckGuests();
+    this.#stuck = new StuckGuests(this.#handoverContext());
+    this.#gathering = this.#createGathering();
     this.#faults = new FaultWatch({
       ...options,
       instance,
@@ -239,8 +247,13 @@ class HaModule implements Ha {
     const others = [...this.#membership.members()].map((member) => ({
       ...viewOf(member, this.#states.get(member.host), nowMs),
       clockOffsetMs: this.#clock.offsetMs(member.host),
+      ...(this.#links.isBeyond(member.host) && { isBeyondLostLink: true as const }),
     }));
     return [own, ...others].sort((a, b) => (a.host < b.host ? -1 : 1));
+  }
+
+  lostLinks() {
+    return this.#links.lost();
   }
 
   protectionStatus(vm: VmId) {
@@ -422,7 +435,8 @@ class HaModule implements Ha {
       if (row?.state === 'running') this.#options.runner.runsElsewhere(vm, row.epoch);
     }
     // Agents only remember the list: with 64 hosts that are all starting VMs, lists arrive all the time.
-    if (this.#master !== null || this.#recoveries.awaited(nowMs).size > 0) this.#turns.schedule();
+    const isAwaited = this.#recoveries.awaited(nowMs).size > 0 || this.#gathering.isUrgent;
+    if (this.#master !== null || isAwaited) this.#turns.schedule();
   }
 
   #onProtectReport(from: HostId, report: ProtectReport, reply: TypedReply<null>): void {
@@ -482,9 +496,12 @@ class HaModule implements Ha {
     const stalledMs = this.#stalls.turn(nowMs);
     if (stalledMs !== null) this.#stalled(stalledMs, nowMs);
     this.#detector.advance(this.#options.members(), nowMs);
+    this.#links.advance(nowMs, this.#isBeatDue || nowMs >= this.#nextBeatMs);
+    this.#detector.reportFailures();
     this.#disarm.advance(nowMs);
     this.#election.elect(nowMs);
     this.#detector.updateStates();
+    this.#gathering.advance(nowMs);
     this.#heartbeats.broadcastList(nowMs);
     if (this.#isBeatDue || nowMs >= this.#nextBeatMs) {
       this.#isBeatDue = false;
@@ -569,6 +586,8 @@ class HaModule implements Ha {
       level: this.#options.level,
       isStuck: ({ host, row }) =>
         this.#stuck.of(row.vm, { holder: host, epoch: row.epoch }) !== null,
+      isBeyondLink: (host) => this.#links.seemsBeyond(host),
+      handover: () => this.#gathering.handover(),
       recordPowerOff: (vm, epoch) => this.#options.runner.recordPowerOff(vm, epoch),
       self,
       peer,
@@ -626,8 +645,37 @@ class HaModule implements Ha {
     });
   }
 
-  #createStuckGuests(): StuckGuests {
-    return new StuckGuests({
+  #createLinks(): SiteLinks {
+    const { storage, timings } = this.#options;
+    return new SiteLinks({
+      self: this.#self,
+      clock: this.#clock,
+      heartbeatIntervalMs: timings.heartbeatIntervalMs,
+      membership: this.#membership,
+      siteOf: (host) => this.#membership.sites().siteOf(host),
+      reachableHosts: () => storage.reachableHosts(),
+      emit: this.#emit,
+    });
+  }
+
+  #createGathering(): Gathering {
+    const { timings, settings } = this.#options;
+    return new Gathering({
+      ...this.#handoverContext(),
+      siteOf: (host) => this.#membership.sites().siteOf(host),
+      timings,
+      links: this.#links,
+      preferredSite: () => preferredSiteOf(settings),
+      onHandover: () => {
+        this.#heartbeats.setHandover(this.#gathering.handover());
+        this.#master?.runningChanged();
+      },
+      scheduleTurn: () => this.#turns.schedule(),
+    });
+  }
+
+  #handoverContext(): StuckContext {
+    return {
       ...this.#options,
       membership: this.#membership,
       targets: this.#targets,
@@ -636,7 +684,7 @@ class HaModule implements Ha {
       emit: this.#emit,
       hasMaster: () => this.#isListening(this.#clock.now()) && this.master() !== null,
       isArmed: () => this.#disarm.current === null,
-    });
+    };
   }
 
   #createMigrations(instance: string): MigrationModule {

@@ -102,6 +102,14 @@ export interface VmList {
   /** The version of the list in which `offer.cpu` last changed. It has several kilobytes, so later broadcasts leave it
    * out, and a receiver that has missed it asks for the whole list. */
   readonly cpuVersion?: number;
+  /** Absent: there is none. */
+  readonly handover?: Handover;
+}
+
+/** Guests that their host has paused for the preferred site. No other host may restart them. */
+export interface Handover {
+  readonly vms: readonly VmId[];
+  readonly to: readonly HostId[];
 }
 
 export interface ProtectReport extends RestartFacts {

@@ -41,6 +41,7 @@ export function requestsTo(client: ApiClient): Requests {
       setTimingProfile: (profile) => client.call('PUT /v1/ha/timing', { body: { profile } }),
       setGrace: (graceMs) => client.call('PUT /v1/ha/grace', { body: { graceMs } }),
       setSecondPath: (enabled) => client.call('PUT /v1/ha/second-path', { body: { enabled } }),
+      setPreferredSite: (site) => client.call('PUT /v1/ha/preferred-site', { body: { site } }),
       setVoteRetreat: (enabled) => client.call('PUT /v1/ha/vote-retreat', { body: { enabled } }),
     },
     capacity: {

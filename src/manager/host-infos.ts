@@ -38,6 +38,7 @@ function hostInfo(
     detours: known.link?.detours ?? [],
     hasLostStorageLink: known.link?.hasLostLink === true,
     clockOffsetMs: known.clockOffsetMs ?? null,
+    ...(known.isBeyondLostLink && { isBeyondLostLink: true }),
     site: store?.site ?? null,
     capabilities: known.offer ?? null,
     vms:

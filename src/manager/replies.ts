@@ -19,8 +19,11 @@ export interface VmDetail extends VmInfo {
 
 /** What is optional in the schema is only missing from the replies of older releases. */
 export interface HostInfo
-  extends Required<Omit<HostReply, 'load' | 'outage' | 'addresses' | 'system'>> {
+  extends Required<
+    Omit<HostReply, 'load' | 'outage' | 'addresses' | 'system' | 'isBeyondLostLink'>
+  > {
   readonly name: HostId;
+  readonly isBeyondLostLink?: true;
   readonly blackHoles: readonly HostId[];
   readonly detours: readonly HostId[];
   readonly capabilities: (HostCapabilities & Pick<Offer, 'storages'>) | null;

@@ -46,6 +46,7 @@ export function clusterSummary(
     state: stateOf(hostAccess(name, all)),
   }));
   const address = addressStatus(context);
+  const lostLinks = ha.lostLinks();
   return {
     cluster: context.cluster,
     answeredBy: self,
@@ -54,6 +55,7 @@ export function clusterSummary(
     ...(address && { clusterAddress: address }),
     accelerator: context.guests.accelerator,
     hosts: all,
+    ...(lostLinks.length > 0 && { lostLinks }),
     vms: {
       total: vms.length,
       running: vms.filter((vm) => vm.power === 'running').length,

@@ -9,7 +9,8 @@ import type { JsonValue } from './json.ts';
 export const eventTypes = {
   'host.up': "A host's heartbeats arrive on the HA network, for the first time or again.",
   'host.suspected': 'A host has sent no heartbeat on the HA network for `suspectAfter`.',
-  'host.failed': 'A host has sent no heartbeat on the HA network for `failAfter`.',
+  'host.failed':
+    'A host has sent no heartbeat on the HA network for `failAfter`, and no lost link between sites explains that.',
   'host.started':
     "A host's daemon has started again. The details say when the previous one was last alive.",
   'host.crashed':
@@ -34,6 +35,9 @@ export const eventTypes = {
   'host.siteChanged': 'A user has put a host into a site, or taken it out of one.',
   'host.shuttingDown': 'A host has begun a clean shutdown.',
   'host.drained': 'A host that is in maintenance or is shutting down has no guests left.',
+  'site.linkLost':
+    'Two sites are up, and do not reach each other on the storage network. The details name them.',
+  'site.linkRestored': 'Those sites reach each other again.',
   'cluster.shuttingDown': 'A host has begun to stop its guests for `cluster shutdown`.',
   'cluster.resumed': 'A cluster shutdown has ended, so HA starts the guests again.',
   'cluster.upgraded': 'The cluster has reached a higher feature level.',
@@ -104,6 +108,8 @@ export const eventTypes = {
   'vm.resumed': 'A paused guest was resumed because the lease is valid again.',
   'vm.stuck': 'A guest waits for a disk that its host cannot reach.',
   'vm.unstuck': 'A stuck guest has its disks again.',
+  'vm.notGathered':
+    'The link to the preferred site is lost, and a VM stays where it is. The text says why.',
   'vm.evacuating':
     'A host that is quarantined, or cut off from the disks of a guest, paused the guest, so that HA restarts it on a healthy host.',
   'vm.lost': 'A host gave up a guest that it may no longer run, for example after losing its lock.',

@@ -135,6 +135,7 @@ export const features = {
   keeper: { level: 6, subject: 'A grace for a silent daemon' },
   lastCopyTwin: { level: 6, subject: 'A second copy on the same host' },
   automaticStripes: { level: 6, subject: 'Giving a disk more stripes than its policy has' },
+  preferredSite: { level: 6, subject: 'A preferred site' },
   voteRetreat: { level: 6, subject: 'The retreat of votes' },
   spaceBalancing: { level: 6, subject: 'Balancing disks by their used space' },
   partialReplicas: { level: 6, subject: 'A second copy of new writes while a replica is away' },

@@ -14,6 +14,7 @@ export const warningCodes = [
   'address-down',
   'host-maintenance',
   'host-shutting-down',
+  'site-link-lost',
   'host-down',
   'host-partitioned',
   'host-quarantined',
@@ -99,6 +100,8 @@ export interface Warning {
   readonly subjects: readonly Subject[];
   /** Of its first subject, a host. */
   readonly device?: string;
+  /** The two ends of a lost link. */
+  readonly sites?: readonly string[];
   /** The failed hosts that it follows from. */
   readonly causes: readonly Subject[];
 }

@@ -72,6 +72,8 @@ export interface ScenarioCluster {
   readonly overcommit?: true;
   /** Votes do not retreat from absent hosts. */
   readonly voteRetreat?: false;
+  /** The VMs gather there when the link to it is lost. */
+  readonly preferredSite?: string;
   /** Admission control. It begins at time 0, so the VMs that run then may break the reserve. */
   readonly admission?: Reserve;
   /** Disks get no partial replicas. */

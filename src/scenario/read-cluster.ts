@@ -199,6 +199,7 @@ export function readCluster(place: Place | null): {
     overcommit: optional(boolean, false),
     voteRetreat: optional(boolean, true),
     partialReplicas: optional(boolean, true),
+    preferredSite: orNull((inner) => names.site(inner)),
     master: orNull((inner) => names.fullHost(inner)),
     admission: orNull(reserve),
     pools: orNull(table(poolName, oneOf(...poolKinds))),
@@ -217,11 +218,15 @@ export function readCluster(place: Place | null): {
     admission,
     master,
     pools,
+    preferredSite,
     ...rest
   } = whole;
   if (admission !== null && admission.hostFailures >= rest.hosts.length) {
     place?.child('admission').report(`needs at least ${admission.hostFailures + 1} hosts`);
   }
+  const atSite = rest.hosts.filter(({ site }) => site === preferredSite);
+  if (preferredSite !== null && atSite.every(({ kind }) => kind === 'witness'))
+    place?.child('preferredSite').report(`${preferredSite} has only a witness, which runs no VMs`);
   const cluster = {
     ...rest,
     ...(balance && { balance }),
@@ -230,7 +235,7 @@ export function readCluster(place: Place | null): {
     ...(overcommit && { overcommit }),
     ...(!voteRetreat && { voteRetreat }),
     ...(!partialReplicas && { partialReplicas }),
-    ...present({ admission, master, pools }),
+    ...present({ admission, master, pools, preferredSite }),
   };
   return { cluster, ...known };
 }

@@ -190,6 +190,11 @@ function accessApi(parts: StoreParts): StorageAccess {
     accessibility: (vms, scope) => vmViews.accessibility(vms, scope),
     watchAccessibility: (listener, how) => watches.onAccessible(listener, how),
     linkHealth: () => withDetours(link.health(), parts.options.detours?.() ?? null),
+    silentForMs(host) {
+      const last = heartbeats.lastFrom(host);
+      return last && parts.clock.now() - last.receivedAtMs;
+    },
+    delayEvictions: (delay) => parts.evictionDelays.set(delay),
     dropsLargeFrames: () => link.paths.isOwnLinkFaulty(),
     reachableHosts: () => memberHosts().filter((host) => heartbeats.isReachable(host)),
   };

@@ -543,6 +543,8 @@ export class HaCluster {
       reachableHosts: () => this.#names.filter((it) => this.reaches(host, it)),
       linkHealth: () => healthyLink,
       dropsLargeFrames: () => false,
+      silentForMs: () => null,
+      delayEvictions: () => {},
       hosts: () => [],
       vms: () => [...this.#vms.values()].map((fake) => this.#view(host, fake)),
       vmIds: () => [...this.#vms.keys()],

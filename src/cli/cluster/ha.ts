@@ -1,4 +1,4 @@
-// `holdfast ha status|disarm|arm|timing|grace|second-path|vote-retreat`.
+// `holdfast ha status|disarm|arm|timing|grace|second-path|vote-retreat|preferred-site`.
 
 import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
@@ -6,6 +6,7 @@ import { defaultGraceMs, maxGraceMs } from '../../model/ha/keeper.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import type { HaStatusReply } from '../../schema/cluster/ha.ts';
+import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { pairs } from '../shell/tables.ts';
@@ -87,6 +88,7 @@ export function haCommands(session: Session): Command {
       printSaved(session, change, `The second path is ${state}: ${effect}.`);
     });
   addVoteRetreat(ha, session);
+  addPreferredSite(ha, session);
   return ha;
 }
 
@@ -103,6 +105,30 @@ function addVoteRetreat(ha: Command, session: Session): void {
         ? 'votes move from absent hosts to those that are left'
         : 'votes stay on an absent host until the repair delay is over';
       printSaved(session, change, `The retreat of votes is ${state}: ${effect}.`);
+    });
+}
+
+function addPreferredSite(ha: Command, session: Session): void {
+  ha.command('preferred-site')
+    .description('Set the site at which VMs gather when the link between sites is lost')
+    .argument('[site]', 'a site with hosts that run VMs')
+    .option('--unset', 'prefer no site: each site keeps its VMs')
+    .note(
+      'A VM moves by a restart, and only if the site can run it. This needs a witness or other hosts at a third site.',
+    )
+    .examples('holdfast ha preferred-site east', 'holdfast ha preferred-site --unset')
+    .action(async (site, { unset = false }) => {
+      if (unset === (site !== undefined))
+        throw new UsageError(
+          'Give either a site or --unset.',
+          '`holdfast ha status` shows the preferred site.',
+        );
+      const body = { site: site ?? null };
+      const change = await session.call('PUT /v1/ha/preferred-site', { body });
+      const text = unset
+        ? 'No site is preferred: when the link between sites is lost, each keeps its VMs.'
+        : `The preferred site is ${site}: when the link to it is lost, the VMs restart there.`;
+      printSaved(session, change, text);
     });
 }
 
@@ -136,6 +162,7 @@ function statusText(io: Io, status: HaStatusReply): string {
     ['Grace', graceText(status)],
     ['Second path', status.secondPath ? 'on' : 'off'],
     ['Vote retreat', status.voteRetreat ? 'on' : 'off'],
+    ['Preferred site', status.preferredSite ?? null],
     ['Master', master ?? io.style('red', 'none')],
   ]);
   return summary + waitingTable(io, waiting);

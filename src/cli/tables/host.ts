@@ -7,7 +7,7 @@ import { faultText } from '../../model/network/guest-networks.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { byFate } from '../../model/text/fate-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
-import { capitalised, hostStateText } from '../../model/text/state-words.ts';
+import { capitalised, stateOfHostText } from '../../model/text/state-words.ts';
 import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, tableOf } from '../shell/tables.ts';
@@ -199,7 +199,7 @@ function problemText(io: Io, { devices = [], ...host }: HostReply, lacksMajority
 function stateText(io: Io, host: HostReply, lacksMajority: boolean): string {
   const downtime = downtimeText(host);
   const suffix = downtime === null ? '' : `, ${io.style('yellow', downtime)}`;
-  const text = hostStateText(host.state, lacksMajority);
+  const text = stateOfHostText(host, lacksMajority);
   if (host.state === 'connectedToMaster') return text + suffix;
   if (host.state === 'hostDown') return io.style('red', text) + suffix;
   return io.style(host.state === 'master' ? 'green' : 'yellow', text) + suffix;

@@ -12,6 +12,7 @@ const publicSettings = new Set([
   'timingProfile',
   'secondPath',
   'voteRetreat',
+  'preferredSite',
   'daemonGrace',
   'encryptedDevices',
   'admission',

@@ -220,8 +220,13 @@ export class Failover {
   #stillMissing(entry: Entry, candidate: Candidate): void {
     entry.presence.isMissing = true;
     entry.presence.listedBy = null;
-    const { affinity } = candidate; // its hosts may have been removed from the cluster meanwhile
+    // Its hosts may have been removed from the cluster meanwhile, or a handover to the preferred site may have ended.
+    const { affinity } = candidate;
     if (affinity !== undefined) entry.candidate = { ...entry.candidate, affinity };
+    else if (entry.candidate.affinity !== undefined) {
+      const { affinity: _, ...unbound } = entry.candidate;
+      entry.candidate = unbound;
+    }
     if (entry.redefine(candidate)) this.#entries.reorder();
   }
 

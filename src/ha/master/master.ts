@@ -28,7 +28,7 @@ import { type HostEvidence, proofOfDeath } from '../failover/restart-reason.ts';
 import type { FailoverState } from '../failover/state.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
-import type { HaMessages } from '../messages.ts';
+import type { HaMessages, Handover } from '../messages.ts';
 import type { Targets } from '../targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
 import type { Report } from './dependencies.ts';
@@ -60,6 +60,10 @@ interface MasterOptions {
   /** The cluster's feature level. */
   readonly level: () => number;
   readonly isStuck: (guest: Report) => boolean;
+  /** Whether other hosts report that the host is up, beyond a lost link between sites. */
+  readonly isBeyondLink: (host: HostId) => boolean;
+  /** That of this host. */
+  readonly handover: () => Handover | null;
   /** See `VmRunner.recordPowerOff`. */
   readonly recordPowerOff: (vm: VmId, epoch: Epoch) => Promise<boolean>;
   /** The term for which this master was elected. */
@@ -115,6 +119,8 @@ export class Master {
       vmAccess,
       membership,
       isDraining: (host) => targets.isDraining(host),
+      isUp: (host) => this.#isUp(host),
+      takersOf: (vm) => this.#takersOf(vm),
       onAttempts: (vm, attempts, state) =>
         this.#failover.attemptsRead(vm, attempts, clock.now(), state),
     });
@@ -285,13 +291,29 @@ export class Master {
     return this.#options.membership.member(host)?.condition ?? 'failed';
   }
 
+  /** Of a host that is silent on the HA network. */
+  #isUp(host: HostId): boolean {
+    return this.vmAccess.reaches(host) || this.#options.isBeyondLink(host);
+  }
+
+  /** If the VM's guest is paused for the preferred site: this master's targets there. Otherwise null. */
+  #takersOf(vm: VmId): HostId[] | null {
+    const { self, membership, targets } = this.#options;
+    const host = membership.vms.runsOn(vm);
+    if (host === null) return null;
+    const handover =
+      host === self ? this.#options.handover() : membership.member(host)?.list?.handover;
+    if (handover?.vms.includes(vm) !== true) return null;
+    return targets.reported(self).flatMap((it) => (handover.to.includes(it.host) ? it.host : []));
+  }
+
   #lock(vm: VmId): LockView | null {
     const lock = this.vmAccess.vm(vm)?.lock;
     if (lock === undefined) return null;
     const { holder, epoch } = lock;
     if (holder === null) return { holder, epoch, holderIs: 'silent' };
     if (this.#condition(holder) !== 'failed') return { holder, epoch, holderIs: 'here' };
-    return { holder, epoch, holderIs: this.vmAccess.reaches(holder) ? 'elsewhere' : 'silent' };
+    return { holder, epoch, holderIs: this.#isUp(holder) ? 'elsewhere' : 'silent' };
   }
 
   /** The host of another partition that holds the lock of a VM which no host of this one lists; otherwise null. */
@@ -384,7 +406,7 @@ export class Master {
       silentForMs:
         host === self ? 0 : lastHeartbeatAtMs === null ? null : clock.now() - lastHeartbeatAtMs,
       hasClosed: member?.hasClosed === true,
-      isReached: this.vmAccess.reaches(host),
+      isReached: this.#isUp(host),
     };
   }
 

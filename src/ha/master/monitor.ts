@@ -7,7 +7,7 @@
 import { sizingOf } from '../../model/ha/footprint.ts';
 import type { Attempts } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { rulesOf } from '../../model/vm/vm.ts';
+import { type HaRules, rulesOf } from '../../model/vm/vm.ts';
 import type { Candidate } from '../failover/candidate.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -22,6 +22,8 @@ export class Monitor {
   readonly #vmAccess: VmAccess;
   readonly #membership: Membership;
   readonly #isDraining: (host: HostId) => boolean;
+  readonly #isUp: (host: HostId) => boolean;
+  readonly #takersOf: (vm: VmId) => readonly HostId[] | null;
   readonly #known = new Map<VmId, HaState>();
   /** VMs in `#known` whose namespace objects have been inaccessible ever since this master was elected. */
   readonly #lastKnownOnly = new Set<VmId>();
@@ -41,12 +43,18 @@ export class Monitor {
     readonly vmAccess: VmAccess;
     readonly membership: Membership;
     readonly isDraining: (host: HostId) => boolean;
+    /** Whether a host that is silent on the HA network is up. The default is whether the storage network reaches it. */
+    readonly isUp?: (host: HostId) => boolean;
+    /** The only targets that may restart a paused guest; null: any. */
+    readonly takersOf?: (vm: VmId) => readonly HostId[] | null;
     readonly onAttempts: (vm: VmId, attempts: Attempts, state: HaState) => void;
   }) {
     this.#self = options.self;
     this.#vmAccess = options.vmAccess;
     this.#membership = options.membership;
     this.#isDraining = options.isDraining;
+    this.#isUp = options.isUp ?? ((host) => options.vmAccess.reaches(host));
+    this.#takersOf = options.takersOf ?? (() => null);
     this.#onAttempts = options.onAttempts;
     this.dependencies = new Dependencies(
       (vm) => options.membership.vms.report(vm),
@@ -116,18 +124,19 @@ export class Monitor {
       const { requires, specVersion, epoch } = state;
       const needs = { ...sizingOf(state), requires, specVersion, epoch };
       const failure = this.#failureOf(vm, view.lock.holder, nowMs);
-      const rules = placeable(rulesOf(state), this.#membership);
+      const own = placeable(rulesOf(state), this.#membership);
+      const rules = confined(own, failure.isCutOff ? this.#takersOf(vm) : null);
       const isLastKnown = this.#lastKnownOnly.has(vm);
       candidates.push({ vm, name: view.name, ...needs, ...rules, ...failure, isLastKnown });
     }
     return candidates;
   }
 
-  /** True if the host that holds the VM's lock is silent on the HA network, but reached over the storage network. */
+  /** True if the host that holds the VM's lock is silent on the HA network, but up. */
   #runsElsewhere(vm: VmId): boolean {
     const holder = this.#vmAccess.vm(vm)?.lock.holder ?? null;
     if (holder === null || this.#membership.member(holder)?.condition !== 'failed') return false;
-    return this.#vmAccess.reaches(holder);
+    return this.#isUp(holder);
   }
 
   #findMissing(nowMs: number): void {
@@ -166,6 +175,7 @@ export class Monitor {
   #cutOffSince(vm: VmId): number | null {
     const pausedMs = this.#membership.vms.pausedSince(vm);
     if (pausedMs === null || this.#isOrphan(vm)) return null;
+    if (this.#takersOf(vm)?.length === 0) return null; // it is left to the master of the preferred site
     // Its objects may have been watched since before this pause: another host, too, may list it as paused, and for much
     // longer.
     const sinceMs = Math.max(pausedMs, this.#reached.get(vm) ?? this.#watchedAtMs);
@@ -250,4 +260,12 @@ export class Monitor {
     const failedAtMs = isAlive ? nowMs : (member?.lastHeartbeatAtMs ?? nowMs);
     return { from, failedAtMs, ...unknown };
   }
+}
+
+/** The rules with a required affinity that allows no other hosts than these; null changes nothing. */
+function confined(rules: HaRules, hosts: readonly HostId[] | null): HaRules {
+  if (hosts === null) return rules;
+  const { affinity } = rules;
+  const allowed = hosts.filter((it) => affinity?.required !== true || affinity.hosts.includes(it));
+  return { ...rules, affinity: { hosts: allowed, required: true } };
 }

@@ -11,7 +11,7 @@ import type { ElectionState } from './election-state.ts';
 import type { HeartbeatSender } from './heartbeat-sender.ts';
 import type { HostStates } from './host-states.ts';
 import { describe, stateOf } from './host-view.ts';
-import type { ConditionChange, Membership } from './membership.ts';
+import type { ConditionChange, Member, Membership } from './membership.ts';
 
 interface FailureDetectorOptions {
   readonly self: HostId;
@@ -23,11 +23,14 @@ interface FailureDetectorOptions {
   readonly log: Log;
   /** Hosts that answer on the storage network, this one included. */
   readonly reachableHosts: () => readonly HostId[];
+  readonly links: { seemsBeyond(host: HostId): boolean };
   readonly emit: Emit;
 }
 
 export class FailureDetector {
   readonly #options: FailureDetectorOptions;
+  /** Failed hosts without an event so far, because other hosts report them beyond a lost link. */
+  readonly #unreported = new Set<Member>();
 
   constructor(options: FailureDetectorOptions) {
     this.#options = options;
@@ -56,9 +59,27 @@ export class FailureDetector {
     for (const change of membership.expire(nowMs)) this.#report(change);
   }
 
+  /** Reports each failed host, once no lost link explains its silence. */
+  reportFailures(): void {
+    const { membership, links, clock, emit } = this.#options;
+    for (const member of this.#unreported) {
+      const { host, condition, lastHeartbeatAtMs } = member;
+      if (condition === 'failed' && links.seemsBeyond(host)) continue;
+      this.#unreported.delete(member);
+      if (condition !== 'failed' || !membership.has(host)) continue;
+      const silentMs = clock.now() - (lastHeartbeatAtMs ?? 0);
+      emit(
+        'host.failed',
+        `${host} is marked failed: no heartbeat on the HA network for ${secondsText(silentMs)}.`,
+        undefined,
+        { host, lastSeenAt: Math.round(clock.wallTime() - silentMs) },
+      );
+    }
+  }
+
   /** Derives the hosts' states. They depend on who is master, so call this after the election's step. */
   updateStates(): void {
-    const { self, membership, states, election, reachableHosts } = this.#options;
+    const { self, membership, states, election, reachableHosts, links } = this.#options;
     let isAnyAlive = false;
     let isAnyFailed = false;
     for (const { condition } of membership.members()) {
@@ -69,7 +90,8 @@ export class FailureDetector {
     const reachable = new Set(isAnyFailed || !isAnyAlive ? reachableHosts() : []);
     for (const member of membership.members()) {
       const before = states.get(member.host);
-      const state = stateOf(member, before, election.master(), reachable);
+      const isUp = reachable.has(member.host) || links.seemsBeyond(member.host);
+      const state = stateOf(member, before, election.master(), isUp);
       if (state !== before) states.set(member.host, state, describe(member));
     }
     if (election.role !== 'master') return;
@@ -82,23 +104,18 @@ export class FailureDetector {
     const { election, clock, log, emit } = this.#options;
     const { host, condition, lastHeartbeatAtMs } = member;
     if (lastHeartbeatAtMs === null) return; // never seen: there is nothing to report
-    const silence = `${((clock.now() - lastHeartbeatAtMs) / 1000).toFixed(1)} s`;
+    const silence = secondsText(clock.now() - lastHeartbeatAtMs);
     // Agents leave this to their master and log it as `debug`, unless the silent host is the master itself.
     const level = election.role === 'master' || member.beat?.role === 'master' ? 'info' : 'debug';
     log[level](`${host}: ${before} -> ${condition}, silent for ${silence}`);
     if (condition === 'suspected') {
       const text = `${host} has sent no heartbeat on the HA network for ${silence}.`;
       emit('host.suspected', text, undefined, { host });
-    } else if (condition === 'failed') {
-      emit(
-        'host.failed',
-        `${host} is marked failed: no heartbeat on the HA network for ${silence}.`,
-        undefined,
-        { host, lastSeenAt: Math.round(clock.wallTime() - clock.now() + lastHeartbeatAtMs) },
-      );
-    }
+    } else if (condition === 'failed') this.#unreported.add(member);
   }
 }
+
+const secondsText = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** What a host's return says about its absence: if it is the same daemon, the host was not down. `before` is the
  * instance that was last seen over a two-way link. The very last heartbeat would not do, because a new daemon sends one

@@ -7,7 +7,7 @@ import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import { haLimits } from '../limits.ts';
-import type { HaMessages, Heartbeat, VmList } from '../messages.ts';
+import type { HaMessages, Handover, Heartbeat, VmList } from '../messages.ts';
 import type { MeasuredLoad } from '../placement/measured-load.ts';
 import type { ClusterClock } from './cluster-clock.ts';
 import type { Claim } from './election.ts';
@@ -23,6 +23,7 @@ export class HeartbeatSender {
   #sent: VmList;
   #reaches: readonly HostId[] = [];
   #link = healthyLink;
+  #handover: Handover | null = null;
   #isListDue = false;
   #listSentAtMs = Number.NEGATIVE_INFINITY;
 
@@ -100,6 +101,11 @@ export class HeartbeatSender {
     this.#link = link;
   }
 
+  setHandover(handover: Handover | null): void {
+    this.#handover = handover;
+    this.#isListDue = true;
+  }
+
   checkOffer(): void {
     if (this.#runner.offer() !== this.#sent.offer) this.#isListDue = true;
   }
@@ -129,6 +135,7 @@ export class HeartbeatSender {
       ...(offer?.cpu === undefined ? {} : { cpuVersion }),
       ...(incoming.length === 0 ? {} : { incoming }),
       ...(unused === undefined ? {} : { unused }),
+      ...(this.#handover === null ? {} : { handover: this.#handover }),
     };
     this.sendList(
       [...this.#membership.hosts()],

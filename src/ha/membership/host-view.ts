@@ -1,5 +1,5 @@
-// Derives another host's state and status from its heartbeats on the HA network, and from whether it answers on the
-// storage network.
+// Derives another host's state and status from its heartbeats on the HA network, and from whether it is known to be up:
+// it answers on the storage network, or other hosts reach it beyond a lost link.
 
 import type { HostId } from '../../model/ids.ts';
 import type { HaHostView, HostState } from '../api.ts';
@@ -10,11 +10,11 @@ export function stateOf(
   member: Member,
   before: HostState,
   master: HostId | null,
-  reachable: ReadonlySet<HostId>,
+  isUp: boolean,
 ): HostState {
-  const { host, lastHeartbeatAtMs, condition, beat } = member;
+  const { lastHeartbeatAtMs, condition, beat } = member;
   if (condition === 'failed') {
-    if (reachable.has(host)) return 'networkPartitionedFromMaster';
+    if (isUp) return 'networkPartitionedFromMaster';
     return lastHeartbeatAtMs === null && before === 'unknown' ? 'unknown' : 'hostDown';
   }
   if (lastHeartbeatAtMs === null || beat === null) return 'unknown';

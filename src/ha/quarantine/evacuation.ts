@@ -109,15 +109,18 @@ export class Evacuation {
 
   /** Pauses all these guests for another host, or none: if one must stay, or too many are on offer. */
   offer(group: readonly RunningVm[], reason: string, nowMs: number): void {
-    const { storage, emit } = this.#options;
+    const { storage } = this.#options;
     if (!group.every((row) => this.#mayOffer(row, nowMs)) || this.#isBusy(nowMs)) return;
-    for (const member of group) {
-      const { vm, name } = member;
-      this.#history(member).offeredAtMs = nowMs;
-      const text = `VM ${name} is paused for a restart on another host: ${reason}.`;
-      emit('vm.evacuating', text, { id: vm, name });
-      storage.withhold(vm, this.#offerMs());
-    }
+    for (const member of group) storage.withhold(member.vm, this.announce(member, reason, nowMs));
+  }
+
+  /** Records and reports an offer. Returns for how long the caller may withhold the guest's lease. */
+  announce(row: RunningVm, reason: string, nowMs: number): number {
+    const { vm, name } = row;
+    this.#history(row).offeredAtMs = nowMs;
+    const text = `VM ${name} is paused for a restart on another host: ${reason}.`;
+    this.#options.emit('vm.evacuating', text, { id: vm, name });
+    return this.#offerMs();
   }
 
   /** The master of another partition queries the lock only once per lease. */

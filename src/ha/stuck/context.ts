@@ -2,6 +2,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { type MessageMap, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type { HaStorage } from '../api.ts';
@@ -25,4 +26,13 @@ export interface StuckContext {
   readonly emit: Emit;
   readonly hasMaster: () => boolean;
   readonly isArmed: () => boolean;
+}
+
+/** The network that reaches the host; null if neither does. */
+export function peerFor<Messages extends MessageMap<Messages>>(
+  { membership, storage, peer, storagePeer }: StuckContext,
+  host: HostId,
+): TypedPeer<Messages> | null {
+  if (membership.member(host)?.condition === 'linked') return typedPeer(peer);
+  return storagePeer && storage.reachableHosts().includes(host) ? typedPeer(storagePeer) : null;
 }

@@ -4,7 +4,7 @@
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { StuckGuest } from '../api.ts';
-import type { StuckContext } from './context.ts';
+import { peerFor, type StuckContext } from './context.ts';
 import type { StuckMessages, StuckReport, TakeoverAnswer } from './messages.ts';
 import { answerTakeover } from './takeover.ts';
 
@@ -80,8 +80,6 @@ export class StuckReports {
   }
 
   #peerFor(host: HostId): TypedPeer<StuckMessages> | null {
-    const { membership, storage, peer, storagePeer } = this.#context;
-    if (membership.member(host)?.condition === 'linked') return typedPeer(peer);
-    return storagePeer && storage.reachableHosts().includes(host) ? typedPeer(storagePeer) : null;
+    return peerFor(this.#context, host);
   }
 }

@@ -14,6 +14,7 @@ import { isServed } from '../quarantine/evacuation.ts';
 import type { StuckContext } from './context.ts';
 import { DiskStalls } from './disk-stalls.ts';
 import { outOfReach, type TakeoverAnswer } from './messages.ts';
+import { obstacleToLeaving } from './obstacle.ts';
 import { StuckReports } from './reports.ts';
 
 const sampleMs = 1000;
@@ -133,17 +134,8 @@ export class StuckGuests {
   }
 
   #obstacleHere(row: RunningVm, nowMs: number): string | null {
-    const { protection, evacuation, isArmed } = this.#context;
-    if (evacuation.isOnOffer(row, nowMs)) return null;
-    const state = protection.of([row.vm]).current.get(row.vm);
-    if (state?.protected !== true) return 'it is not protected';
-    if (!isArmed()) return 'HA is disarmed';
-    if ((state.attempts?.spent ?? 0) >= (state.maxRestarts ?? Number.POSITIVE_INFINITY))
-      return 'it has reached its limit of restarts';
-    if (row.migratingTo !== undefined) return `it is migrating to ${row.migratingTo}`;
-    if (evacuation.hasOffered(row.vm, nowMs))
-      return 'HA has tried that, and tries again within 5 min';
-    return null;
+    const context = this.#context;
+    return context.evacuation.isOnOffer(row, nowMs) ? null : obstacleToLeaving(context, row, nowMs);
   }
 
   async #report(units: readonly Unit[], askedAtMs: number): Promise<void> {

@@ -33,7 +33,8 @@ export async function answerTakeover(
   return [{ host: self, reaches: storage.reachableHosts(), refusals }];
 }
 
-async function refusalOf(
+/** Why this host could not start the VMs, even with the memory for them; null if it could. */
+export async function refusalOf(
   context: StuckContext,
   own: Target,
   vms: readonly VmId[],

@@ -14,6 +14,7 @@ import {
   hasSecondPath,
   hasVoteRetreat,
   isDisarmed,
+  preferredSiteOf,
 } from '../../model/settings/settings.ts';
 import { timingProfileOf } from '../../model/settings/timing-profile.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
@@ -38,6 +39,7 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
     if (vm !== null) vms.push(up.has(vm.host) ? vm : { ...vm, host: null });
   });
   const pools = poolsOf(vms, guests);
+  const preferredSite = preferredSiteOf(settings);
   const changed = timingNames.filter(
     (name) => timings[`${name}Ms`] !== defaultTimings[`${name}Ms`],
   );
@@ -50,6 +52,7 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
     ...((hasSecondPath(settings) || context.hasTwoNetworks()) && {
       secondPath: hasSecondPath(settings),
     }),
+    ...(preferredSite !== null && { preferredSite }),
     voteRetreat: upgrade.has('voteRetreat') && hasVoteRetreat(settings),
     partialReplicas: upgrade.has('partialReplicas') && hasPartialReplicas(settings),
     timingsMs: Object.fromEntries(changed.map((name) => [name, timings[`${name}Ms`]])),

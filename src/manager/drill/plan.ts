@@ -26,6 +26,7 @@ const degradations: readonly WarningCode[] = [
   'no-master',
   'host-maintenance',
   'host-shutting-down',
+  'site-link-lost',
   'host-down',
   'host-partitioned',
   'host-quarantined',

@@ -5,7 +5,7 @@ import { type Subject } from '../../model/facts/subject.ts';
 import { counted } from '../../model/text/counted.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import type { WarningCode } from '../../model/warnings.ts';
-import type { ClusterReply, WarningReply } from '../../schema/cluster/cluster.ts';
+import type { ClusterReply, LostLinkReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import type { VmOutlook } from '../../storage/api/inventory.ts';
 import { remedySentences } from '../readiness/remedies.ts';
 import type { VmInfo } from '../vm/info.ts';
@@ -15,6 +15,8 @@ export type Wait = ClusterReply['waiting'][number];
 export interface ClusterFacts {
   readonly answeredBy: string;
   readonly hosts: ClusterReply['hosts'];
+  readonly lostLinks: readonly LostLinkReply[];
+  readonly preferredSite: string | null;
   readonly tolerance?: ClusterReply['tolerance'];
   readonly migrations: ClusterReply['migrations'];
   /** All of them, without the abridgement of the status. */
@@ -97,9 +99,18 @@ const awaited: Readonly<Record<Wait['reason'], string>> = {
   disarmed: 'until HA is armed',
 };
 
+/** The VM's lock names a host that is up beyond a lost link, and nothing says that its guest has stopped. */
+export function runsBeyondLink({ hosts, waits }: ClusterFacts, vm: VmInfo): boolean {
+  const isBeyond = hosts.some(({ name, isBeyondLostLink }) => name === vm.host && isBeyondLostLink);
+  const isHeld = (waits.get(vm.id)?.reason ?? 'lock') === 'lock';
+  return isBeyond && isHeld && vm.power === 'unknown' && vm.trouble === undefined;
+}
+
 /** The warning is about a VM that works, on a host of which this one knows too little. */
 export function runsElsewhere(now: ClusterFacts, warning: WarningReply): boolean {
   const vm = vmOf(now, warning);
+  if (vm && hasCode(warning, 'vm-waiting', 'vm-inaccessible') && runsBeyondLink(now, vm))
+    return true;
   // HA keeps a VM that runs in another partition on its wait list, in case it fails there.
   if (hasCode(warning, 'vm-waiting')) return now.waits.get(vm?.id ?? '')?.runsOn !== undefined;
   return (

@@ -2,6 +2,7 @@
 // problems.
 
 import { getOrInsert } from '../../model/primitives/multimap.ts';
+import { preferredSiteOf } from '../../model/settings/settings.ts';
 import { collect, flatMapOf, inSlices } from '../../ports/slices.ts';
 import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
 import type { Readiness } from '../../schema/cluster/readiness.ts';
@@ -72,10 +73,12 @@ export class ClusterHealth {
     >,
     vms: readonly VmInfo[],
   ): Promise<ProblemReply[]> {
-    const { storage, ha, clock, timings } = this.#context;
+    const { storage, ha, clock, timings, settings } = this.#context;
     const damaged = new Map<string, string[]>();
     const problems = problemsOf({
       ...status,
+      lostLinks: ha.lostLinks(),
+      preferredSite: preferredSiteOf(settings),
       warnings: unabridged(status.warnings),
       outlooks: await this.#outlooksOf(vms),
       vms: new Map(vms.map((vm) => [vm.id, vm])),

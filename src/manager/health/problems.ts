@@ -25,6 +25,7 @@ import {
   vmOf,
 } from './cause.ts';
 import { deadHostCauses } from './dead-hosts.ts';
+import { lostLinkCauses } from './lost-links.ts';
 import { splitCauses } from './splits.ts';
 
 /** A VM is down or unusable, would not be restarted, or has lost data. */
@@ -79,6 +80,7 @@ const intolerances: readonly WarningCode[] = [
   'cluster-shutdown',
   'host-maintenance',
   'host-shutting-down',
+  'site-link-lost',
   'host-down',
   'host-partitioned',
   'store-failed',
@@ -110,6 +112,7 @@ export function* problemsOf(now: ClusterFacts): Work<ProblemReply[]> {
     ...now.warnings
       .filter((it) => it.code === 'cluster-shutdown')
       .flatMap((it) => causeAt(now, it)),
+    ...lostLinkCauses(now),
     ...splitCauses(now),
     ...deadHostCauses(now),
     ...now.warnings

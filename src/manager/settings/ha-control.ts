@@ -1,11 +1,14 @@
-// `holdfast ha status|disarm|arm|timing|grace|second-path|vote-retreat`: reads and writes the settings `disarmed`, `timingProfile`,
-// `daemonGrace`, `secondPath` and `voteRetreat`. Each host acts on them by itself.
+// `holdfast ha status|disarm|arm|timing|grace|second-path|vote-retreat|preferred-site`: reads and writes the settings `disarmed`,
+// `timingProfile`, `daemonGrace`, `secondPath`, `voteRetreat` and `preferredSite`. Each host acts on them by itself.
 
+import { HoldfastError } from '../../model/errors.ts';
+import { assertKnownSite, type HostSites } from '../../model/host-sites.ts';
 import {
   daemonGraceMs,
   hasSecondPath,
   hasVoteRetreat,
   isDisarmed,
+  preferredSiteOf,
   type SettingWrite,
 } from '../../model/settings/settings.ts';
 import { type TimingProfile, timingProfileOf } from '../../model/settings/timing-profile.ts';
@@ -26,6 +29,7 @@ export function createHaControl(context: HostContext) {
       secondPath: hasSecondPath(settings),
       graceMs: upgrade.has('keeper') ? daemonGraceMs(settings) : 0,
       voteRetreat: upgrade.has('voteRetreat') && hasVoteRetreat(settings),
+      preferredSite: preferredSiteOf(settings),
       master: ha.master(),
       // An agent's copy of the wait list is some seconds old.
       waiting: ha.waiting().filter(({ reason }) => disarmed !== null || reason !== 'disarmed'),
@@ -33,7 +37,7 @@ export function createHaControl(context: HostContext) {
   }
 
   async function write(
-    feature: 'disarm' | 'keeper' | 'secondPath' | 'timingProfile' | 'voteRetreat',
+    feature: 'disarm' | 'keeper' | 'preferredSite' | 'secondPath' | 'timingProfile' | 'voteRetreat',
     store: () => Promise<SettingWrite>,
   ): Promise<HaStatusReply & SettingWrite> {
     upgrade.require(feature);
@@ -57,9 +61,24 @@ export function createHaControl(context: HostContext) {
       write('secondPath', () => settings.change('secondPath', () => ({ isOn }))),
     setVoteRetreat: (isOn: boolean) =>
       write('voteRetreat', () => settings.change('voteRetreat', () => ({ isOn }))),
+    /** Null: no site is preferred. */
+    setPreferredSite: (name: string | null) =>
+      write('preferredSite', () =>
+        settings.change('preferredSite', () => {
+          if (name === null) return null;
+          assertRunsVms(context.hostSites(), name);
+          return { name };
+        }),
+      ),
     setTimingProfile: (name: TimingProfile) =>
       write('timingProfile', () =>
         settings.change('timingProfile', () => (name === 'default' ? null : { name })),
       ),
   };
+}
+
+function assertRunsVms(sites: HostSites, name: string): void {
+  assertKnownSite(name, sites.names);
+  if (sites.hostsIn(name).length > 0) return;
+  throw new HoldfastError('bad-request', `The site ${name} has only a witness, which runs no VMs`);
 }

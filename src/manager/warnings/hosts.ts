@@ -6,11 +6,13 @@ import { hostSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { emptyFirst } from '../../model/monitoring/host-faults.ts';
+import { lostLinkCode, lostLinkFix, lostLinkTitle } from '../../model/monitoring/site-links.ts';
 import { isDown } from '../../model/monitoring/split.ts';
 import { scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
+import type { LostLinkReply } from '../../schema/cluster/cluster.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo } from '../replies.ts';
 import { detourWarnings } from './detours.ts';
@@ -19,10 +21,11 @@ import type { Stays } from './networks.ts';
 import { ownerOf } from './unreadable.ts';
 
 export function hostWarnings(
-  { master, answeredBy, hosts }: Pick<ClusterStatus, 'master' | 'answeredBy' | 'hosts'>,
+  status: Pick<ClusterStatus, 'master' | 'answeredBy' | 'hosts' | 'lostLinks'>,
   damaged: readonly DamagedDisk[],
   staysOn: (host: string) => Stays,
 ): Warning[] {
+  const { master, answeredBy, hosts, lostLinks = [] } = status;
   const isAlone =
     hosts.length > 1 && hosts.every((host) => host.name === answeredBy || isDown(host));
   const warnings: Warning[] = hosts.flatMap((host) =>
@@ -31,6 +34,7 @@ export function hostWarnings(
       subjects: [hostSubject(host.name), ...one.subjects],
     })),
   );
+  warnings.unshift(...lostLinks.map(lostLink));
   warnings.push(
     ...detourWarnings(
       hosts.filter((host) => !isDown(host)),
@@ -51,6 +55,7 @@ function ofHost(
 ): Warning[] {
   // What a host reported before it went down is out of date.
   if (isDown(host)) return [down(host, self)];
+  if (host.isBeyondLostLink === true) return [];
   const ofEach = (find: (withOneDevice: HostInfo) => Warning[]): Warning[] =>
     host.devices.flatMap((device) =>
       find({ ...host, devices: [device] }).map((one) => ({ ...one, device: device.name })),
@@ -64,6 +69,10 @@ function ofHost(
     ...ofEach((one) => drainedDevices(one, damaged)),
     ...emulating(host),
   ];
+}
+
+function lostLink(link: LostLinkReply): Warning {
+  return { ...warning(lostLinkCode, lostLinkTitle(link), lostLinkFix(link)), sites: link.sites };
 }
 
 function down({ name }: HostInfo, self: HostId): Warning {

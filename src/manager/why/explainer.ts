@@ -88,6 +88,7 @@ export function createExplainer(context: ManagerContext, health: Pick<ClusterHea
       report,
       host: report?.self ?? member(name),
       hosts: context.hosts(),
+      lostLinks: ha.lostLinks(),
       faults: storage.hosts().find((it) => it.host === name && it.reachable)?.faults ?? {},
       isWitness: context.isWitness(name),
       silentForMs: ha.hosts().find((it) => it.host === name)?.silentForMs ?? null,

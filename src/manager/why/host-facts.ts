@@ -6,6 +6,7 @@ import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { SystemRecord } from '../../model/monitoring/host-system.ts';
 import type { GuestNetwork } from '../../model/network/guest-networks.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
+import type { LostLinkReply } from '../../schema/cluster/cluster.ts';
 import type { HostOutage } from '../../schema/cluster/outage.ts';
 import type { Finding } from '../../schema/monitoring/why.ts';
 import type { DeviceView } from '../../storage/api/storage.ts';
@@ -24,6 +25,7 @@ export interface HostFacts {
   readonly report: Observation | null;
   /** All hosts, as the answering host sees them. */
   readonly hosts: readonly HostInfo[];
+  readonly lostLinks: readonly LostLinkReply[];
   readonly faults: HostFaults;
   readonly isWitness: boolean;
   /** Time since its last heartbeat on the HA network; null if it was never seen. */

@@ -2,6 +2,7 @@
 
 import { vmSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
+import { lostLinkCode, lostLinkTitle } from '../../model/monitoring/site-links.ts';
 import { byFate } from '../../model/text/fate-text.ts';
 import { silentDaemonText } from '../../model/text/silent-daemon-text.ts';
 import { capitalised } from '../../model/text/state-words.ts';
@@ -107,11 +108,38 @@ function down({ host: { name }, outage, timings, at }: HostFacts, since: number 
   });
 }
 
-/** A gap counts against the host only if it is not on the larger side. */
+/** The lost links of the host's site, and the hosts beyond them. */
+function lostLinks(facts: HostFacts): { conditions: Condition[]; beyond: HostId[] } {
+  const { host } = facts;
+  const links = facts.lostLinks.filter(({ sites }) => sites.includes(host.site ?? ''));
+  const beyondOf = (sites: readonly string[]) =>
+    facts.hosts.flatMap(({ name, site }) =>
+      site !== host.site && sites.includes(site ?? '') ? name : [],
+    );
+  const conditions = links.map((link): Condition => {
+    const text = `${host.name} is up. ${lostLinkTitle(link)}`;
+    const more = {
+      since: link.since,
+      hosts: beyondOf(link.sites),
+      next: 'Each site runs the VMs whose objects it reaches, and no VM migrates between them.',
+      actions: [byHand(`Repair the link between ${link.sites.join(' and ')}`)],
+    };
+    return { finding: finding(lostLinkCode, text, more), vms: 'limited', data: 'limited' };
+  });
+  return { conditions, beyond: links.flatMap(({ sites }) => beyondOf(sites)) };
+}
+
 export function partitions(facts: HostFacts): Condition[] {
+  const { conditions, beyond } = lostLinks(facts);
+  return [...conditions, ...gaps(facts, beyond)];
+}
+
+/** A gap counts against the host only if it is not on the larger side. */
+function gaps(facts: HostFacts, explained: readonly HostId[]): Condition[] {
   const { name } = facts.host;
   return (['storage', 'ha'] as const).flatMap((network): Condition[] => {
-    const { seenBy, notSeenBy: hosts } = contactsOf(facts, network);
+    const { seenBy, notSeenBy } = contactsOf(facts, network);
+    const hosts = notSeenBy.filter((it) => !explained.includes(it));
     if (hosts.length === 0) return [];
     const which = network === 'ha' ? 'HA' : 'storage';
     if (seenBy.length + 1 > hosts.length) {

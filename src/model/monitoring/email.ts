@@ -34,6 +34,7 @@ export const defaultEmailEvents: readonly EventType[] = [
   'host.failed',
   'host.quarantined',
   'host.networkFailed',
+  'site.linkLost',
   'failover.detected',
   'failover.started',
   'failover.failed',

@@ -79,6 +79,7 @@ export const hostReasons = [
   'down',
   'unreachable',
   'isolated',
+  'site-link-lost',
   'ha-partition',
   'storage-partition',
   'peer-partitioned',

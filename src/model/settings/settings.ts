@@ -50,6 +50,8 @@ export interface SettingValues {
   readonly daemonGrace: { readonly ms: number };
   /** Votes retreat from absent hosts. Not set: they do. */
   readonly voteRetreat: { readonly isOn: boolean };
+  /** VMs gather at this site when the link to it is lost. Not set: every site writes on. */
+  readonly preferredSite: { readonly name: string };
   /** Not set: `normal`. */
   readonly repairPriority: { readonly name: string };
   /** New writes get a second copy while a replica is away. Not set: they do. */
@@ -307,6 +309,10 @@ export function daemonGraceMs(settings: Pick<ClusterSettings, 'get'> | undefined
 
 export function hasVoteRetreat(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {
   return settings?.get('voteRetreat')?.isOn !== false;
+}
+
+export function preferredSiteOf(settings: Pick<ClusterSettings, 'get'>): string | null {
+  return settings.get('preferredSite')?.name ?? null;
 }
 
 export function requiresEncryption(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {

@@ -23,6 +23,14 @@ export function hostStateText(state: string, lacksMajority = false): string {
   return hostStates[state] ?? inWords(state);
 }
 
+export function stateOfHostText(
+  host: { readonly state: string; readonly isBeyondLostLink?: boolean },
+  lacksMajority: boolean,
+): string {
+  const isSilent = host.isBeyondLostLink === true && host.state === 'networkPartitionedFromMaster';
+  return isSilent ? 'beyond lost link' : hostStateText(host.state, lacksMajority);
+}
+
 interface Protection {
   readonly status: string;
   readonly reason?: string;

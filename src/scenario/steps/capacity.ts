@@ -36,6 +36,7 @@ export async function applySettings(
 ): Promise<void> {
   if (cluster.secondPath === true) await ha.setSecondPath(true);
   if (cluster.voteRetreat === false) await ha.setVoteRetreat(false);
+  if (cluster.preferredSite !== undefined) await ha.setPreferredSite(cluster.preferredSite);
   if (cluster.balance === true) await capacity.balancing.setAutomatic(true);
   if (cluster.partialReplicas === false) await repairs.setPartialReplicas(false);
   if (cluster.admission !== undefined) await capacity.admission.set(cluster.admission);

@@ -191,6 +191,7 @@ export interface Requests {
     setTimingProfile(profile: TimingProfile): Promise<{ timingProfile: string }>;
     setGrace(graceMs: number): Promise<{ graceMs: number }>;
     setSecondPath(isOn: boolean): Promise<{ secondPath: boolean }>;
+    setPreferredSite(site: string | null): Promise<unknown>;
     setVoteRetreat(isOn: boolean): Promise<{ voteRetreat: boolean }>;
   };
   readonly capacity: {

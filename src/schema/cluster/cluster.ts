@@ -172,6 +172,10 @@ export const HostInfoSchema = closed({
     Type.Boolean(),
     'Its storage link is down while those of other hosts work, so its VMs are migrated away.',
   ),
+  isBeyondLostLink: optional(
+    Type.Boolean(),
+    "It is up, at a site to which the link from the answering host's site is lost.",
+  ),
   site: textOrNull('Its failure domain.'),
   addresses: forCluster(field(HostAddressesSchema, 'Its addresses. Not in the cluster status.')),
   system: forCluster(
@@ -204,6 +208,7 @@ const Warning = closed({
   fix: text('What to do, with the command.'),
   actions: optional(Type.Array(ActionSchema), 'The requests that `fix` suggests.'),
   device: optional(Type.String(), 'The device that it is about. Its host is the first subject.'),
+  sites: optional(Type.Array(Type.String()), 'The two ends of the lost link that it is about.'),
   subjects,
   causes,
 });
@@ -228,6 +233,14 @@ const Problem = closed({
   warnings: field(Type.Array(Warning), 'The warnings that it explains.'),
 });
 
+const LostLinkSchema = closed({
+  sites: field(Type.Array(Type.String()), 'The two sites, in alphabetical order.'),
+  since: number('When the answering host noticed it, in Unix milliseconds.'),
+  inContact: field(Type.Array(Type.String()), 'The hosts that are known to reach both sites.'),
+});
+
+export type LostLinkReply = Infer<typeof LostLinkSchema>;
+
 export const ClusterStatusSchema = closed({
   cluster: text('Name of the cluster.'),
   answeredBy: text('The host whose view this is.'),
@@ -246,6 +259,10 @@ export const ClusterStatusSchema = closed({
   ),
   accelerator: text('Accelerator of the answering host, such as `kvm` or `tcg`.'),
   hosts: field(Type.Array(HostInfoSchema), 'All hosts.'),
+  lostLinks: optional(
+    Type.Array(LostLinkSchema),
+    'Pairs of sites that are up and do not reach each other; absent if there are none, and for the members of projects.',
+  ),
   vms: field(
     closed({
       total: integer('All VMs.'),

@@ -1,5 +1,5 @@
 // Schemas of disarming and arming HA, of its timing profile, of the grace for daemons, of the second path for storage,
-// and of the retreat of votes.
+// of the retreat of votes, and of the preferred site.
 
 import { Type } from 'typebox';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
@@ -37,6 +37,12 @@ const voteRetreat = boolean('Whether votes retreat from hosts that are absent or
 
 export const VoteRetreatRequestSchema = closed({ enabled: voteRetreat });
 
+const preferredSite = textOrNull(
+  'The site at which the VMs gather when the link to it is lost. Null: every site writes on.',
+);
+
+export const PreferredSiteRequestSchema = closed({ site: preferredSite });
+
 const graceMs = field(
   between(0, maxGraceMs),
   'How long the other hosts wait, beyond the lease, for a silent daemon whose guests are intact. 0: they do not wait.',
@@ -52,6 +58,7 @@ const status = {
   secondPath,
   graceMs,
   voteRetreat,
+  preferredSite,
   master: textOrNull('The HA master.'),
   waiting: ClusterStatusSchema.properties.waiting,
 };

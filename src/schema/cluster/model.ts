@@ -97,6 +97,7 @@ export const ClusterModelSchema = closed({
   secondPath: Type.Optional(
     boolean('Storage traffic may take the HA network. Absent: the hosts have only one network.'),
   ),
+  preferredSite: Type.Optional(text('The site at which VMs gather when the link to it is lost.')),
   voteRetreat: Type.Optional(boolean('Votes retreat from absent hosts. Absent: they do not.')),
   partialReplicas: Type.Optional(
     boolean('New writes get a second copy while a replica is away. Absent: they do not.'),

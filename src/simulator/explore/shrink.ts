@@ -3,7 +3,7 @@
 //
 // Each smaller plan has different random delays, so every candidate is run and nothing is inferred.
 
-import type { ScenarioVm, Step } from '../../scenario/scenario.ts';
+import type { ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
 import { defaultWorkload } from '../run/set-up.ts';
 import type { FaultPoint } from './fault-points/actions.ts';
 import { type Plan, withCluster, withScenario } from './plan.ts';
@@ -160,6 +160,9 @@ function withoutHost(plan: Plan, host: string): Plan | null {
   );
   const hosts = scenario.cluster.hosts.filter((one) => one.name !== host);
   const sites = scenario.steps.flatMap((step) => ('sites' in step ? step.sites : []));
+  const { preferredSite } = scenario.cluster;
+  const isPreferred = (one: ScenarioHost) => one.site === preferredSite && one.kind === 'full';
+  if (preferredSite !== undefined && !hosts.some(isPreferred)) return null;
   if (sites.some((site) => hosts.every((one) => one.site !== site))) return null;
   if (isNeeded || hosts.length <= (scenario.cluster.admission?.hostFailures ?? 0)) return null;
   const { [host]: _, ...drift } = scenario.cluster.drift;

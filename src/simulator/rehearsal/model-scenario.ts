@@ -31,7 +31,9 @@ const diskBytes = 4 * mebibyte;
 
 export function scenarioOf(model: ClusterModel): Scenario {
   const master = model.hosts.find(({ name, isUp }) => isUp && name === model.master)?.name;
-  const { admission } = model;
+  const { admission, preferredSite } = model;
+  const runsVms = (name: string | undefined): name is string =>
+    model.hosts.some(({ site, kind }) => site === name && kind === 'full');
   const names = new Set(model.vms.map(({ name }) => name));
   return {
     name: `Cluster ${model.name}`,
@@ -47,6 +49,7 @@ export function scenarioOf(model: ClusterModel): Scenario {
       options: model.timingsMs,
       ...(model.secondPath === true && { secondPath: true }),
       ...(model.voteRetreat !== true && { voteRetreat: false }),
+      ...(runsVms(preferredSite) && { preferredSite }),
       ...(model.partialReplicas !== true && { partialReplicas: false }),
       backend: model.vms.some(({ usesCeph }) => usesCeph) ? 'ceph' : 'builtin',
       ...(admission !== null &&

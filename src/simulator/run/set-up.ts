@@ -170,6 +170,7 @@ function* configure(world: World, { cluster }: Scenario): Script<void> {
     (cluster.balance ??
       cluster.admission ??
       cluster.voteRetreat ??
+      cluster.preferredSite ??
       cluster.partialReplicas ??
       cluster.secondPath) === undefined
   )

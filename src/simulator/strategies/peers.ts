@@ -151,6 +151,10 @@ class PeersHa implements Ha {
     return this.#targets.dryRun(vm, query);
   }
 
+  lostLinks(): [] {
+    return [];
+  }
+
   /** This strategy has no master. */
   stuckGuestOf(): null {
     return null;
@@ -305,7 +309,8 @@ class PeersHa implements Ha {
     const reachable = new Set(storage.reachableHosts());
     for (const member of this.#membership.members()) {
       const before = this.#states.get(member.host);
-      this.#states.set(member.host, stateOf(member, before, null, reachable), describe(member));
+      const state = stateOf(member, before, null, reachable.has(member.host));
+      this.#states.set(member.host, state, describe(member));
     }
     if (this.state === 'election' && this.#membership.isComplete()) {
       this.#states.set(self, 'master', 'all members have reported; it is its own master');

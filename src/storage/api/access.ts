@@ -26,6 +26,13 @@ export interface WatchOptions {
   readonly everyMs?: number;
 }
 
+/** Lets a VM's writes wait for a while before a replica on another host is evicted. That is always safe. */
+export interface EvictionDelay {
+  isDelayed(vm: VmId): boolean;
+  /** Calls `proceed` once. `isBack`: the silent hosts answer again, so the replica gets another try. */
+  afterDelay(vm: VmId, proceed: (isBack: boolean) => void): void;
+}
+
 export interface StorageAccess {
   /** Answers from memory, for these VMs or all in the directory. `scope`: which objects must be accessible. */
   accessibility(vms?: readonly VmId[], scope?: AccessScope): Map<VmId, Accessibility>;
@@ -33,6 +40,9 @@ export interface StorageAccess {
   watchAccessibility(listener: (vms: readonly VmId[]) => void, notice?: WatchOptions): void;
   /** Hosts that answer on the storage network now, this one included. */
   reachableHosts(): HostId[];
+  /** The time since the host's last heartbeat on the storage network; null if there was none. */
+  silentForMs(host: HostId): number | null;
+  delayEvictions(delay: EvictionDelay): void;
   /** Faults of this host's link to the storage network. */
   linkHealth(): LinkHealth;
   /** Whether that link drops large frames, according to the latest probes. The quarantine for it lasts longer. */

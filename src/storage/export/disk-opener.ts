@@ -21,6 +21,7 @@ import type { Records } from '../directory/records.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { retaining } from '../disk/retire-steps.ts';
+import type { EvictionDelays } from '../link/eviction-delays.ts';
 import type { OwnLink } from '../link/path-probes.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
@@ -54,6 +55,7 @@ export interface DiskOpenerOptions {
   readonly failingReplicas: FailingReplicas;
   readonly deviceName: (component: Component) => string | null;
   readonly ownLink: OwnLink;
+  readonly evictionDelays: EvictionDelays;
   /** Whether the cluster's feature level allows retired replicas. */
   readonly mayRetire: () => boolean;
 }
@@ -134,7 +136,7 @@ export class DiskOpener {
       onDeviceError: (store, startedAtMs) =>
         options.deviceBackoff.recordFailure(store, startedAtMs),
       failingReplicas: options.failingReplicas,
-      ownLink: options.ownLink,
+      ownLink: options.evictionDelays.linkFor(record.vm),
       ...options.presence,
       isOnlyRepair: request.isOnlyRepair === true && options.mayRetire(),
       // Every change by a writer passes here, so none can drop a replica without retiring it.

@@ -8,6 +8,7 @@ import { FailingReplicas } from '../disk/failing-replicas.ts';
 import { inThisThread } from '../export/data-plane.ts';
 import { hostPresence } from '../export/host-presence.ts';
 import { ServedDisks } from '../export/served-disks.ts';
+import { EvictionDelays } from '../link/eviction-delays.ts';
 import { LinkMonitor } from '../link/link-monitor.ts';
 import { DeviceBackoff } from '../placement/device-backoff.ts';
 import { createWorkers } from '../workers/control/workers.ts';
@@ -41,8 +42,10 @@ export function addDisks(parts: WithConsensus) {
       ownLink: link.paths,
     });
   parts.onRollback.push(() => workers?.disconnect());
+  const evictionDelays = new EvictionDelays(link.paths);
   const disks = new ServedDisks({
     ...parts,
+    evictionDelays,
     deviceBackoff,
     deviceName({ host, store }) {
       const report = heartbeats.lastFrom(host)?.store;
@@ -59,5 +62,14 @@ export function addDisks(parts: WithConsensus) {
   typed.serve('storage.workers', async () => workers?.view() ?? []);
   const ioWorkers = (host: HostId) =>
     typed.ask(host, 'storage.workers', null, timings.componentTimeoutMs);
-  return { ...parts, deviceBackoff, ioWorkers, failingReplicas, link, workers, disks };
+  return {
+    ...parts,
+    deviceBackoff,
+    ioWorkers,
+    failingReplicas,
+    link,
+    evictionDelays,
+    workers,
+    disks,
+  };
 }

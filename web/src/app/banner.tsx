@@ -2,6 +2,7 @@
 // down.
 
 import { useLocation } from 'preact-iso';
+import { lostLinkCode } from '../../../src/model/monitoring/site-links.ts';
 import { isDown, splitKeys } from '../../../src/model/monitoring/split.ts';
 import { namesText } from '../../../src/model/text/names-text.ts';
 import type { ClusterReply } from '../../../src/schema/cluster/cluster.ts';
@@ -22,11 +23,21 @@ function splitOf({ answeredBy, hosts, problems = [] }: ClusterReply): {
       where: splitKeys[key],
       names: subjects.map(({ name }) => name),
     }));
-  const missing = splits.flatMap(({ names }) => names);
+  // A host that reaches both sites sees the whole cluster.
+  const links = problems.filter(
+    ({ code, subjects }) => code === lostLinkCode && subjects.length > 0,
+  );
+  const missing = [
+    ...links.flatMap(({ subjects }) => subjects.map(({ name }) => name)),
+    ...splits.flatMap(({ names }) => names),
+  ];
   return {
-    sentences: splits.map(
-      ({ where, names }) => `${answeredBy} does not reach ${namesText(names)} on ${where}.`,
-    ),
+    sentences: [
+      ...links.map(({ title }) => `${title}.`),
+      ...splits.map(
+        ({ where, names }) => `${answeredBy} does not reach ${namesText(names)} on ${where}.`,
+      ),
+    ],
     beyond: hosts
       .filter((host) => missing.includes(host.name) && !isDown(host))
       .map(({ name }) => name),
@@ -78,7 +89,7 @@ function Message() {
     );
   }
   const worst = status.problems?.find(
-    (it) => it.severity === 'critical' || it.code === 'host-down',
+    (it) => it.severity === 'critical' || it.code === 'host-down' || it.code === lostLinkCode,
   );
   // The overview has the whole story.
   if (worst === undefined || path === '/') return null;

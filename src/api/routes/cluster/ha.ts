@@ -1,11 +1,12 @@
 // Routes for disarming and arming HA, its timing profile, the grace for daemons, the second path for storage,
-// and the retreat of votes.
+// the retreat of votes, and the preferred site.
 
 import {
   DisarmRequestSchema,
   GraceRequestSchema,
   HaChangeSchema,
   HaStatusSchema,
+  PreferredSiteRequestSchema,
   SecondPathRequestSchema,
   TimingRequestSchema,
   VoteRetreatRequestSchema,
@@ -53,5 +54,12 @@ export const haRoutes = {
     summary: 'Set whether votes retreat from absent hosts.',
     body: VoteRetreatRequestSchema,
     reply: HaChangeSchema,
+  },
+  'PUT /v1/ha/preferred-site': {
+    role: 'admin',
+    summary: 'Set the site at which VMs gather when the link between sites is lost.',
+    body: PreferredSiteRequestSchema,
+    reply: HaChangeSchema,
+    auditAs: 'set the preferred site',
   },
 } satisfies RouteTable;

@@ -13,5 +13,6 @@ export function haHandlers(manager: Manager): Handlers<typeof haRoutes> {
     'PUT /v1/ha/grace': ({ body }) => manager.ha.setGrace(body.graceMs),
     'PUT /v1/ha/second-path': ({ body }) => manager.ha.setSecondPath(body.enabled),
     'PUT /v1/ha/vote-retreat': ({ body }) => manager.ha.setVoteRetreat(body.enabled),
+    'PUT /v1/ha/preferred-site': ({ body }) => manager.ha.setPreferredSite(body.site),
   };
 }

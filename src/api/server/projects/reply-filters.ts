@@ -206,7 +206,13 @@ function plainHosts(
 }
 
 /** They hold for every VM, and tell nothing that a member cannot see in the hosts' states or in `vm why`. */
-const sharedWarnings = ['ha-disarmed', 'no-master', 'cluster-shutdown', 'host-down'];
+const sharedWarnings = [
+  'ha-disarmed',
+  'no-master',
+  'cluster-shutdown',
+  'site-link-lost',
+  'host-down',
+];
 
 async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterReply> {
   const { cluster, answeredBy, master, accelerator, clusterAddress, timingProfile } = whole;

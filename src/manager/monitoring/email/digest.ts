@@ -65,7 +65,10 @@ function shortened(text: string): string {
 function withoutRepeats(events: readonly MailedEvent[]): MailedEvent[] {
   const observers = new Map<string, string>();
   return events.filter(({ type, host, text, about }) => {
-    const isOfNetwork = type === 'host.networkFailed' || type === 'host.networkRestored';
+    const isOfNetwork =
+      type === 'host.networkFailed' ||
+      type === 'host.networkRestored' ||
+      type.startsWith('site.link');
     const isOfHost = type === 'host.failed' || type === 'host.suspected' || type === 'host.up';
     if (!isOfHost && !isOfNetwork) return true;
     const fact =

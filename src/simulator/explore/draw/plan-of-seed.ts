@@ -50,6 +50,7 @@ import { withMaintenance } from './maintenance.ts';
 import { withMixedOperations } from './mixed.ts';
 import { withOutgrownDisks } from './outgrown-disks.ts';
 import { drawPolicyChanges, possibleFailures, withExtraReplicas } from './policies.ts';
+import { withPreferredSite } from './preferred-sites.ts';
 import { withQualification } from './qualifications.ts';
 import { drawHostRemovals, drawRemovals } from './removals.ts';
 import { withPlannedRestarts } from './restarts.ts';
@@ -65,6 +66,7 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   let plan = withNetworkChanges(random.stream('host networks'), operatedPlanOf(seed, drives));
   plan = withSecondFailure(random.stream('second failure'), plan);
   plan = withRetreats(random.stream('retreats'), plan);
+  plan = withPreferredSite(random.stream('preferred site'), plan);
   plan = withSecondPath(random.stream('second path'), plan);
   plan = withUplinkFaults(random.stream('uplinks'), plan);
   plan = withEncryption(random.stream('encryption'), plan);
@@ -81,7 +83,7 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   return withLiveRestore(random.stream('live restore'), plan);
 }
 
-/** The plan on hosts with few drives, without changes of the hosts' networks, second failures, short retreats, the second path, faults of uplinks, encryption, firewalls, device pools,
+/** The plan on hosts with few drives, without changes of the hosts' networks, second failures, short retreats, a preferred site, the second path, faults of uplinks, encryption, firewalls, device pools,
  * damaged files, faults inside guests, conversions, qualifications, wrong clocks and live restores. */
 export function operatedPlanOf(seed: number, drives: DrawDrives = drawDevices): Plan {
   const random = new SeededRandom(`plan ${seed}`);

@@ -106,6 +106,7 @@ const settingKinds = [
     'timingProfile',
     'secondPath',
     'voteRetreat',
+    'preferredSite',
     'email',
     'project',
     'projectGrant',

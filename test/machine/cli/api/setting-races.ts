@@ -176,6 +176,7 @@ export const races: readonly Race[] = [
     ['PUT /v1/ha/second-path', { enabled: true }],
     ['PUT /v1/ha/second-path', { enabled: false }],
   ),
+  both(['PUT /v1/ha/preferred-site', { site: null }]),
   both(
     ['PUT /v1/ha/vote-retreat', { enabled: true }],
     ['PUT /v1/ha/vote-retreat', { enabled: false }],

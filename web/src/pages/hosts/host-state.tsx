@@ -3,7 +3,7 @@
 import { hasWrongClock, offsetText } from '../../../../src/model/monitoring/clocks.ts';
 import { mayBeSplit } from '../../../../src/model/monitoring/split.ts';
 import { faultText } from '../../../../src/model/network/guest-networks.ts';
-import { capitalised, hostStateText } from '../../../../src/model/text/state-words.ts';
+import { capitalised, stateOfHostText } from '../../../../src/model/text/state-words.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { cluster } from '../../api/live.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
@@ -27,7 +27,7 @@ export function HostBadges({ host }: { host: HostReply }) {
   return (
     <span class="row">
       <Badge tone={tones[host.state]}>
-        {capitalised(hostStateText(host.state, mayBeSplit(cluster.value?.hosts ?? [])))}
+        {capitalised(stateOfHostText(host, mayBeSplit(cluster.value?.hosts ?? [])))}
       </Badge>
       {host.maintenance && <Badge tone="info">Maintenance</Badge>}
       {host.drain === 'shutdown' && <Badge tone="info">Shutting down</Badge>}

@@ -1,4 +1,4 @@
-// Whether HA is armed, its timing profile, the grace for daemons, and the second path for storage.
+// Whether HA is armed, its timing profile, the grace for daemons, the second path for storage, and the preferred site.
 
 import { useState } from 'preact/hooks';
 import { namesText } from '../../../../src/model/text/names-text.ts';
@@ -14,6 +14,7 @@ import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { LoadedCard } from '../../components/states.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { Grace } from './grace.tsx';
+import { hasSeveralSites, PreferredSite } from './preferred-site.tsx';
 import { SecondPath } from './second-path.tsx';
 import { Timing } from './timing.tsx';
 import { VoteRetreat } from './vote-retreat.tsx';
@@ -77,6 +78,7 @@ export function HighAvailability() {
         graceMs,
         secondPath,
         voteRetreat,
+        preferredSite,
       }) => (
         <Facts
           items={[
@@ -91,6 +93,10 @@ export function HighAvailability() {
             ['Grace for a silent daemon', <Grace graceMs={graceMs} />],
             ['Second path for storage', <SecondPath isOn={secondPath} />],
             ['Retreat of votes', <VoteRetreat isOn={voteRetreat} />],
+            (preferredSite !== null || hasSeveralSites()) && [
+              'Preferred site',
+              <PreferredSite site={preferredSite} />,
+            ],
           ]}
         />
       )}
