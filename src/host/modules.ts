@@ -121,8 +121,9 @@ export async function openBase(ports: HostPorts, given: HostOptions, onLevelChan
     ...peerOptions(ports, options, networks),
     images: createVmImages(cephPools, options.cluster, jobs, log.child('ceph')),
     floor: loaded.floor,
-    level: (): number => upgrade.level,
-    hasGrace: (): boolean => hasGrace(ports, { jobs, settings, upgrade }),
+    // The store asks while it is being opened, before `upgrade` exists.
+    level: (): number => (opened === null ? loaded : upgrade).level,
+    hasGrace: (): boolean => opened !== null && hasGrace(ports, { jobs, settings, upgrade }),
     build,
     restart: (reason) => ports.restart(reason),
   });
