@@ -50,7 +50,7 @@ const meanings = [
   ['waits', 'The VM is unavailable until something returns. No flushed write is lost.'],
   [
     'stuck',
-    'The flushed writes are on working drives, but the VM does not run even when both have returned, because a partial replica [cannot be merged](../internals/protocols/partial-replicas.md#what-stays-unavailable). [`vm recover`](../operating/recovery.md) loses the writes that only the partial replica has.',
+    'The flushed writes are on working drives, but the VM does not run even when both have returned, because a partial replica [cannot be merged](../internals/protocols/partial-replicas.md#what-stays-unavailable). [`vm recover`](../operating/recovery.md#with-a-partial-replica) gives a new VM with every flushed write.',
   ],
   ['**lost**', 'Flushed writes are only on failed drives and dead hosts.'],
 ];

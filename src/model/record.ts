@@ -206,6 +206,8 @@ export interface UpToDate {
   readonly version: number;
 }
 
+export type PartialRefusal = 'damaged' | 'baseDamaged' | 'baseDiffers';
+
 /** A component that holds only what another one, its *base*, misses. It is never read alone
  * (docs/internals/protocols/partial-replicas.md). */
 export interface PartialReplica extends Component {
@@ -216,6 +218,8 @@ export interface PartialReplica extends Component {
   readonly salt: string;
   /** Together with its base it has every flushed write. Absent: it is being filled, and protects nothing. */
   readonly isComplete?: true;
+  /** It was complete, and no merge can succeed. `baseDiffers`: the base lacks `baseVersion` or `proof`. */
+  readonly refusal?: PartialRefusal;
   /** A base with a lower version has gone back. */
   readonly baseVersion?: number;
   /** The base may have writes that no other replica has got, so its checksums must add up to this. */

@@ -56,6 +56,8 @@ export interface Exposure {
   readonly cost: FailureCost;
   /** For `unavailable`: the hosts that would have to return. */
   readonly awaited: readonly HostId[];
+  /** For `unavailable`: what is left is a partial replica whose base may not fit, so the VM may have to be recovered. */
+  readonly mayNeedRecovery?: true;
 }
 
 /** What the repair of a disk can wait for. Those that need an operator come first. */

@@ -10,14 +10,17 @@ export function survivorsText(
   { disks, omittedPaths }: SurvivorsReply,
   nowMs: number,
 ): string {
-  const rows = disks.flatMap(({ name, components }) =>
-    components.map((one) => [
+  const rows = disks.flatMap(({ name, components, partials = [] }) =>
+    [...components, ...partials].map((one) => [
       name,
       one.stripe,
       one.host,
-      io.style(one.state === 'current' ? 'green' : 'red', one.state),
+      io.style(one.state === 'current' || one.state === 'complete' ? 'green' : 'red', one.state),
       one.lastWriteAt === null ? '-' : timeText(one.lastWriteAt, nowMs),
-      one.problem ?? (one.isSource ? 'source of the copy' : ''),
+      [
+        ...('baseHost' in one ? [`partial replica for ${one.baseHost}`] : []),
+        ...[one.problem ?? (one.isSource ? 'source of the copy' : [])].flat(),
+      ].join('; '),
     ]),
   );
   const table =

@@ -102,6 +102,7 @@ function* risksOf(
     const what = { device: `device ${device} of ${host}`, witness: `the witness ${host}`, host };
     const names = hits.map(({ name }) => name).sort();
     const awaited = [...new Set(hits.flatMap((one) => one.awaited))].sort();
+    const mayNeedRecovery = hits.some((one) => one.mayNeedRecovery);
     // A host whose main device has died still renews leases, so a guest runs on until a record has to change.
     const verb = kind === 'device' && cost === 'stopped' ? 'could' : 'would';
     risks.push({
@@ -112,7 +113,7 @@ function* risksOf(
       vms: names.length,
       names: names.slice(0, maxNames.listed),
       awaited,
-      text: `losing ${what[kind]} ${verb} ${costText(cost, names, awaited)}`,
+      text: `losing ${what[kind]} ${verb} ${costText(cost, names, awaited, mayNeedRecovery)}`,
     });
   });
   return risks.sort(
@@ -124,11 +125,18 @@ function* risksOf(
   );
 }
 
-function costText(cost: FailureCost, names: readonly string[], awaited: readonly string[]): string {
+function costText(
+  cost: FailureCost,
+  names: readonly string[],
+  awaited: readonly string[],
+  mayNeedRecovery: boolean,
+): string {
   const vms = names.length === 1 ? `VM ${names[0]}` : counted(names.length, 'VM');
   const list = names.length === 1 ? '' : `: ${namesText(names, maxNames.inText)}`;
   if (cost === 'lost') return `lose data of ${vms}${list}`;
   if (cost === 'stopped') return `stop ${vms}${list}`;
   const back = `${namesText(awaited, maxNames.inText)} ${awaited.length === 1 ? 'is' : 'are'} back`;
-  return `put data of ${vms} out of reach until ${back}${list}`;
+  const until = awaited.length === 0 ? '' : ` until ${back}`;
+  const doubt = mayNeedRecovery ? ', and may take a `vm recover`' : '';
+  return `put data of ${vms} out of reach${until}${doubt}${list}`;
 }

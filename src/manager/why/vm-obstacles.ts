@@ -46,7 +46,6 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
   const object = objects.find((it) => it.object === id);
   const label = object?.kind === 'disk' ? object.name : 'namespace';
   const part = partName(object?.kind === 'disk' ? object.name : null);
-  const stale = (object?.components ?? []).filter(({ state }) => state === 'stale');
   const disk = objectDisks(view.spec.disks).find(({ name }) => name === label)?.of ?? label;
   const isDataDisk = hardDisks(view.spec.disks)
     .slice(1)
@@ -79,9 +78,32 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
     object: object === undefined ? null : `${view.name}/${label}`,
     details: [
       ...(hosts.length === 0 ? [] : [sentence(`Its ${text}`)]),
-      ...stale.map(({ host }) => `The replica on ${host} has missed writes, and is not used.`),
+      ...(object === undefined ? [] : unusedCopies(object)),
     ],
   };
+}
+
+/** Why the disk does not continue from its stale and partial replicas. */
+export function unusedCopies({ components, partials = [] }: VmFacts['objects'][number]): string[] {
+  const stale = components.filter(({ state }) => state === 'stale');
+  const alone = partials.length > 0 ? ' alone' : '';
+  const lines = [
+    ...stale.map(
+      ({ host }) => `The replica on ${host} has missed writes, and is not used${alone}.`,
+    ),
+    ...partials.map(({ host, baseHost, state }) => {
+      const base = `the replica on ${baseHost}`;
+      const verdict = {
+        active: `has what ${base} has missed. The disk continues from the two once both are within reach, if they fit`,
+        incomplete: `was still being filled, so it has only some of what ${base} has missed`,
+        refused: `holds what ${base} has missed, but the two cannot be merged safely. A recovery combines them`,
+        absent: `holds what ${base} has missed, and is out of reach`,
+        degraded: `is of no use, because its device or that of ${base} has failed`,
+      }[state];
+      return `The partial replica on ${host} ${verdict}.`;
+    }),
+  ];
+  return [...new Set(lines)];
 }
 
 /** What gives an object its missing hosts back. Nothing does for those that were removed. */
@@ -103,6 +125,15 @@ export function recoveryOf(facts: VmFacts, missing: readonly string[]): Advice[]
         vm: ref,
       }),
     ];
+  if (objects.some(({ partials }) => partials?.some(({ state }) => state === 'refused'))) {
+    const stop = run('If its last replica is lost, stop the VM', 'POST /v1/vms/:vm/stop', {
+      vm: ref,
+      body: { force: true },
+    });
+    const text = 'See what a recovery would combine from the older and the partial replica';
+    const recover = run(text, 'GET /v1/vms/:vm/survivors', { vm: ref });
+    return place?.guest.state === 'running' ? [stop, recover] : [recover];
+  }
   if (missing.length > 0 && missing.every(isIn(survey.own.ha))) return [];
   if (place?.guest.state === 'running') return [];
   const isCertain = missing.length > 0 && !missing.some(isIn(survey.members));

@@ -291,7 +291,9 @@ function redundancy(facts: VmFacts): Risk[] {
     hosts,
     next: remedies.length > 0 ? 'The cluster has too few hosts to restore it.' : next + limit,
     since: silences.length === 0 ? null : at - Math.max(...silences),
-    details: affected.flatMap((it) => it.problems.map((one) => sentence(`${label(it)}: ${one}`))),
+    details: affected.flatMap((it) =>
+      [...it.problems, ...secondCopies(it)].map((one) => sentence(`${label(it)}: ${one}`)),
+    ),
     object: worst === undefined ? null : `${view.name}/${label(worst)}`,
     actions: [
       ...inspectHosts(hosts),
@@ -299,6 +301,13 @@ function redundancy(facts: VmFacts): Risk[] {
       run('Follow the repair', 'GET /v1/objects', { query: { problems: true } }),
     ],
   });
+}
+
+function secondCopies({ partials = [] }: VmFacts['objects'][number]): string[] {
+  const lines = partials
+    .filter(({ state }) => state === 'active')
+    .map((one) => `A partial replica on ${one.host} has the writes that ${one.baseHost} misses`);
+  return [...new Set(lines)];
 }
 
 function placement(facts: VmFacts): Risk[] {

@@ -16,7 +16,7 @@ import { stuckOutlook } from '../vm/stuck.ts';
 import { cephStall } from './ceph-obstacles.ts';
 import { byHand, finding, inspectHosts, named, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
-import { about, hostObstacle, recoveryOf, storageObstacle } from './vm-obstacles.ts';
+import { about, hostObstacle, recoveryOf, storageObstacle, unusedCopies } from './vm-obstacles.ts';
 
 export interface Verdict {
   readonly state: VmState;
@@ -82,11 +82,12 @@ export function stuckVerdict(facts: VmFacts, stuck: StuckGuest): Verdict {
   const blocked = facts.survey.own.by === host ? storageObstacle(facts) : null;
   const text = `VM ${facts.view.name} is stuck on ${host}, where its disk I/O waits for storage: ${cause}`;
   const repair = byHand(`Repair the storage network or the devices of ${host}`);
+  const copies = facts.objects.filter((it) => !it.accessible.accessible).flatMap(unusedCopies);
   const main = finding('storage', text, {
     ...(blocked === null
       ? { hosts: [host], actions: [repair, ...inspectHosts([host])] }
       : about(blocked)),
-    details: [],
+    details: copies,
     since: lastEvent(facts, stuck, 'vm.stuck'),
     next: `Its I/O continues when ${host} reaches the disk again. ${stuckOutlook(stuck)}.`,
   });

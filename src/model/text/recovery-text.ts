@@ -10,10 +10,27 @@ const verdicts = {
   lost: 'nothing survives; the copy is an empty disk',
 };
 
+/** What a replica and its partial replica give together, the worst first. */
+const pairVerdicts = {
+  damaged: () => 'may lack any write, because one of the two is damaged; check its file systems',
+  unproven: (base: string) =>
+    `have every flushed write, unless the files on ${base} were put back from an older copy. Blocks that were being written when ${base} left may have those writes, which were never acknowledged, instead of what the VM has read since; check its file systems`,
+  complete: () =>
+    'have every flushed write as far as the reachable hosts know; the lost hosts may have had later writes',
+};
+
+interface PartialReplica {
+  readonly host: string;
+  readonly baseHost: string;
+  readonly state: string;
+  readonly isSource: boolean;
+}
+
 interface Disk {
   readonly name: string;
   readonly sizeBytes: number;
   readonly state: keyof typeof verdicts;
+  readonly partials?: readonly PartialReplica[];
 }
 
 interface Recovered {
@@ -21,15 +38,25 @@ interface Recovered {
   readonly notes?: readonly string[];
 }
 
-export function verdictOf({ name, sizeBytes, state }: Disk): string {
-  return `${name} (${roundSize(sizeBytes)}): ${verdicts[state]}.`;
+export function verdictOf({ name, sizeBytes, state, partials = [] }: Disk): string {
+  const subject = `${name} (${roundSize(sizeBytes)})`;
+  for (const [pairState, verdict] of Object.entries(pairVerdicts)) {
+    const pair = partials.find((one) => one.isSource && one.state === pairState);
+    // Another stripe may be worse off.
+    if (pair === undefined || state !== (pairState === 'damaged' ? 'stale' : 'current')) continue;
+    const both = `the replica on ${pair.baseHost} and the partial replica on ${pair.host}`;
+    return `${subject}: ${both} together ${verdict(pair.baseHost)}.`;
+  }
+  return `${subject}: ${verdicts[state]}.`;
 }
 
 export function recoveryLosses({ disks, notes = [] }: Recovered): string[] {
   const line = (name: string, bytes: number, what: string): string[] =>
     bytes === 0 ? [] : [`${name}: ${roundSize(bytes)} ${what}.`];
+  const isInDoubt = ({ state, partials = [] }: Disk): boolean =>
+    state !== 'current' || partials.some((one) => one.isSource && one.state !== 'complete');
   return [
-    ...disks.filter(({ state }) => state !== 'current').map(verdictOf),
+    ...disks.filter(isInDoubt).map(verdictOf),
     ...disks.flatMap(({ name, unreadableBytes, unverifiedBytes }) => [
       ...line(name, unreadableBytes, 'was unreadable, and is zeros'),
       ...line(name, unverifiedBytes, 'could not be verified, and was copied as it is'),
@@ -41,11 +68,15 @@ export function recoveryLosses({ disks, notes = [] }: Recovered): string[] {
 export const mergeEffect =
   'Each block comes from the newest replica that has it. That saves more writes, but mixes data of different times.';
 
-type WithStates = { readonly components: readonly { state: string; isSource: boolean }[] };
+type WithStates = Pick<Disk, 'partials'> & {
+  readonly components: readonly { state: string; isSource: boolean }[];
+};
 
 /** Whether a replica that a plain recovery ignores may have blocks that the source lacks. */
 export function mayMerge(disks: readonly WithStates[]): boolean {
-  return disks.some(({ components }) =>
-    components.some(({ state, isSource }) => !isSource && ['stale', 'incomplete'].includes(state)),
+  return disks.some(({ components, partials = [] }) =>
+    [...components, ...partials].some(
+      ({ state, isSource }) => !isSource && ['stale', 'incomplete'].includes(state),
+    ),
   );
 }

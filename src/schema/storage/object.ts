@@ -75,8 +75,8 @@ export const ObjectViewSchema = closed({
       device: ComponentSchema.properties.device,
       baseHost: text('Host of the replica whose missed writes it holds.'),
       state: field(
-        Type.Enum(['active', 'incomplete', 'absent', 'degraded']),
-        'Only an `active` one is reachable and has all of them.',
+        Type.Enum(['active', 'incomplete', 'refused', 'absent', 'degraded']),
+        'Only an `active` one is reachable and has all of them. A `refused` one cannot be merged, so only a recovery reads it.',
       ),
     }),
   ),

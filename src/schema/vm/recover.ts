@@ -34,6 +34,16 @@ const Survivor = closed({
   isSource: boolean('Whether its stripe is copied from it.'),
 });
 
+const PartialSurvivor = closed({
+  ...Survivor.properties,
+  baseHost: text('Host of the replica whose missed writes it holds.'),
+  state: field(
+    Type.Enum(['complete', 'unproven', 'damaged', 'incomplete', 'unavailable']),
+    '`complete`: with that replica it has every flushed write. `unproven`: the same, but that replica may also have writes that were never acknowledged. `damaged`: one of the two is damaged. `incomplete`: it was still being filled.',
+  ),
+  isSource: boolean('Whether it is copied, on top of that replica.'),
+});
+
 const diskKeys = {
   name: text('Name of the disk in the original VM.'),
   sizeBytes: number('Size of the disk.'),
@@ -42,6 +52,7 @@ const diskKeys = {
     'That of its worst source. `partial`: some stripes are lost. What is lost is zeros in the new VM.',
   ),
   components: field(Type.Array(Survivor), 'Its components.'),
+  partials: optional(Type.Array(PartialSurvivor), 'Its partial replicas.'),
 };
 
 export const VmSurvivorsSchema = closed({

@@ -47,8 +47,8 @@ export interface RetiredView extends Omit<ComponentView, 'mirror' | 'state'> {
 export interface PartialView extends Omit<ComponentView, 'mirror' | 'state'> {
   /** The host of the replica whose missed writes it holds. */
   readonly baseHost: HostId;
-  /** Only an `active` one is reachable and has all of them. */
-  readonly state: 'active' | 'incomplete' | 'absent' | 'degraded';
+  /** Only an `active` one is reachable and has all of them. A `refused` one cannot be merged, so only a recovery reads it. */
+  readonly state: 'active' | 'incomplete' | 'refused' | 'absent' | 'degraded';
 }
 
 export interface ObjectView {

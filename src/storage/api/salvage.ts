@@ -25,6 +25,14 @@ export interface SurvivingComponent {
   readonly isSource: boolean;
 }
 
+/** A partial replica holds only what another component, its base, misses. */
+export interface SurvivingPartial extends Omit<SurvivingComponent, 'state'> {
+  readonly baseHost: HostId;
+  /** `complete`: with its base it has every flushed write. `unproven`: the same, but the base may also have writes that were
+   * never acknowledged. `damaged`: the files of one of them are damaged, or have gone back. `incomplete`: it was being filled. */
+  readonly state: 'complete' | 'unproven' | 'damaged' | 'incomplete' | 'unavailable';
+}
+
 export interface SurvivingDisk {
   readonly name: string;
   readonly sizeBytes: number;
@@ -32,6 +40,8 @@ export interface SurvivingDisk {
   readonly state: Exclude<SurvivorState, 'unavailable'> | 'partial' | 'lost';
   /** Empty if no reachable host has the disk's record. */
   readonly components: readonly SurvivingComponent[];
+  /** Absent: there are none. One that `isSource` is laid over its base, and the disk's state is that of both together. */
+  readonly partials?: readonly SurvivingPartial[];
 }
 
 export interface SalvagedDisk extends SurvivingDisk {

@@ -16,12 +16,14 @@ const filling: PartialReplica = {
   salt: '',
 };
 const complete = { ...filling, isComplete: true } as const;
+const hasFailed = () => false;
 
 /** What the failure of each host would cost while h2 is away. */
 function costs(change: Partial<DiskRecord>, vm: Partial<NamespaceRecord> = {}, isDead = false) {
   const all = exposuresOf(namespace(1, vm), [disk(1, change)], {
     isReachable: (host) => host !== 'h2',
     isDead: (host) => isDead && host === 'h2',
+    hasFailed,
   });
   return all
     .filter(({ store }) => store === null)
@@ -29,7 +31,7 @@ function costs(change: Partial<DiskRecord>, vm: Partial<NamespaceRecord> = {}, i
 }
 
 it('finds no cost while all hosts are up', () => {
-  const view = { isReachable: () => true, isDead: () => false };
+  const view = { isReachable: () => true, isDead: () => false, hasFailed };
   expect(exposuresOf(namespace(1), [disk(1)], view)).toEqual([]);
 });
 
@@ -46,9 +48,25 @@ it('counts a partial replica once it is complete, and only with its base', () =>
   expect(costs({ ...stale, partials: [complete] }, {}, true)).toContain('h1 lost');
 });
 
+it('does not count a partial replica that was refused, or whose base was last seen failed', () => {
+  expect(costs({ ...stale, partials: [{ ...filling, refusal: 'damaged' }] })).toContain('h1 lost');
+  const isAway = (host: string) => host === 'h2';
+  const view = { isReachable: (host) => !isAway(host), isDead: () => false, hasFailed: isAway };
+  const [first] = exposuresOf(namespace(1), [disk(1, { ...stale, partials: [complete] })], view);
+  expect(first).toMatchObject({ host: 'h1', cost: 'lost' });
+});
+
+it('relies on a base that is back only once its proof has been checked', () => {
+  const view = { isReachable: () => true, isDead: () => false, hasFailed };
+  const of = (partial: PartialReplica) =>
+    exposuresOf(namespace(1), [disk(1, { ...stale, partials: [partial] })], view);
+  expect(of(complete)).toEqual([]);
+  expect(of({ ...complete, proof: 7 })[0]).toMatchObject({ mayNeedRecovery: true, awaited: [] });
+});
+
 it('lets a partial replica on the last host survive a device, and not the host', () => {
   const partials = [{ ...complete, ...voter('h1', 'h1-other') }];
-  const view = { isReachable: (host: string) => host !== 'h2', isDead: () => false };
+  const view = { isReachable: (host: string) => host !== 'h2', isDead: () => false, hasFailed };
   const all = exposuresOf(namespace(1), [disk(1, { ...stale, partials })], view);
   expect(all.filter(({ host }) => host === 'h1')).toMatchObject([
     { store: null, cost: 'lost' },

@@ -17,6 +17,8 @@ interface ExposureView {
   readonly isReachable: StoreReachable;
   /** The store is out of reach, and known not to return. */
   readonly isDead: (host: HostId, store: StoreId) => boolean;
+  /** By the last report of its host, the store has failed or is gone. */
+  readonly hasFailed: (host: HostId, store: StoreId) => boolean;
 }
 
 type Failure = Pick<Exposure, 'host' | 'store'>;
@@ -57,20 +59,29 @@ function ofStripe(record: DiskRecord, stripe: number, view: ExposureView): Expos
     .filter((one) => record.inSync.includes(one.id) && isHere(one));
   const [first] = serving;
   if (first === undefined || serving.some(({ host }) => host !== first.host)) return [];
-  const sources = sourcesOf(record, stripe).filter((parts) =>
+  const sources = sourcesOf(record, stripe, view).filter((parts) =>
     parts.every(({ host, store }) => !view.isDead(host, store)),
   );
+  // A base that has left together with its writer fits only if that had no write in flight.
+  const unproven = record.partials?.find((one) => one.stripe === stripe && one.proof !== undefined);
+  const isCertain = ([one]: readonly Component[]): boolean => one !== unproven;
   return [null, first.store].flatMap((store): Exposure[] => {
     const failure = { host: first.host, store };
     const left = sources.filter((parts) => !parts.some((one) => takes(failure, one)));
-    if (left.some((parts) => parts.every(isHere))) return [];
+    if (left.some((parts) => parts.every(isHere) && isCertain(parts))) return [];
+    if (left.length === 0) return [{ ...failure, cost: 'lost', awaited: [] }];
     const awaited = left.flatMap((parts) => parts.flatMap((one) => (isHere(one) ? [] : one.host)));
-    return [{ ...failure, cost: left.length > 0 ? 'unavailable' : 'lost', awaited }];
+    const doubt = !left.some(isCertain) && ({ mayNeedRecovery: true } as const);
+    return [{ ...failure, cost: 'unavailable', awaited, ...doubt }];
   });
 }
 
 /** Each source has every flushed write of the stripe: a current replica, or a partial replica with its base. */
-function sourcesOf(record: DiskRecord, stripe: number): (readonly Component[])[] {
+function sourcesOf(
+  record: DiskRecord,
+  stripe: number,
+  view: ExposureView,
+): (readonly Component[])[] {
   const { blueprint, inSync, retired = [], upToDate = [] } = record;
   const isCurrent = ({ id }: Component): boolean =>
     inSync.includes(id) || upToDate.some((one) => one.id === id);
@@ -80,7 +91,8 @@ function sourcesOf(record: DiskRecord, stripe: number): (readonly Component[])[]
   ];
   const whole = replicas.filter(isCurrent).map((one) => [one]);
   const pair = mergeablePair(record, stripe);
-  return pair === null ? whole : [...whole, pair];
+  const isSound = pair?.every(({ host, store }) => !view.hasFailed(host, store));
+  return pair !== null && isSound ? [...whole, pair] : whole;
 }
 
 function takes(failure: Failure, { host, store }: Component): boolean {
@@ -95,8 +107,8 @@ function worstOf(all: readonly Exposure[]): Exposure[] {
     const known = at < 0 ? undefined : worst[at];
     if (known === undefined) worst.push(one);
     else if (rank(one) < rank(known)) worst[at] = one;
-    else if (one.cost === known.cost && one.awaited.some((it) => !known.awaited.includes(it)))
-      worst[at] = { ...known, awaited: [...new Set([...known.awaited, ...one.awaited])] };
+    else if (one.cost === known.cost && one.cost === 'unavailable')
+      worst[at] = { ...known, ...one, awaited: [...new Set([...known.awaited, ...one.awaited])] };
   }
   return worst;
 }

@@ -17,6 +17,7 @@ export function complianceProblems(
   object: Omit<ObjectView, 'problems'>,
   layout: Layout,
   sites: Sites,
+  hostsWithoutSpace: readonly string[] = [],
 ): string[] {
   const problems: string[] = [];
   if (!object.accessible.accessible)
@@ -24,6 +25,10 @@ export function complianceProblems(
   if (object.unreadableBytes > 0) {
     const size = roundSize(object.unreadableBytes);
     problems.push(`No replica can read ${size} of it: restore a backup, or overwrite the blocks`);
+  }
+  if (hostsWithoutSpace.length > 0) {
+    const hosts = hostsWithoutSpace.join(' and ');
+    problems.push(`Writes that need more space wait, because its storage on ${hosts} is full`);
   }
   const replicas = replicaProblem(object);
   if (replicas !== null) problems.push(replicas);

@@ -2,6 +2,7 @@
 // directory, the heartbeats and the progress reports of resyncs.
 
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
 import {
   type Blueprint,
   type Component,
@@ -9,10 +10,14 @@ import {
   type DiskRecord,
   type NamespaceRecord,
   namedComponents,
+  type PlacedComponent,
+  placedComponents,
   settledMirrors,
   stripeMoveOf,
   votersOf,
 } from '../../model/record.ts';
+import { chainOf } from '../../model/snapshots/chain.ts';
+import { hardDisks, specOf } from '../../model/vm/vm.ts';
 import type {
   ComponentState,
   ComponentView,
@@ -128,7 +133,30 @@ export class ObjectViews {
     };
     const layout = record.kind === 'disk' ? record.blueprint : {};
     const sites = sitesFor(record, this.#options.sites);
-    return { ...view, problems: complianceProblems(view, layout, sites) };
+    const full = record.kind === 'disk' ? this.#hostsWithoutSpace(record) : [];
+    return { ...view, problems: complianceProblems(view, layout, sites, full) };
+  }
+
+  /** If a client writes to the disk: the hosts of each stripe whose in-sync replicas have no space left. */
+  #hostsWithoutSpace({ vm, name, blueprint, inSync }: DiskRecord): HostId[] {
+    const { directory, heartbeats, isReachable } = this.#options;
+    const isFull = ({ host, store }: Component): boolean => {
+      const report = heartbeats.lastFrom(host)?.store;
+      const device = report && deviceWith(report, store);
+      const freeBytes = device?.isCapped ? device.unusedBytes : device?.freeBytes;
+      return (freeBytes ?? Infinity) < limits.regionBytes;
+    };
+    if (blueprint.thick === true || !components(blueprint).some(isFull)) return [];
+    const namespace = directory.namespace(vm);
+    if (!namespace?.lock.holder || namespace.lock.use === 'repair') return [];
+    const { disks = [] } = specOf(namespace);
+    if (!hardDisks(disks).some((one) => chainOf({ disks }, one.name).at(-1) === name)) return [];
+    const serving = placedComponents(blueprint).filter(
+      ({ id, host, store }) => inSync.includes(id) && isReachable(host, store),
+    );
+    const waits = ({ stripe }: PlacedComponent): boolean =>
+      serving.every((one) => one.stripe !== stripe || isFull(one));
+    return [...new Set(serving.filter(waits).map(({ host }) => host))];
   }
 
   /** The view of a disk whose record no reachable host has: all that is known comes from the namespace object. */
@@ -172,7 +200,8 @@ export class ObjectViews {
     const partials = record.partials?.map((one) => {
       const base = namedComponents(record).find(({ id }) => id === one.base) ?? one;
       const isBaseLost = this.#outageOf(base.host, base.store) === 'degraded';
-      const state = one.isComplete ? ('active' as const) : ('incomplete' as const);
+      const unusable = one.refusal ? ('refused' as const) : ('incomplete' as const);
+      const state = one.isComplete ? ('active' as const) : unusable;
       return {
         component: one.id,
         host: one.host,

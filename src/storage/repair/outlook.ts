@@ -16,6 +16,7 @@ import { namesText } from '../../model/text/names-text.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
 import type { DiskRepair, RepairWait, VmOutlook } from '../api/inventory.ts';
+import { deviceWith } from '../devices/report.ts';
 import {
   objectAccessibility,
   type StoreReachable,
@@ -24,6 +25,7 @@ import {
 import type { Directory } from '../directory/directory.ts';
 import { exposuresOf } from '../directory/exposure.ts';
 import { stripeMargins } from '../directory/redundancy.ts';
+import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { HostViews } from '../objects/host-views.ts';
 import type { RepairObstacles } from '../objects/repair-obstacles.ts';
 import type { ResyncReports } from '../objects/resync-progress.ts';
@@ -45,7 +47,7 @@ interface Sources {
   readonly absence: Absence;
   readonly resyncReports: ResyncReports;
   readonly obstacles: RepairObstacles;
-  readonly heartbeats: { isReachable(host: HostId): boolean };
+  readonly heartbeats: Pick<Heartbeats, 'isReachable' | 'lastFrom'>;
   readonly retreats: { dueInMs(host: HostId): number };
   readonly mayAddTwins: () => boolean;
   readonly isMember: (host: HostId) => boolean;
@@ -89,6 +91,10 @@ export function vmOutlooks(sources: Sources): (vm: VmId) => VmOutlook | null {
   // A silent host may return with all its data, however long it has been away.
   const isDead = (host: HostId, store: StoreId): boolean =>
     !isMember(host) || (heartbeats.isReachable(host) && absence.isGone(host, store));
+  const hasFailed = (host: HostId, store: StoreId): boolean => {
+    const report = heartbeats.lastFrom(host)?.store;
+    return report !== undefined && deviceWith(report, store)?.problem !== null;
+  };
   return (id) => {
     const vm = directory.namespace(id);
     if (vm?.lifecycle !== 'ready') return null;
@@ -98,7 +104,7 @@ export function vmOutlooks(sources: Sources): (vm: VmId) => VmOutlook | null {
     return {
       isAccessible,
       isUnmirrored: records.some(({ policy }) => policy.failuresToTolerate === 0),
-      exposures: isAccessible ? exposuresOf(vm, disks, { isReachable, isDead }) : [],
+      exposures: isAccessible ? exposuresOf(vm, disks, { isReachable, isDead, hasFailed }) : [],
       disks: repairsOf(view, vm),
       votes: records.flatMap((record) => voteWaitOf(view, vm, record) ?? []),
     };

@@ -11,9 +11,9 @@ import type { BlockDevice } from '../block/block-device.ts';
 import { diskOffset, type Segment, segments, stripeRanges } from '../block/stripe-map.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
 import { KnownHoles } from './known-holes.ts';
-import type { ComponentFacts } from './messages.ts';
-import type { Survey, Survivor } from './survey.ts';
-import type { Piece, ReadPiece } from './survivor-reader.ts';
+import type { ComponentFacts, Piece } from './messages.ts';
+import { overlayOf, type Survey, type Survivor } from './survey.ts';
+import type { ReadPiece } from './survivor-reader.ts';
 
 const { blockBytes, regionBytes, stripeBytes } = limits;
 const sectorBytes = 512;
@@ -50,7 +50,7 @@ export class MergedReader implements DiskReader {
     const parts: Part[] = [];
     for (const layout of layouts)
       for (const [stripe, survivors] of layout.entries())
-        for (const survivor of survivors) {
+        for (const survivor of survivors.flatMap(alsoAlone)) {
           const { facts } = survivor;
           if (facts !== null || survivor.isBare)
             parts.push({
@@ -166,15 +166,24 @@ export class MergedReader implements DiskReader {
   }
 }
 
+/** A base without its partial replica has older content for a block that the partial replica has lost. */
+function alsoAlone(survivor: Survivor): Survivor[] {
+  const { stateAlone, ...alone } = survivor;
+  return stateAlone === undefined ? [survivor] : [survivor, { ...alone, state: stateAlone }];
+}
+
 /** By the last writer that opened each. Under one writer, a replica that was being built got its writes after a stale one
  * had left. Nothing tells the age of a bare data file, so it comes last. */
 function newestFirst(a: Part, b: Part): number {
   const is = (state: Survivor['state']): number =>
     Number(b.survivor.state === state) - Number(a.survivor.state === state);
-  const version = ({ facts }: Part): number => facts?.versions?.version ?? 0;
-  const fence = ({ facts }: Part): Fence => facts?.fence ?? { epoch: epoch(0), open: 0 };
+  const isOverlaid = ({ survivor }: Part): number => Number(overlayOf(survivor) !== null);
+  const newest = ({ survivor }: Part) => (overlayOf(survivor) ?? survivor).facts;
+  const version = (part: Part): number => newest(part)?.versions?.version ?? 0;
+  const fence = (part: Part): Fence => newest(part)?.fence ?? { epoch: epoch(0), open: 0 };
   return (
     is('current') ||
+    (a.survivor.component === b.survivor.component ? isOverlaid(b) - isOverlaid(a) : 0) ||
     compareFences(fence(b), fence(a)) ||
     is('incomplete') ||
     version(b) - version(a)

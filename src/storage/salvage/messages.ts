@@ -56,3 +56,5 @@ export interface SalvagedPiece {
   /** Bytes that are in the payload although their checksums could not confirm them. */
   readonly unverifiedBytes: number;
 }
+
+export type Piece = SalvagedPiece & { readonly bytes: Uint8Array };

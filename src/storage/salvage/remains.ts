@@ -3,7 +3,12 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
-import { type Component, type DiskRecord, namedComponents } from '../../model/record.ts';
+import {
+  type Component,
+  type DiskRecord,
+  namedComponents,
+  type PartialReplica,
+} from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { objectOf } from '../block/orphans.ts';
@@ -67,23 +72,30 @@ export async function remainsOf(options: RemainsOptions, vm: VmId): Promise<Rema
 }
 
 function located(record: DiskRecord, copies: readonly Copy[]): DiskRecord {
+  const { blueprint, retired, partials, upToDate, inSync } = record;
   const outdated = new Set<ComponentId>();
   function locate<One extends Component>(one: One): One {
     const [best] = copies
       .filter(({ component }) => component === one.id)
       .sort((a, b) => b.version - a.version);
     if (best === undefined) return one;
-    const hasMissedWriter = record.inSync.includes(one.id) && best.epoch < record.fence.epoch;
+    const isWritten = record.inSync.includes(one.id) || partials?.some(({ id }) => id === one.id);
+    const hasMissedWriter = isWritten === true && best.epoch < record.fence.epoch;
     if (best.isOutdated || hasMissedWriter || one.formerStores?.includes(best.formerStore))
       outdated.add(one.id);
     return { ...one, host: best.host };
   }
-  const { blueprint, retired, upToDate, inSync } = record;
+  function locatePartial(one: PartialReplica): PartialReplica {
+    const { isComplete, ...found } = locate(one);
+    if (isComplete === undefined) return found;
+    return outdated.has(one.id) ? { ...found, refusal: 'damaged' } : { ...found, isComplete };
+  }
   const mirrors = blueprint.mirrors.map(({ stripes }) => ({ stripes: stripes.map(locate) }));
   return {
     ...record,
     blueprint: { ...blueprint, mirrors },
     ...(retired && { retired: retired.map(locate) }),
+    ...(partials && { partials: partials.map(locatePartial) }),
     ...(upToDate && { upToDate: upToDate.filter(({ id }) => !outdated.has(id)) }),
     inSync: inSync.filter((id) => !outdated.has(id)),
   };

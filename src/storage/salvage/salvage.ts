@@ -21,7 +21,15 @@ import { openImageReader } from './image-reader.ts';
 import { MergedReader } from './merged-reader.ts';
 import type { SalvageMessages } from './messages.ts';
 import { formerVm, type RemainsOptions, remainsOf } from './remains.ts';
-import { describe, inspect, outdatedHosts, setback, survey, surveyLayouts } from './survey.ts';
+import {
+  describe,
+  inspect,
+  outdatedHosts,
+  overlayOf,
+  setback,
+  survey,
+  surveyLayouts,
+} from './survey.ts';
 import { pieceReader, type Source, SurvivorReader } from './survivor-reader.ts';
 
 interface Options extends RemainsOptions {
@@ -44,7 +52,7 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       async (spec) => {
         const object = namespace.disks[all.indexOf(spec.name)];
         const record = object === undefined ? null : remains.disk(object);
-        const stripes = record === null ? [] : await survey(peer, record);
+        const stripes = record === null ? [] : await survey(peer, record, 'complete');
         // The definition is behind a disk whose resize is not settled, and the guest may have used the new space.
         const sizeBytes = Math.max(spec.sizeBytes, record?.sizeBytes ?? 0);
         return { record, stripes, view: describe({ ...spec, sizeBytes }, stripes) };
@@ -86,7 +94,7 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       const targets = disksOf(requireVm(directory, to, self)).map(({ name }) => name);
       const readerOf = async (source: Source): Promise<SurvivorReader | MergedReader> => {
         if (!merges || source.record === null) return new SurvivorReader(peer, source, isCancelled);
-        const layouts = await surveyLayouts(peer, source.record);
+        const layouts = await surveyLayouts(peer, source.record, 'all');
         const all = await Promise.all(layouts.map((layout) => withBareFiles(peer, layout)));
         return new MergedReader(source.view, all, pieceReader(peer, isCancelled));
       };
@@ -149,7 +157,7 @@ async function assertUnchanged(
   peer: TypedPeer<SalvageMessages>,
   { record, stripes }: Source,
 ): Promise<void> {
-  for (const [best] of stripes) {
+  for (const best of stripes.flatMap(([one]) => [one, one && overlayOf(one)])) {
     if (record === null || best?.facts == null) continue;
     const { facts, problem } = await inspect(peer, record, best.component);
     const where = `${record.name} on ${best.component.host}`;

@@ -5,12 +5,14 @@ import type { HostId } from '../../model/ids.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
 import {
   type Component,
+  compareFences,
   components,
   type DiskRecord,
+  type PartialReplica,
   placedComponents,
 } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
-import type { SurvivingDisk, SurvivorState } from '../api/salvage.ts';
+import type { SurvivingDisk, SurvivingPartial, SurvivorState } from '../api/salvage.ts';
 import type { ComponentFacts, SalvageMessages } from './messages.ts';
 
 const timeoutMs = 3000;
@@ -27,7 +29,19 @@ export interface Survivor {
   readonly isOutdated: boolean;
   /** It is unavailable, but its data file can be read without checksums. Only `withBareFiles` finds that out. */
   readonly isBare?: true;
+  /** The partial replica that has it as its base. Only a survey for a recovery has these two. */
+  readonly partial?: PartialSurvivor;
+  /** It is read together with `partial`, and `state` is that of both. This is its state without. */
+  readonly stateAlone?: SurvivorState;
 }
+
+interface PartialSurvivor extends Pick<Survivor, 'facts' | 'problem'> {
+  readonly component: PartialReplica;
+  readonly state: SurvivingPartial['state'];
+}
+
+/** `none`: partial replicas are left out. `complete`: those that were complete are read with their bases. `all`: so are the others. */
+type PartialUse = 'none' | 'complete' | 'all';
 
 /** For each stripe its components, the best first. */
 export type Survey = readonly (readonly Survivor[])[];
@@ -36,14 +50,16 @@ export type Survey = readonly (readonly Survivor[])[];
 export async function survey(
   peer: TypedPeer<SalvageMessages>,
   record: DiskRecord,
+  use: PartialUse = 'none',
 ): Promise<Survey> {
-  return (await surveyLayouts(peer, record))[0] ?? [];
+  return (await surveyLayouts(peer, record, use))[0] ?? [];
 }
 
 /** One survey for each number of stripes that the disk has components of, the best first. */
 export async function surveyLayouts(
   peer: TypedPeer<SalvageMessages>,
   record: DiskRecord,
+  use: PartialUse,
 ): Promise<Survey[]> {
   const { blueprint, next, retired = [] } = record;
   const target = next === undefined ? [] : placedComponents(next);
@@ -52,7 +68,7 @@ export async function surveyLayouts(
     Promise.all(
       Array.from({ length: stripes }, (_, stripe) => {
         const ofStripe = all.filter((one) => one.stripes === stripes && one.stripe === stripe);
-        return surveyStripe(peer, record, ofStripe);
+        return surveyStripe(peer, record, ofStripe, use);
       }),
     ),
   );
@@ -69,19 +85,63 @@ async function surveyStripe(
   peer: TypedPeer<SalvageMessages>,
   record: DiskRecord,
   all: readonly Component[],
+  use: PartialUse,
 ): Promise<Survivor[]> {
-  const found = await Promise.all(all.map((one) => inspect(peer, record, one)));
+  const entry = record.partials?.find(({ base }) => all.some(({ id }) => id === base));
+  const [found, partial] = await Promise.all([
+    Promise.all(all.map((one) => inspect(peer, record, one))),
+    entry && use !== 'none' ? inspect(peer, record, entry) : null,
+  ]);
   // What an old layout has confirmed says nothing about the present one.
   const inLayout = new Set(components(record.blueprint).map(({ id }) => id));
   const peers = found.filter(({ component }) => inLayout.has(component.id));
-  const confirmed = Math.max(0, ...peers.map(({ facts }) => facts?.versions?.confirmed ?? 0));
+  const witnesses = partial === null ? peers : [...peers, partial];
+  const confirmed = Math.max(0, ...witnesses.map(({ facts }) => facts?.versions?.confirmed ?? 0));
   const hasGoneBack = ({ component, state, facts }: Survivor): boolean => {
     const needed = record.upToDate?.find(({ id }) => id === component.id)?.version ?? confirmed;
     return record.format === 2 && state === 'current' && (facts?.versions?.version ?? 0) < needed;
   };
   return found
     .map((one): Survivor => (hasGoneBack(one) ? { ...one, state: 'stale' } : one))
+    .map((one) => {
+      if (!partial || entry?.base !== one.component.id) return one;
+      const state = partialState(entry, partial.facts, one.facts, confirmed);
+      return withPartial(one, { ...partial, component: entry, state }, use);
+    })
     .sort(byWorth);
+}
+
+function partialState(
+  { isComplete, refusal, baseVersion = 0, proof }: PartialReplica,
+  facts: ComponentFacts | null,
+  base: ComponentFacts | null,
+  confirmed: number,
+): SurvivingPartial['state'] {
+  if (facts === null) return 'unavailable';
+  if (isComplete !== true && refusal === undefined) return 'incomplete';
+  const isIntact = (one: ComponentFacts | null, version: number): boolean =>
+    one === null || (one.isDamaged !== true && (one.versions?.version ?? 0) >= version);
+  if (!isIntact(facts, confirmed) || !isIntact(base, baseVersion)) return 'damaged';
+  if (proof !== undefined && (refusal ?? 'baseDiffers') === 'baseDiffers') return 'unproven';
+  return refusal === undefined ? 'complete' : 'damaged';
+}
+
+/** An incomplete partial replica would only add some later writes to a base that is of one moment. */
+function withPartial(base: Survivor, partial: PartialSurvivor, use: PartialUse): Survivor {
+  const { state, facts } = partial;
+  const apart = { ...base, partial };
+  if (facts === null || base.facts === null || base.state === 'current') return apart;
+  if (state === 'incomplete' && use !== 'all') return apart;
+  // The record is out of date: a writer without the partial replica has brought the base further.
+  const isAhead = (base.facts.versions?.version ?? 0) > (facts.versions?.version ?? 0);
+  if (isAhead && compareFences(base.facts.fence, facts.fence) > 0) return apart;
+  const isWhole = state === 'complete' || state === 'unproven';
+  return { ...apart, state: isWhole ? 'current' : base.state, stateAlone: base.state };
+}
+
+/** The partial replica that is read with this component. */
+export function overlayOf({ partial, stateAlone }: Survivor): PartialSurvivor | null {
+  return (stateAlone && partial) ?? null;
 }
 
 export async function inspect(
@@ -115,9 +175,13 @@ export async function inspect(
 /** Among incomplete components the one that can lack least wins. The record may be older than the loss, so among equals
  * the component that was in use last wins. */
 function byWorth(a: Survivor, b: Survivor): number {
-  const of = ({ state, facts }: Survivor) => [
-    state === 'incomplete' ? -(facts?.dirtyTailRegions ?? 0) : 0,
-    facts?.isDamaged === true ? -1 : 0,
+  const of = (one: Survivor) => [
+    one.state === 'incomplete' ? -(one.facts?.dirtyTailRegions ?? 0) : 0,
+    one.state === 'current' && overlayOf(one) !== null ? -1 : 0,
+    one.facts?.isDamaged === true ? -1 : 0,
+    ...ageOf((overlayOf(one) ?? one).facts),
+  ];
+  const ageOf = (facts: ComponentFacts | null) => [
     facts?.fence.epoch,
     facts?.fence.open,
     facts?.versions?.version,
@@ -148,6 +212,13 @@ export function setback(earlier: SurvivingDisk, stripes: Survey): string | null 
       return `${where} was ${state} and is now ${now.state}`;
     }
   }
+  for (const { component, host, stripe, state, isSource } of earlier.partials ?? []) {
+    const [best] = stripes[stripe] ?? [];
+    const now = best && overlayOf(best);
+    const isAsGood = now ? now.component.id === component && now.state === state : false;
+    if (isSource && !isAsGood && (now || best?.state !== 'current'))
+      return `The partial replica of ${earlier.name} on ${host} is no longer as it was`;
+  }
   return null;
 }
 
@@ -158,20 +229,31 @@ export function describe(
   const sources = stripes.map(([best]) => best?.state ?? 'unavailable');
   const worst = states.findLast((state) => sources.includes(state)) ?? 'unavailable';
   const isAnyLeft = sources.some((state) => state !== 'unavailable');
+  const partials = stripes.flatMap((all, stripe) =>
+    all.flatMap((base, rank): SurvivingPartial[] => {
+      if (base.partial === undefined) return [];
+      const { component, state, facts, problem } = base.partial;
+      const place = { component: component.id, host: component.host, stripe };
+      const lastWriteAt = facts?.lastWriteAt ?? null;
+      const isSource = rank === 0 && overlayOf(base) !== null;
+      return [{ ...place, baseHost: base.component.host, state, problem, lastWriteAt, isSource }];
+    }),
+  );
   return {
     name,
     sizeBytes,
     state: worst !== 'unavailable' ? worst : isAnyLeft ? 'partial' : 'lost',
     components: stripes.flatMap((all, stripe) =>
-      all.map(({ component, state, facts, problem }, rank) => ({
+      all.map(({ component, state, stateAlone, facts, problem }, rank) => ({
         component: component.id,
         host: component.host,
         stripe,
-        state,
+        state: stateAlone ?? state,
         problem,
         lastWriteAt: facts?.lastWriteAt ?? null,
         isSource: rank === 0 && facts !== null,
       })),
     ),
+    ...(partials.length > 0 && { partials }),
   };
 }

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
-import type { DiskRecord } from '../../model/record.ts';
+import type { Component, DiskRecord } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import type { DiskReader } from '../api/export-copy.ts';
@@ -10,8 +10,9 @@ import type { SalvagedDisk, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
 import { readBare } from './bare-files.ts';
 import { KnownHoles } from './known-holes.ts';
-import type { SalvagedPiece, SalvageMessages } from './messages.ts';
-import type { Survey, Survivor } from './survey.ts';
+import type { Piece, SalvageMessages } from './messages.ts';
+import { Overlay } from './overlay.ts';
+import { overlayOf, type Survey, type Survivor } from './survey.ts';
 
 const { blockBytes } = limits;
 /** A drive may take seconds for each block that it cannot read. */
@@ -28,7 +29,6 @@ export interface Source {
   readonly view: SurvivingDisk;
 }
 
-export type Piece = SalvagedPiece & { readonly bytes: Uint8Array };
 /** See `SalvageRead`. */
 export type ReadPiece = (from: Survivor, offset: number, end: number) => Promise<Piece>;
 
@@ -186,8 +186,9 @@ export function pieceReader(
   isCancelled: () => boolean,
   isImage = false,
 ): ReadPiece {
-  return ({ component, isBare }, offset, end) =>
-    new Promise((resolve, reject) => {
+  const overlays = new WeakMap<Survivor, Overlay>();
+  const read = (component: Component, offset: number, end: number, isBare = false) =>
+    new Promise<Piece>((resolve, reject) => {
       if (isCancelled()) throw new HoldfastError('stopped', 'The copy was cancelled');
       if (isBare) return resolve(readBare(peer, component, offset, end, readTimeoutMs));
       const { id, host } = component;
@@ -200,4 +201,11 @@ export function pieceReader(
         (error, piece, bytes) => (error === null ? resolve({ ...piece, bytes }) : reject(error)),
       );
     });
+  return (from, offset, end) => {
+    const partial = overlayOf(from)?.component;
+    if (partial === undefined) return read(from.component, offset, end, from.isBare);
+    const overlay = overlays.get(from) ?? new Overlay(from.component, partial, read);
+    overlays.set(from, overlay);
+    return overlay.piece(offset, end);
+  };
 }

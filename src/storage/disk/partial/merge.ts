@@ -101,9 +101,12 @@ export class Merge {
     try {
       const { error, marks } = await openOne(this.#base, this.#context.state.options);
       if (error !== null)
-        throw isDamage(error) ? await partial.refuse(`${base} is damaged`) : error;
+        throw isDamage(error) ? await partial.refuse('baseDamaged', `${base} is damaged`) : error;
       if (!(await partial.fits(this.#base, marks)))
-        throw await partial.refuse(`${base} is not as its partial replica expects it`);
+        throw await partial.refuse(
+          'baseDiffers',
+          `${base} is not as its partial replica expects it`,
+        );
       await partial.during(readAll(partial.reader), this.#base);
       await work(marks);
     } catch (error) {

@@ -2,7 +2,7 @@
 // docs/internals/protocols/partial-replicas.md.
 
 import type { HoldfastError } from '../../../model/errors.ts';
-import type { Component, PartialReplica } from '../../../model/record.ts';
+import type { Component, PartialRefusal, PartialReplica } from '../../../model/record.ts';
 import { pause } from '../../../ports/clock.ts';
 import { isDamage } from '../../block/messages.ts';
 import type { Marks } from '../../mirror/marks.ts';
@@ -148,10 +148,10 @@ export class StripePartial {
   }
 
   /** No merge can succeed, so the record stops calling the disk accessible. It keeps the files. */
-  async refuse(why: string): Promise<HoldfastError> {
+  async refuse(refusal: PartialRefusal, why: string): Promise<HoldfastError> {
     const { state } = this.#context;
     const { isComplete: _, ...entry } = this.entry;
-    await this.commit(entry);
+    await this.commit({ ...entry, refusal });
     this.isSettled = false;
     this.isRefused = true;
     const { name, onEvent } = state.options;
@@ -160,7 +160,7 @@ export class StripePartial {
   }
 
   refuseAsDamaged(): Promise<HoldfastError> {
-    return this.refuse(`its partial replica on ${this.entry.host} is damaged`);
+    return this.refuse('damaged', `its partial replica on ${this.entry.host} is damaged`);
   }
 
   /** Call this before a base that `fits` gets its first write, which voids the proof. */

@@ -45,7 +45,8 @@ export function partialBytes(dataBytes: number): number {
   return bitmapsStart(dataBytes) + 2 * pieceBitmapBytes(dataBytes);
 }
 
-function bitmapsStart(dataBytes: number): number {
+/** Where the bitmap `zeroed` begins. `unproven` follows it. */
+export function bitmapsStart(dataBytes: number): number {
   return Math.ceil(dataBytes / limits.regionBytes) * limits.regionBytes;
 }
 

@@ -10,13 +10,14 @@ import { Progress } from '../../components/progress.tsx';
 import { formatDuration, plural } from '../../format.ts';
 
 type Component = ObjectReply['components'][number];
-type State = Component['state'] | ObjectReply['votes'][number]['state'] | 'incomplete';
+type State = Component['state'] | ObjectReply['votes'][number]['state'] | 'incomplete' | 'refused';
 
 const states: Readonly<Record<State, Word>> = {
   active: ['Active', 'good'],
   reachable: ['Active', 'good'],
   resyncing: ['Resyncing', 'info'],
   incomplete: ['Incomplete', 'info'],
+  refused: ['Cannot be merged', 'warning'],
   stale: ['Stale', 'warning'],
   absent: ['Absent', 'warning'],
   degraded: ['Degraded', 'danger'],
