@@ -42,7 +42,7 @@ export type RunnerStorage = StorageLocks &
   Pick<StorageRelocation, 'gatherScratchDisks'> &
   Pick<StorageInventory, 'objects' | 'hosts'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &
-  Pick<StorageDisks, 'openDisks' | 'spareDisks' | 'diskSizes' | 'space'>;
+  Pick<StorageDisks, 'openDisks' | 'spareDisks' | 'diskSizes' | 'secondCopies' | 'space'>;
 
 export interface RunnerContext {
   readonly self: HostId;

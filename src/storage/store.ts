@@ -205,6 +205,7 @@ function disksApi(parts: StoreParts): StorageDisks {
   return {
     spareDisks: createSpareDisks(parts),
     diskSizes: createDiskSizes(parts),
+    secondCopies: parts.partialRepair,
     space: parts.space,
     openDisks: async (vm, wanted) => disks.open(requireVm(directory, vm, self), wanted),
     setDiskPolicy: async (vm, disk, policy) =>

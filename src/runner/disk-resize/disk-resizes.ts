@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Control } from '../../model/operations/control.ts';
+import { chainOf } from '../../model/snapshots/chain.ts';
 import { diskResizeKey, type SizeChange } from '../../model/storage/disk-resize.ts';
 import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { GrowableDisk } from '../../storage/api/disk-sizes.ts';
@@ -17,7 +18,11 @@ import { pendingResize } from '../operations/readiness.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { VmObjects } from '../snapshots/objects.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
+import { untilSecondCopy } from '../snapshots/second-copy.ts';
 import { Resizer } from './resizer.ts';
+
+/** A partial replica that takes longer is completed by repair. */
+const secondCopyMs = 15_000;
 
 type Work<Result> = (resizer: Resizer) => Promise<Result>;
 
@@ -68,13 +73,29 @@ export class DiskResizes {
     const resize = (operation: Operation): Promise<DiskResized> => {
       operation.commit();
       hasBegun = true;
-      return this.#with(operation, disk, (resizer) => resizer.resize(disk, change));
+      return this.#with(operation, disk, async (resizer) => {
+        const resized = await resizer.resize(disk, change);
+        if (resized.sizeBytes > resized.fromBytes) await this.#untilSecondCopy(operation, disk);
+        return resized;
+      });
     };
     return this.#operations.run(vm, 'diskResize', control, resize).catch((error: unknown) => {
       throw hasBegun
         ? error
         : explained(error, `Cannot resize ${storage.vm(vm)?.name ?? vm}/${disk}`);
     });
+  }
+
+  /** An object that grows loses its partial replica, and gets a new one while it is open. */
+  async #untilSecondCopy({ vm, isOver }: Operation, disk: string): Promise<void> {
+    const { storage, clock } = this.#context;
+    const spec = storage.vm(vm)?.spec;
+    if (spec === undefined) return;
+    const top = chainOf(spec, disk).at(-1);
+    const grown = storage.objects(vm).find(({ kind, name }) => kind === 'disk' && name === top);
+    const untilMs = clock.now() + secondCopyMs;
+    const goesOn = (): boolean => !isOver() && clock.now() < untilMs;
+    if (grown !== undefined) await untilSecondCopy(this.#context, grown.object, goesOn);
   }
 
   async #with<Result>(operation: Operation, disk: string, work: Work<Result>): Promise<Result> {

@@ -2,18 +2,22 @@
 // docs/internals/protocols/snapshots.md.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import type { ObjectId } from '../../model/ids.ts';
 import { chainOf, partsOf } from '../../model/snapshots/chain.ts';
 import { sizeAbove, sizeAt } from '../../model/snapshots/disk-history.ts';
 import { withMerged } from '../../model/snapshots/edits.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import type { VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { GuestLayers, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SnapshotStep } from '../../ports/probe.ts';
+import type { MissingCopy } from '../../storage/api/second-copies.ts';
 import type { SpaceDemand } from '../../storage/api/space.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
 import { type GuestChains, layerFormatOf, layersOfGuest } from './guest-chains.ts';
 import type { SnapshotVm } from './participant.ts';
+import { untilSecondCopy } from './second-copy.ts';
 
 const pollMs = 100;
 /** The space of a layer that has just been deleted is reported within this time. */
@@ -63,6 +67,7 @@ class Merge {
   async check(): Promise<void> {
     const { space } = this.#context.storage;
     this.#assertWanted();
+    this.#assertCopyPossible();
     if (space.shortage(await this.#demand(this.#plan.sizeBytes), true) === null) return;
     const shortage = space.shortage(await this.#demand(await this.#estimate()), true);
     if (shortage !== null) throw shortage;
@@ -71,9 +76,11 @@ class Merge {
   /** Resolves when the record says that the layer is merged, and no guest has it open. */
   async run(chains: GuestChains): Promise<void> {
     this.#assertWanted();
+    this.#assertCopyPossible();
     const release = await this.#reserve(await this.#demand(await this.#estimate()));
     try {
       const hasGrown = await this.#growBelow();
+      await this.#untilSecondCopy();
       if (this.#entry === null) await this.#withTool();
       else await this.#inGuest(this.#entry, chains, hasGrown);
     } finally {
@@ -133,6 +140,7 @@ class Merge {
       .catch((error: unknown) => {
         throw this.#obstacle() ?? error;
       });
+    await this.#untilSecondCopy();
     await this.#commit();
   }
 
@@ -144,7 +152,9 @@ class Merge {
       await layers.startMerge(this.#plan.disk, this.layer, hasGrown);
       this.#reached('merging');
       await this.#untilCopied(layers);
+      await this.#untilSecondCopy();
       await this.#held.objects.unlessOver(layers.holdMerge());
+      this.#assertNotMissing(this.#missingCopy());
       isRecordKnown = false;
       await this.#commit();
       isRecordKnown = true;
@@ -165,6 +175,46 @@ class Merge {
       if (progress !== null) this.#held.report(progress.copiedBytes, progress.totalBytes);
       isReady = progress?.isReady === true;
     }
+  }
+
+  /** The merge deletes all copies of the layer, also those that are away. So the element below needs a second copy first. */
+  #missingCopy(): MissingCopy | null {
+    const { secondCopies } = this.#context.storage;
+    const [layer, below] = [this.#objectOf(this.layer), this.#objectOf(this.#below)];
+    return layer && below && secondCopies.isMirrored(layer) ? secondCopies.missing(below) : null;
+  }
+
+  #objectOf(name: string): ObjectId | undefined {
+    const objects = this.#context.storage.objects(this.#held.vm);
+    return objects.find((one) => one.kind === 'disk' && one.name === name)?.object;
+  }
+
+  /** It opens nothing, because that would take an absent replica of a stopped VM out of the in-sync set. */
+  #assertCopyPossible(): void {
+    const missing = this.#missingCopy();
+    if (missing?.outlook === 'impossible') this.#assertNotMissing(missing);
+  }
+
+  async #untilSecondCopy(): Promise<void> {
+    if (this.#missingCopy() === null) return;
+    const { object } = await this.#held.objects.growable(this.#below);
+    const goesOn = (): boolean => this.#obstacle() === null;
+    const missing = await untilSecondCopy(this.#context, object, goesOn);
+    this.#assertWanted();
+    this.#assertNotMissing(missing);
+  }
+
+  /** A standby VM has its data in backups too, and could not follow them without merges. */
+  #assertNotMissing(missing: MissingCopy | null): void {
+    if (missing === null || this.#held.objects.spec.standby !== undefined) return;
+    const hosts = namesText(missing.hosts, 3);
+    const lack =
+      missing.outlook === 'impossible'
+        ? 'is away, and no device can take a partial replica'
+        : 'is behind, and it has no partial replica yet';
+    const text = `the merge would leave data of ${this.#plan.disk} with a single copy: its replica on ${hosts} ${lack}`;
+    const hint = `Bring back the storage of ${hosts}. To accept single copies in the whole cluster, run \`holdfast cluster repair --partial-replicas off\`.`;
+    throw new HoldfastError('conflict', text, { hint });
   }
 
   async #commit(): Promise<void> {

@@ -9,7 +9,8 @@ export type SettledSize = { readonly sizeBytes: number } & (
 );
 
 export interface DiskSizes {
-  /** Throws `no-capacity` unless the devices of the disk's replicas have room for this size. */
+  /** Throws `no-capacity` unless the devices of the disk's replicas have room for this size, and `conflict` if the disk
+   * would lose its partial replica for good. */
   check(vm: VmId, disk: string, sizeBytes: number): { readonly isOvercommitted: boolean };
   /** Puts the size into the VM's definition and drops the pending resize, under the lock of this epoch. */
   settle(vm: VmId, epoch: Epoch, size: SettledSize | null): Promise<void>;

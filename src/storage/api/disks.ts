@@ -7,6 +7,7 @@ import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { DiskActivity } from '../../ports/guests.ts';
 import type { SpareDisks } from './disk-moves.ts';
 import type { DiskSizes, GrowableDisk } from './disk-sizes.ts';
+import type { SecondCopies } from './second-copies.ts';
 import { type StorageSpace } from './space.ts';
 
 /** Offsets and lengths are multiples of 4 KiB. A call waits for as long as the object is inaccessible. */
@@ -78,6 +79,7 @@ export interface OpenDisksOptions {
 export interface StorageDisks {
   readonly spareDisks: SpareDisks;
   readonly diskSizes: DiskSizes;
+  readonly secondCopies: SecondCopies;
   readonly space: StorageSpace;
   openDisks(vm: VmId, options: OpenDisksOptions): Promise<OpenDisks>;
   /** Changes which failures a disk survives and how it is striped. Resolves when the new policy is committed; the data

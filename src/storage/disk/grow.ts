@@ -32,8 +32,9 @@ export class DiskGrowth {
 
   async run(isOvercommitted: boolean): Promise<void> {
     const state = this.#state;
-    const { probe, object } = state.options;
+    const { probe, object, name, onEvent } = state.options;
     let record: DiskRecord;
+    const hosts = state.mirrors.flatMap(({ partial }) => partial?.replica.component.host ?? []);
     try {
       await this.#reserveAll();
       probe.reached({ at: 'growth.reserved', object });
@@ -47,6 +48,8 @@ export class DiskGrowth {
     }
     if (state.isClosed) return;
     probe.reached({ at: 'growth.committed', object });
+    for (const host of new Set(hosts))
+      onEvent('partialRemoved', `Removed the partial replica of ${name} on ${host}: the disk grew`);
     const named = components(record.blueprint);
     for (const replica of state.replicas) {
       const component = named.find(({ id }) => id === replica.component.id);

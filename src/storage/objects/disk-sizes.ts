@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { NamespaceRecord } from '../../model/record.ts';
+import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { diskResizeKey } from '../../model/storage/disk-resize.ts';
 import { type DiskSpec, diskName, isRbdDisk, runnerService } from '../../model/vm/vm.ts';
 import type { DiskSizes, SettledSize } from '../api/disk-sizes.ts';
@@ -20,6 +20,7 @@ export function createDiskSizes(parts: {
   readonly locks: Locks;
   readonly hostViews: HostViews;
   readonly mayAddStripes: () => boolean;
+  readonly partialRepair: { assertReplaceable(record: DiskRecord): void };
 }): DiskSizes {
   const { self, directory, locks, hostViews } = parts;
   return {
@@ -29,6 +30,7 @@ export function createDiskSizes(parts: {
       const record = object === undefined ? null : directory.disk(object);
       if (record === null)
         throw new HoldfastError('inaccessible', `${self} has no record of ${name}`);
+      if (sizeBytes > record.sizeBytes) parts.partialRepair.assertReplaceable(record);
       const known = parts.mayAddStripes() ? hostViews.reportedHosts() : [];
       const refitHosts = hostsForRefit(record, namespace, known);
       return checkGrowth(record, sizeBytes, hostViews.workingHosts(), refitHosts);

@@ -13,7 +13,7 @@ import { isSupported } from '../directory/needs.ts';
 import { canSpread } from '../placement/sites.ts';
 import { disksOf, hasWork, isDegraded, type SessionOptions } from './offline-session.ts';
 
-type Options = Omit<SessionOptions, 'locks' | 'log'> & {
+type Options = Omit<SessionOptions, 'locks' | 'log' | 'partialRepair'> & {
   readonly self: HostId;
   readonly jobs: Jobs;
   readonly mayRetire: () => boolean;

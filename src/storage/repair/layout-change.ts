@@ -15,6 +15,7 @@ import {
   stripeCount,
   stripeMoveOf,
 } from '../../model/record.ts';
+import { objectDisks, specOf } from '../../model/vm/vm.ts';
 import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Records } from '../directory/records.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
@@ -42,7 +43,7 @@ import {
 } from './replica-space.ts';
 import { type Place, placeSpread } from './spreading.ts';
 import type { Target } from './targets.ts';
-import { type TwinStep, twinStep } from './twins.ts';
+import { layerTwinStep, type TwinStep, twinStep } from './twins.ts';
 
 export type LayoutAction =
   | Exclude<LayoutStep, { readonly kind: 'evacuate' | 'spread' }>
@@ -167,6 +168,8 @@ class LayoutChanger implements LayoutChange {
       const host = this.planRelief(record)?.from;
       return host ? { kind: 'relieve', host } : twinStep(record, view, this.options.placementHosts);
     }
+    if (step?.kind === 'addMirror' && mayAddTwins() && this.isLayer(record))
+      return layerTwinStep(record, this.options.placementHosts()) ?? step;
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
     if (step.kind === 'spread') {
       const to = this.space.place(record, (hosts) => placeSpread(sites, record, hosts));
@@ -221,7 +224,9 @@ class LayoutChanger implements LayoutChange {
         return this.move(record, disk, action.plan);
       case 'spread':
       case 'addTwin':
-        return this.addMirror(record, disk, action.to);
+        return 'isThin' in action
+          ? this.addThinTwin(record, disk, action.to)
+          : this.addMirror(record, disk, action.to);
       case 'relieve':
         return this.relieve(record, disk);
       case 'rebuildTwin':
@@ -403,6 +408,22 @@ class LayoutChanger implements LayoutChange {
         'its last copy is on a full device, and fits on no other',
       );
     await this.evacuate(shaped, disk, plan);
+  }
+
+  private isLayer({ vm, name }: DiskRecord): boolean {
+    const namespace = this.options.directory.namespace(vm);
+    const disks = namespace === null ? [] : objectDisks(specOf(namespace).disks ?? []);
+    return disks.some((one) => one.name === name && one.media === 'layer');
+  }
+
+  private async addThinTwin(
+    record: DiskRecord,
+    disk: OpenDisk,
+    to: ReturnType<typeof placeAnother>,
+  ): Promise<void> {
+    const marked: DiskRecord = { ...record, overcommitted: true };
+    await this.measure(record, disk);
+    await this.addMirror(marked, disk, to);
   }
 
   /** Stores the mark of a `record` that was placed by its data, if that data fits. The hosts of new components then go by

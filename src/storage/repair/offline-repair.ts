@@ -314,7 +314,8 @@ export class OfflineRepair {
   private fingerprintOf(vm: NamespaceRecord): string {
     const { directory, isStoreReachable, absence } = this.options;
     const disks = disksOf(directory, vm).map(
-      ({ blueprint, inSync, policy, acceptFrom, sizeBytes }) => [
+      ({ blueprint, inSync, policy, acceptFrom, sizeBytes, partials }) => [
+        partials?.length,
         acceptFrom,
         sizeBytes,
         policy,

@@ -21,6 +21,7 @@ import type { Absence } from './absence.ts';
 import type { Audits } from './audits.ts';
 import type { BadBlocks } from './bad-blocks.ts';
 import { hasPolicyLayout } from './layout-step.ts';
+import type { PartialRepair } from './partial/partial-repair.ts';
 import type { Refits } from './refits.ts';
 import type { Relocations } from './relocation/relocations.ts';
 import { isSpreadDue, type SpreadView } from './spreading.ts';
@@ -40,6 +41,7 @@ export interface SessionOptions extends SpreadView {
   readonly audits: Audits;
   readonly relocations: Relocations;
   readonly refits: Refits;
+  readonly partialRepair: Pick<PartialRepair, 'isWanted'>;
   /** Whether a repair step is running on an open disk. Such a step may show in the record only when it ends. */
   readonly isStepRunning: (disk: ObjectId) => boolean;
 }
@@ -127,6 +129,9 @@ export class OfflineSession {
     const idleMs = 4 * timings.repairIntervalMs + timings.bitmapClearMs + timings.resyncRetryMs;
     // A step with an unknown outcome ends when the disk has a quorum again, which may be never.
     const canFinish = (disk: DiskRecord) => objectAccessibility(disk, isStoreReachable).accessible;
+    const isBusy = ({ id, partials = [] }: DiskRecord): boolean =>
+      this.options.isStepRunning(id) ||
+      (partials.some(({ isComplete }) => !isComplete) && open.some(({ object }) => object === id));
     let lastProgress = '';
     let progressAtMs = this.startedAtMs;
     while (!this.isInterrupted && !this.isStopped()) {
@@ -134,7 +139,7 @@ export class OfflineSession {
       if (record === null) return;
       const steps = open.map((disk) => disk.resync()?.steps);
       const disks = disksOf(directory, record);
-      const isIdle = !disks.some((disk) => this.options.isStepRunning(disk.id) && canFinish(disk));
+      const isIdle = !disks.some((disk) => isBusy(disk) && canFinish(disk));
       // Intent bits that stay set would make the next open compare their regions. A component that is still being
       // created would stay until then, even if it is no longer needed.
       if (
@@ -183,12 +188,17 @@ export function hasNeedlessPartial(disk: DiskRecord): boolean {
 
 /** Whether opening the disk now could improve it. */
 export function hasWork(
-  options: Pick<SessionOptions, 'absence' | 'audits' | 'relocations' | 'refits' | keyof SpreadView>,
+  options: Pick<
+    SessionOptions,
+    'absence' | 'audits' | 'relocations' | 'refits' | keyof SpreadView
+  > &
+    Partial<Pick<SessionOptions, 'partialRepair'>>,
   disk: DiskRecord,
 ): boolean {
   const { absence, audits, isStoreReachable, relocations } = options;
   if (audits.isDue(disk) || !hasPolicyLayout(disk) || relocations.plan(disk) !== null) return true;
   if (options.refits.isDue(disk) || isSpreadDue(options, disk)) return true;
+  if (options.partialRepair?.isWanted(disk)) return true;
   const isHere = ({ host, store }: Component): boolean => isStoreReachable(host, store);
   if (hasNeedlessPartial(disk) && components(disk.blueprint).every(isHere)) return true;
   // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.

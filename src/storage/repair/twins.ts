@@ -10,12 +10,14 @@ import { type LayoutView, twinsOf } from './layout-step.ts';
 import { canRebuild, type Target } from './targets.ts';
 
 type Mirror = Blueprint['mirrors'][number];
+type Places = Target & { readonly stores: readonly StoreId[] };
 
 /** A twin leaves this much of its device free below `fullAtPercent`, so that it is not given up again soon. */
 const marginPercent = 10;
 
 export type TwinStep =
-  | { readonly kind: 'addTwin'; readonly to: Target & { readonly stores: readonly StoreId[] } }
+  /** `isThin`: the devices have no room for its whole size. */
+  | { readonly kind: 'addTwin'; readonly to: Places; readonly isThin?: true }
   /** Replace a lost component of a twin, on the same host. */
   | { readonly kind: 'rebuildTwin'; readonly lost: Component; readonly to: Target };
 
@@ -40,11 +42,40 @@ export function twinStep(
     one.host === host.host && inSync.includes(one.id) && !view.isAway(one) && !view.isSlow(one);
   if (!last.stripes.every(isSound) || lost.some((one) => canRebuild(hosts, record, one)))
     return null;
+  const to = placeTwin(host, blueprint, last.stripes);
+  return to && { kind: 'addTwin', to };
+}
+
+/** For a snapshot's layer that was created with one replica, because no other host was there. It takes the guest's writes over
+ * from an object that has a partial replica, so it must not wait for the repair delay, nor need room for its whole size. */
+export function layerTwinStep(
+  { blueprint }: DiskRecord,
+  hosts: readonly PlacementHost[],
+): TwinStep | null {
+  const [only, ...mirrors] = blueprint.mirrors;
+  const [host, ...others] = hosts.filter((one) => one.kind === 'full' && devicesAt(one).length > 0);
+  if (!only || !host || mirrors.length + others.length > 0) return null;
+  if (only.stripes.some((one) => one.host !== host.host)) return null;
+  const to = placeTwin(host, blueprint, only.stripes);
+  if (to !== null) return { kind: 'addTwin', to };
+  // A twin that may outgrow its device stays away from the host's votes.
+  const devices = devicesAt(host).filter(({ store }) => store !== host.store);
+  const empty = only.stripes.map((one) => ({ ...one, sizeBytes: limits.regionBytes }));
+  const thin = placeTwin({ ...host, devices }, blueprint, empty);
+  return thin && { kind: 'addTwin', to: thin, isThin: true };
+}
+
+function placeTwin(
+  host: PlacementHost,
+  blueprint: Blueprint,
+  stripes: readonly Component[],
+): Places | null {
   const place = placer(host, blueprint);
-  const stores = last.stripes.flatMap((one) => place(one, [one.store]) ?? []);
+  const stores = stripes.flatMap((one) => place(one, [one.store]) ?? []);
   const [store] = stores;
-  if (store === undefined || stores.length < last.stripes.length) return null;
-  return { kind: 'addTwin', to: { host: host.host, store, stores } };
+  return store === undefined || stores.length < stripes.length
+    ? null
+    : { host: host.host, store, stores };
 }
 
 function rebuildStep(

@@ -72,9 +72,11 @@ export function addRepair(parts: WithVmObjects) {
     log: log.child('audit'),
     isStoreReachable: parts.isReachable,
   });
+  const partialRepair = wirePartials(parts, view);
   const offlineRepair = new OfflineRepair({
     ...parts,
     audits,
+    partialRepair,
     log: log.child('repair'),
     relocations: view.relocations,
     refits: view.refits,
@@ -112,7 +114,7 @@ export function addRepair(parts: WithVmObjects) {
     repair,
     relocation,
     offlineRepair,
-    partialRepair: wirePartials(parts, view),
+    partialRepair,
     tombstones,
   };
 }

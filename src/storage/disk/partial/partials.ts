@@ -130,12 +130,14 @@ export class Partials {
   chooseBase(stripe: number, candidates: readonly ComponentId[]): ComponentId | null {
     const { state } = this.#context;
     const mirror = state.mirrors[stripe];
-    if (mirror === undefined || state.options.isOnlyRepair === true || !state.isProven) return null;
+    if (mirror === undefined || !state.isProven) return null;
     const inSet = mirror.replicas.filter((one) => mayBeInSet(one.state));
     const isSteady = inSet.every((one) => one.state === 'inSync' && one.isReady);
     if (!isSteady || !mirror.stripe.closed.isEmpty || this.#of(stripe) !== undefined) return null;
     const isWhole = (one: Replica): boolean =>
-      one.state === 'inSync' || (!state.resyncs.has(one.component.id) && state.wereWhole.has(one));
+      one.state === 'inSync'
+        ? state.options.isOnlyRepair !== true
+        : !state.resyncs.has(one.component.id) && state.wereWhole.has(one);
     const [best] = mirror.replicas
       .filter((one) => candidates.includes(one.component.id) && isWhole(one) && one.isSound)
       .sort((a, b) => (state.leftWhole.get(b) ?? -1) - (state.leftWhole.get(a) ?? -1));

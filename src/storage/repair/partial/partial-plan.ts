@@ -6,12 +6,14 @@ import {
   type Component,
   componentsOfStripe,
   type DiskRecord,
+  mergeablePair,
   type NamespaceRecord,
   namedComponents,
   type PartialReplica,
 } from '../../../model/record.ts';
 import { dormantObjects } from '../../../model/snapshots/dependence.ts';
 import { diskName, specOf } from '../../../model/vm/vm.ts';
+import type { MissingCopy } from '../../api/second-copies.ts';
 import { availableBytesOn, devicesAt, type PlacementHost } from '../../placement/offers.ts';
 import { placeAnother } from '../../placement/placement.ts';
 import { isVoter, type Target } from '../targets.ts';
@@ -30,7 +32,11 @@ export interface PartialView {
   readonly placementHosts: () => PlacementHost[];
 }
 
-function replicasOf({ blueprint }: DiskRecord, stripe: number): Component[] {
+export function stripesOf({ blueprint }: DiskRecord): number[] {
+  return blueprint.mirrors[0]?.stripes.map((_, stripe) => stripe) ?? [];
+}
+
+export function replicasOf({ blueprint }: DiskRecord, stripe: number): Component[] {
   return componentsOfStripe(blueprint, stripe);
 }
 
@@ -39,19 +45,66 @@ function inSyncOf(record: DiskRecord, stripe: number): Component[] {
 }
 
 /** The replicas that could be the base of a partial replica, if the stripe's new writes have one copy or soon will. */
-export function wantedBases(view: PartialView, record: DiskRecord, stripe: number): Component[] {
+export function wantedBases(
+  view: PartialView,
+  record: DiskRecord,
+  stripe: number,
+  delayMs = view.timings.partialDelayMs,
+): Component[] {
   const inSync = inSyncOf(record, stripe);
   if (inSync.length > 1) {
     const stopping = inSync.filter(({ host }) => view.isStopping(host));
     return inSync.length - stopping.length === 1 ? stopping : [];
   }
-  return replicasOf(record, stripe).filter((one) => {
+  const replicas = replicasOf(record, stripe);
+  // One that has left after the last client misses nothing.
+  if (replicas.some(({ id }) => record.upToDate?.some((one) => one.id === id))) return [];
+  return replicas.filter((one) => {
     const awayMs = inSync.includes(one) || view.isDead(one) ? null : view.awayMs(one);
-    return awayMs !== null && (awayMs >= view.timings.partialDelayMs || view.isStopping(one.host));
+    return awayMs !== null && (awayMs >= delayMs || view.isStopping(one.host));
   });
 }
 
-/** Whether a guest or another client has the disk open. Otherwise it gets no new partial replica. */
+/** See `SecondCopies.missing`. `isFailing`: the replica is within reach, and does not take its resync. */
+export function missingCopy(
+  view: PartialView,
+  record: DiskRecord,
+  writer: { readonly isResyncing: boolean; readonly isFailing: (one: Component) => boolean },
+): MissingCopy | null {
+  const isHere = (one: Component): boolean => view.awayMs(one) === null;
+  const isExpected = (one: Component): boolean =>
+    isHere(one) ? !writer.isFailing(one) : !view.isDead(one);
+  const missing = stripesOf(record).flatMap((stripe) => {
+    const serving = inSyncOf(record, stripe).filter(isHere);
+    const [partial, base] = mergeablePair(record, stripe) ?? [];
+    if (serving.length !== 1 || (partial && base && isHere(partial) && !view.isDead(base)))
+      return [];
+    const awaited = replicasOf(record, stripe).filter((it) => it !== serving[0] && isExpected(it));
+    const isFilled = record.partials?.some((one) => one.stripe === stripe && isHere(one)) === true;
+    const isUnderWay = isFilled || (writer.isResyncing && awaited.some(isHere));
+    const evicted = { ...record, inSync: serving.map(({ id }) => id) };
+    const isPossible = isUnderWay || awaited.some(isHere) || partialTarget(view, evicted, stripe);
+    return awaited.map(({ host }) => ({ host, isUnderWay, isPossible }));
+  });
+  if (missing.length === 0) return null;
+  const hosts = [...new Set(missing.map(({ host }) => host))];
+  if (!missing.every(({ isPossible }) => isPossible)) return { hosts, outlook: 'impossible' };
+  return { hosts, outlook: missing.some(({ isUnderWay }) => isUnderWay) ? 'underWay' : 'possible' };
+}
+
+/** The base of a partial replica that holds the only second copy of some writes, and could not be made anew now. */
+export function irreplaceableBase(view: PartialView, record: DiskRecord): Component | null {
+  for (const stripe of stripesOf(record)) {
+    const [partial, base] = mergeablePair(record, stripe) ?? [];
+    if (!partial || !base || view.isDead(partial) || view.isDead(base)) continue;
+    if (inSyncOf(record, stripe).length > 1 || record.inSync.includes(base.id)) continue;
+    const isWanted = wantedBases(view, record, stripe, 0).length > 0;
+    if (!isWanted || partialTarget(view, record, stripe) === null) return base;
+  }
+  return null;
+}
+
+/** Whether a guest or another client has the disk open. Otherwise its partial replica stays on a device that is drained. */
 export function hasClient(vm: NamespaceRecord | null, { id }: DiskRecord): boolean {
   if (vm === null || vm.lock.holder === null || vm.lock.use === 'repair') return false;
   return !dormantObjects(specOf(vm)).includes(diskName(vm, id));

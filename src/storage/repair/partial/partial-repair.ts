@@ -1,17 +1,19 @@
 // Adds and removes the partial replicas of the disks that this host has open. That takes moments and cannot wait for
 // hours, so it runs beside the steps of repair. docs/internals/protocols/partial-replicas.md.
 
-import { asHoldfastError } from '../../../model/errors.ts';
-import { componentId, type HostId, type StoreId } from '../../../model/ids.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { componentId, type HostId, type ObjectId, type StoreId } from '../../../model/ids.ts';
 import { backoffMs } from '../../../model/primitives/backoff.ts';
 import type { Component, DiskRecord, PartialReplica } from '../../../model/record.ts';
 import type { Job, Jobs } from '../../../ports/jobs.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Random } from '../../../ports/random.ts';
 import { forEachOf, type Work } from '../../../ports/slices.ts';
+import type { MissingCopy, SecondCopies } from '../../api/second-copies.ts';
 import { partialSuffix } from '../../block/orphans.ts';
 import type { StoreReachable } from '../../directory/accessibility.ts';
 import type { Directory } from '../../directory/directory.ts';
+import type { FailingReplicas } from '../../disk/failing-replicas.ts';
 import type { OpenDisk } from '../../disk/open-disk.ts';
 import type { ServedDisks } from '../../export/served-disks.ts';
 import type { Heartbeats } from '../../lock/heartbeat.ts';
@@ -20,9 +22,13 @@ import { RemoteComponents, type RemoteComponentsOptions } from '../remote-compon
 import type { Target } from '../targets.ts';
 import {
   hasClient,
+  irreplaceableBase,
+  missingCopy,
   type PartialView,
   partialTarget,
   reasonToRemove,
+  replicasOf,
+  stripesOf,
   wantedBases,
 } from './partial-plan.ts';
 
@@ -40,6 +46,8 @@ interface PartialRepairOptions
   readonly disks: Pick<ServedDisks, 'openDisk' | 'openDisks'>;
   readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'isReachable'>;
   readonly isReachable: StoreReachable;
+  readonly isMember: (host: HostId) => boolean;
+  readonly failingReplicas: Pick<FailingReplicas, 'hasFailedFor'>;
   /** The feature level and the cluster's setting allow partial replicas. */
   readonly isOn: () => boolean;
 }
@@ -47,14 +55,19 @@ interface PartialRepairOptions
 interface Attempts {
   readonly count: number;
   readonly atMs: number;
+  /** A partial replica that went because the disk grew has not failed. */
+  readonly sizeBytes: number;
 }
 
-export class PartialRepair {
+export class PartialRepair implements SecondCopies {
   readonly job: Job;
   readonly #options: PartialRepairOptions;
   readonly #view: PartialView;
+  /** No operation waits for a removed host. Its partial replicas stay all the same, because its drives may be adopted. */
+  readonly #operationsView: PartialView;
   readonly #remote: RemoteComponents;
   readonly #running = new Set<OpenDisk>();
+  readonly #hurried = new WeakSet<OpenDisk>();
   /** By stripe. */
   readonly #attempts = new WeakMap<OpenDisk, Map<number, Attempts>>();
   readonly #failedSinceMs = new Map<StoreId, { readonly host: HostId; readonly atMs: number }>();
@@ -62,6 +75,10 @@ export class PartialRepair {
   constructor(options: PartialRepairOptions) {
     this.#options = options;
     this.#view = { ...options, awayMs: (place) => this.#awayMs(place) };
+    this.#operationsView = {
+      ...this.#view,
+      isDead: (place) => !options.isMember(place.host) || options.isDead(place),
+    };
     this.#remote = new RemoteComponents({
       ...options,
       openDisk: (record) => options.disks.openDisk(record),
@@ -71,6 +88,56 @@ export class PartialRepair {
       atTick: true,
       run: (job) => job.inSlices(this.#round()),
     });
+  }
+
+  missing(object: ObjectId): MissingCopy | null {
+    const { directory, disks, failingReplicas } = this.#options;
+    const record = directory.disk(object);
+    if (record === null || !this.#isOnFor(record)) return null;
+    const disk = disks.openDisk(record);
+    return missingCopy(this.#operationsView, record, {
+      isResyncing: disk?.resync() != null,
+      isFailing: ({ id }) =>
+        failingReplicas.hasFailedFor(id, 0) || disk?.refusedReplicas().includes(id) === true,
+    });
+  }
+
+  isMirrored(object: ObjectId): boolean {
+    const record = this.#options.directory.disk(object);
+    if (record === null) return false;
+    return stripesOf(record).some(
+      (stripe) =>
+        replicasOf(record, stripe).filter((one) => !this.#operationsView.isDead(one)).length > 1,
+    );
+  }
+
+  hurry(object: ObjectId): void {
+    const record = this.#options.directory.disk(object);
+    const disk = record && this.#options.disks.openDisk(record);
+    if (disk) this.#hurried.add(disk);
+  }
+
+  /** Whether a disk that nobody has open has writes with one copy, and would get a partial replica if it were opened. */
+  isWanted(record: DiskRecord): boolean {
+    const view = this.#view;
+    const isWanted = (stripe: number): boolean =>
+      record.partials?.some((one) => one.stripe === stripe) !== true &&
+      wantedBases(view, record, stripe).some(({ id }) => !record.inSync.includes(id)) &&
+      partialTarget(view, record, stripe) !== null;
+    return this.#isOnFor(record) && stripesOf(record).some(isWanted);
+  }
+
+  /** Call this before a change that removes the disk's partial replicas. */
+  assertReplaceable(record: DiskRecord): void {
+    const base = this.#isOnFor(record) ? irreplaceableBase(this.#operationsView, record) : null;
+    if (base === null) return;
+    const text = `${record.name} would lose the second copy of its latest writes: its partial replica cannot grow, and no new one can be made now`;
+    const hint = `Try again when it has two replicas in sync. The one on ${base.host} is not.`;
+    throw new HoldfastError('conflict', text, { hint });
+  }
+
+  #isOnFor(record: DiskRecord): boolean {
+    return this.#options.isOn() && record.format === 2;
   }
 
   *#round(): Work<void> {
@@ -92,9 +159,10 @@ export class PartialRepair {
   }
 
   #changes(record: DiskRecord, disk: OpenDisk): (() => Promise<void>)[] {
-    const isOn = this.#options.isOn() && record.format === 2;
+    const isOn = this.#isOnFor(record);
     if (!isOn && record.partials === undefined) return [];
-    return (record.blueprint.mirrors[0]?.stripes ?? []).flatMap((_, stripe) => {
+    const delayMs = this.#hurried.delete(disk) ? 0 : this.#options.timings.partialDelayMs;
+    return stripesOf(record).flatMap((stripe) => {
       const partial = record.partials?.find((one) => one.stripe === stripe);
       if (partial !== undefined) {
         const isReplaceable = hasClient(this.#options.directory.namespace(record.vm), record);
@@ -103,8 +171,10 @@ export class PartialRepair {
           : 'they are turned off';
         return why === null ? [] : () => disk.removePartial(partial.id, why);
       }
-      const bases = isOn ? wantedBases(this.#view, record, stripe) : [];
-      if (bases.length === 0) this.#attempts.get(disk)?.delete(stripe);
+      const bases = isOn ? wantedBases(this.#view, record, stripe, delayMs) : [];
+      const attempts = this.#attempts.get(disk);
+      if (bases.length === 0 || attempts?.get(stripe)?.sizeBytes !== record.sizeBytes)
+        attempts?.delete(stripe);
       if (bases.length === 0 || !this.#isDue(disk, stripe)) return [];
       return () => this.#add(record, disk, stripe, bases);
     });
@@ -128,7 +198,8 @@ export class PartialRepair {
     if (!target || !base) return;
     const attempts = this.#attempts.get(disk) ?? new Map<number, Attempts>();
     const count = (attempts.get(stripe)?.count ?? 0) + 1;
-    this.#attempts.set(disk, attempts.set(stripe, { count, atMs: clock.now() }));
+    const { sizeBytes } = record;
+    this.#attempts.set(disk, attempts.set(stripe, { count, atMs: clock.now(), sizeBytes }));
     const added: PartialReplica = {
       id: componentId(`${record.id}.s${stripe}.${partialSuffix(disk.newSuffix())}`),
       host: target.host,

@@ -97,7 +97,10 @@ it.each(firstOf(1, ['old', 'new']))('the %s one of two snapshots is merged', asy
 });
 
 it('a snapshot is created and merged into the disk that is being resynced', async () => {
-  const { create, remove, writes, objects, duringResync, expectEqualReplicas } = await web();
+  const vm = await web();
+  const { create, remove, writes, objects, duringResync, expectEqualReplicas } = vm;
+  // Otherwise the merge waits until the disk has a second copy.
+  await vm.cluster.wait(vm.owner.manager.repairs.setPartialReplicas(false));
   await duringResync(async () => {
     await create('one');
     await writes();
