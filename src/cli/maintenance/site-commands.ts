@@ -22,7 +22,7 @@ import {
   withProgressLine,
 } from './drain-progress.ts';
 
-const forceHelp = 'also take the last host out of a site that the affinity of a VM requires';
+const forceHelp = 'also take the last host out of the preferred site, or of one that a VM requires';
 
 export function siteCommands(session: Session): Command {
   const group = new Command('site')

@@ -5,6 +5,7 @@ import { action, advise } from '../../model/facts/action.ts';
 import { anyVm } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { sum } from '../../model/primitives/totals.ts';
+import { preferredSiteOf } from '../../model/settings/settings.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import type { HostSiteBody, HostSiteReply, SiteReply } from '../../schema/cluster/sites.ts';
 import type { HostContext } from '../context/host.ts';
@@ -41,7 +42,7 @@ export async function setHostSite(
     const before = hostSites().siteOf(host);
     if (before === site) return;
     for (const one of [before, site]) assertNotInMaintenance(context, one);
-    if (before !== null && !force) assertNoRuleLapses(context, host, before);
+    if (before !== null && !force) assertSiteMayEnd(context, host, before);
     await set('hostSite', { site }, host);
     emit('host.siteChanged', `${host} is now in ${site === null ? 'no site' : `site ${site}`}`);
   });
@@ -61,10 +62,20 @@ function assertNotInMaintenance(context: HostContext, site: string | null): void
   );
 }
 
-/** A required affinity whose hosts are all gone no longer binds its VM. */
-function assertNoRuleLapses({ storage, hostSites }: HostContext, host: HostId, site: string): void {
+/** A required affinity whose hosts are all gone no longer binds its VM, and no VM gathers at a site without hosts. */
+function assertSiteMayEnd(context: HostContext, host: HostId, site: string): void {
+  const { storage, settings, hostSites } = context;
   const [first, second] = hostSites().hostsIn(site);
   if (first !== host || second !== undefined) return;
+  if (preferredSiteOf(settings) === site) {
+    throw new HoldfastError(
+      'conflict',
+      `${host} is the last host for VMs in the preferred site ${site}`,
+      {
+        hint: 'Prefer another site first, or none: `holdfast ha preferred-site --unset`.',
+      },
+    );
+  }
   const bound = storage
     .vms()
     .filter(({ spec: { affinity } }) => affinity?.required && affinity.sites?.includes(site));

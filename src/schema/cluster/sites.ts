@@ -31,7 +31,11 @@ export type SiteReply = Infer<typeof SiteSchema>;
 
 export const HostSiteRequestSchema = closed({
   site: field(orNull(Name), 'Name of the site, which may be new. Null: the host is in no site.'),
-  force: optional(Flag, 'Also take the last host out of a site that a VM requires.', '`false`'),
+  force: optional(
+    Flag,
+    'Also take the last host out of the preferred site, or of one that a VM requires.',
+    '`false`',
+  ),
 });
 export type HostSiteBody = Infer<typeof HostSiteRequestSchema>;
 

@@ -38,7 +38,11 @@ it('names what is wrong with a site, and changes nothing then', async () => {
   ]);
   await run('vm set db --unset anti-affinity --affinity host-3:1 --affinity site=east');
   expect((await run('vm show db')).out).toMatch(/Preferred hosts +host-3:1, site=east\n/);
-  await run('site unset host-1 host-2 --force');
+  await run('ha preferred-site east');
+  expect(await error('site unset host-1 host-2')).toContain(
+    'host-2 is the last host for VMs in the preferred',
+  );
+  await run('site unset host-2 --force');
   expect(await json('site list')).toEqual([]);
 });
 

@@ -14,6 +14,7 @@ it('operating/sites.md', async () => {
     await prepare(`vm start ${name} --on ${host}`);
   }
   await cluster.run(3000);
+  await next('cluster status');
   await next('cluster what-if');
   await next('cluster admission');
   for (const vm of ['web', 'db1', 'db2']) await next(`vm set ${vm}`);

@@ -116,3 +116,13 @@ test.each(sizes)('each of %i hosts stands on the panel of its site in %i px', (c
   for (const { site } of panels)
     expect(siteLabel(site)?.text).toBe(site.name === 'west' ? 'Site lost' : undefined);
 });
+
+test('a site beyond a lost link is not called lost', () => {
+  const { hosts } = sceneOf(
+    2,
+    () => null,
+    () => null,
+  );
+  const beyond = hosts.map((host) => ({ ...host, isBeyondLostLink: true }));
+  expect(siteLabel({ name: 'west', hosts: beyond })?.text).toBe('Link lost');
+});

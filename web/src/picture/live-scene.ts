@@ -54,6 +54,7 @@ export function liveScene(
     return {
       name,
       site: info?.site ?? undefined,
+      isBeyondLostLink: info?.isBeyondLostLink,
       state: isMissing ? absence : hasAnswered && master === null ? 'election' : 'up',
       isMaster: hasAnswered
         ? master === name

@@ -53,6 +53,7 @@ export function siteLabel({ name, hosts }: SceneSite): HostLabel | null {
   if (name === null) return null;
   if (hosts.every(({ inMaintenance }) => inMaintenance))
     return { text: 'Maintenance', tone: 'info' };
+  if (hosts.some((host) => host.isBeyondLostLink)) return { text: 'Link lost', tone: 'warning' };
   const missing = hosts.filter(isAbsent);
   if (missing.length === 0) return null;
   if (missing.length < hosts.length)

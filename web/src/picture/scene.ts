@@ -12,6 +12,8 @@ export interface SceneHost {
   readonly state: 'up' | 'election' | 'unreachable' | 'down' | 'stalled' | 'noDaemon';
   /** Absent: it has none. */
   readonly site?: string | undefined;
+  /** It is up, and the link between its site and the viewer's is lost. */
+  readonly isBeyondLostLink?: boolean | undefined;
   readonly isMaster: boolean;
   readonly isWitness: boolean;
   readonly inMaintenance: boolean;
