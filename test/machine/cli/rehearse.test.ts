@@ -49,6 +49,10 @@ it('cuts the link between two sites, or gives it a delay before another failure'
   await api.runVm('db', 'host-2');
   const cut = await rehearsed(api, 'site-link:west/east');
   expect([cut.id, outcomes(cut)]).toEqual(['site-link:east/west', { db: 'unaffected' }]);
+  await api.run('ha preferred-site east');
+  expect((await rehearsed(api, cut.id)).vms).toMatchObject([
+    { outcome: 'restarted', to: 'host-1' },
+  ]);
   const timeOf = async (delay: string) =>
     (await rehearsed(api, `delay:east/third=${delay}+site:west@5s`)).vms[0]?.runsAfterMs ?? 0;
   expect(await timeOf('200ms')).toBeGreaterThan((await timeOf('0s')) + 400);
