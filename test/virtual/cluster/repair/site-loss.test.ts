@@ -143,3 +143,12 @@ it('moves nothing back and forth while votes retreat and return', async () => {
   expect(manager.object('web/disk0')).toMatchObject({ voters, problems: [] });
   expect(changes()).toBe(4);
 });
+
+it('starts a daemon whose store has objects that are not spread', async () => {
+  const { cluster, create, name } = await setUp({});
+  await create('idle', { hosts: hosts(1, 2, 3) });
+  name('east', 'east', 'east', 'west', 'west');
+  cluster.machine('host-2').crash();
+  await cluster.machine('host-2').boot();
+  expect(cluster.machine('host-2').manager.vms()).toMatchObject([{ name: 'idle' }]);
+});
