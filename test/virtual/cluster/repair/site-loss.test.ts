@@ -147,6 +147,7 @@ it('moves nothing back and forth while votes retreat and return', async () => {
 it('starts a daemon whose store has objects that are not spread', async () => {
   const { cluster, create, name } = await setUp({});
   await create('idle', { hosts: hosts(1, 2, 3) });
+  await cluster.run(3000);
   name('east', 'east', 'east', 'west', 'west');
   cluster.machine('host-2').crash();
   await cluster.machine('host-2').boot();
