@@ -12,6 +12,7 @@ import {
   optionalDevices,
   requiredDevices,
 } from '../model/passthrough/counts.ts';
+import { append } from '../model/primitives/multimap.ts';
 import { nextStartSpec } from '../model/snapshots/saved-memory.ts';
 import type { VmRunner } from '../runner/api.ts';
 import type {
@@ -130,7 +131,17 @@ export class Targets {
         isDraining: this.isDraining(host),
       });
     }
-    return targets;
+    return this.#withSiteHosts(targets);
+  }
+
+  #withSiteHosts(targets: readonly Target[]): Target[] {
+    const bySite = new Map<string, HostId[]>();
+    return targets.map((target) => {
+      const site = this.#storage.siteOf(target.host);
+      if (site === null) return target;
+      append(bySite, site, target.host);
+      return { ...target, siteHosts: bySite.get(site) as HostId[] };
+    });
   }
 
   /** Whether the host has reported that it takes no VMs. */

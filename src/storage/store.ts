@@ -245,6 +245,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
   return {
     measureSpace: (store) => outlooks.measure(store),
     setOutlook: (store, outlook) => outlooks.set(store, outlook),
+    siteOf: parts.topology.siteOf,
     hosts: () => hostViews.hosts(),
     objects: (vm) => objectViews.ofVm(requireVm(directory, vm, self)),
     object: (object) => objectViews.object(object),

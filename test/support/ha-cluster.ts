@@ -545,6 +545,7 @@ export class HaCluster {
       dropsLargeFrames: () => false,
       silentForMs: () => null,
       delayEvictions: () => {},
+      siteOf: () => null,
       hosts: () => [],
       vms: () => [...this.#vms.values()].map((fake) => this.#view(host, fake)),
       vmIds: () => [...this.#vms.keys()],

@@ -11,7 +11,7 @@ import { requiredNetworks } from '../../model/vm/capabilities.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
 import type { Work } from '../../ports/slices.ts';
 import type { BalancePlanReply, BalancingMove, HostLoad } from '../../schema/cluster/capacity.ts';
-import { compareByRules, isSuited, type Target } from '../placement/placement.ts';
+import { compareByRules, dataDistance, isSuited, type Target } from '../placement/placement.ts';
 import { FailureModel } from './failure-model.ts';
 import { relocated, type Snapshot, type SnapshotVm } from './snapshot.ts';
 import { reserveProblem } from './tolerance.ts';
@@ -44,8 +44,7 @@ export interface BalanceInput extends ReserveSize {
   readonly isRefused: (vm: VmId, to: HostId) => boolean;
 }
 
-interface LoadedHost {
-  readonly host: HostId;
+interface LoadedHost extends Pick<Target, 'host' | 'siteHosts'> {
   readonly capacity: Amounts;
   readonly used: Amounts;
   /** What its VMs without a measurement may use. It counts when the host is a target. */
@@ -199,14 +198,14 @@ class Balancer {
     const candidates: Candidate[] = [];
     const least = { cpu: this.#least('cpu', from), memory: this.#least('memory', from) };
     for (const vm of this.#model.runningOn(from.host)) {
-      if (reason === 'locality' && !isRemote(vm, from.host)) continue;
+      if (reason === 'locality' && distance(vm, from) === 0) continue;
       yield;
       const members = migratingWith(this.#model, vm);
       const load = this.#movableLoad(members, from.host, reason);
       if (load === null) continue;
       let suits: ((to: HostId) => boolean) | undefined;
       for (const to of this.#hosts) {
-        if (reason === 'locality' && isRemote(vm, to.host)) continue;
+        if (reason === 'locality' && distance(vm, to) >= distance(vm, from)) continue;
         const score = scoreOf({ members, load, from, to, reason }, least);
         if (score === null) continue;
         suits ??= suitability(this.#model, vm);
@@ -244,9 +243,10 @@ class Balancer {
 
   #commit({ members, load, from, to, reason }: Candidate): BalancingMove {
     const [{ vm, name }, ...others] = members as [SnapshotVm, ...SnapshotVm[]];
+    const of = members.some((it) => it.dataHosts.includes(to.host)) ? '' : 'the site of ';
     const text =
       reason === 'locality'
-        ? `${to.host} has its data, and ${from.host} has none`
+        ? `${of}${to.host} has its data, and ${of}${from.host} has none`
         : `${from.host} is at ${percent(share(from, reason))}% ${labels[reason]}, and ${to.host} at ${percent(share(to, reason))}%`;
     for (const resource of resources) {
       from.used[resource] -= load[resource];
@@ -262,7 +262,7 @@ class Balancer {
     return Math.min(...others.map((host) => share(host, resource, host.unmeasured[resource])));
   }
 
-  #loadedHost({ host, cpus, memoryBytes }: Target): LoadedHost {
+  #loadedHost({ host, siteHosts = [], cpus, memoryBytes }: Target): LoadedHost {
     const loads = this.#input.loads.get(host) ?? new Map<VmId, HostLoad>();
     const used = { cpu: 0, memory: 0 };
     const unmeasured = { cpu: 0, memory: 0 };
@@ -275,7 +275,7 @@ class Balancer {
       unmeasured.memory += vm.used.bytes;
       this.#unmeasuredVms += 1;
     }
-    return { host, capacity: { cpu: cpus, memory: memoryBytes }, used, unmeasured };
+    return { host, siteHosts, capacity: { cpu: cpus, memory: memoryBytes }, used, unmeasured };
   }
 }
 
@@ -291,25 +291,31 @@ function scoreOf(move: Omit<Candidate, 'score'>, least: Amounts): number | null 
     resource !== reason &&
     isOverload(target(resource), Math.min(least[resource], source(resource)), thresholds.margin);
   if (from === to || resources.some(overloadsTarget)) return null;
-  const nearer = members.reduce(
-    (sum, vm) => sum + Number(isRemote(vm, from.host)) - Number(isRemote(vm, to.host)),
-    0,
-  );
-  if (reason === 'locality') return nearer > 0 ? -Math.max(target('cpu'), target('memory')) : null;
+  const nearer = members.reduce((sum, vm) => sum + distance(vm, from) - distance(vm, to), 0);
+  if (reason === 'locality')
+    return nearer > 0 ? nearer - Math.max(target('cpu'), target('memory')) : null;
   const before = share(from, reason);
   const gain = before - Math.max(source(reason), target(reason));
   // A move that mostly shifts the problem to the target is no gain.
   if (gain < Math.max(thresholds.minGain, (before - source(reason)) / 2)) return null;
   if (before - share(to, reason, to.unmeasured[reason]) < thresholds.gap) return null;
-  return gain * (1 + Math.sign(nearer) / 2) - target(reason) / 1000;
+  // A move to a site without the data is the last choice, because all reads would cross the link between the sites.
+  const leavesSite = members.some((vm) => leavesItsData(vm, from, to));
+  return gain * (1 + Math.sign(nearer) / 2) - 2 * Number(leavesSite) - target(reason) / 1000;
 }
 
 function isOverload(used: number, least: number, margin: number): boolean {
   return used >= thresholds.busy - margin && used - least >= thresholds.gap - margin;
 }
 
-function isRemote({ dataHosts }: SnapshotVm, host: HostId): boolean {
-  return dataHosts.length > 0 && !dataHosts.includes(host);
+/** 0 for a VM without data. */
+function distance({ dataHosts }: SnapshotVm, host: LoadedHost): number {
+  return dataHosts.length === 0 ? 0 : dataDistance(dataHosts, host);
+}
+
+function leavesItsData(vm: SnapshotVm, from: LoadedHost, to: LoadedHost): boolean {
+  const hasData = ({ siteHosts = [] }: LoadedHost) => siteHosts.some((it) => vm.dataHosts.includes(it));
+  return hasData(from) && !hasData(to);
 }
 
 function share({ used, capacity }: LoadedHost, resource: Resource, extra = 0): number {

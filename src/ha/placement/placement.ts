@@ -5,7 +5,7 @@
 // Among the possible hosts, those where the VM has not failed come first, then the one where it failed longest ago, so
 // that each gets a turn. Ties are broken by: no quarantine, the fewest of the VM's networks cut off, a working
 // storage link, hardware acceleration, the most of its optional devices, the host on which the guest exited,
-// the VM's host affinity by rank, the fewest VMs of its anti-affinity groups, data locality, the lowest load of memory
+// the VM's host affinity by rank, the fewest VMs of its anti-affinity groups, its data on the host or else at the host's site, the lowest load of memory
 // and CPUs after the start, and last the host's name. `plan.ts` applies this order to many VMs together, and
 // `rule-check.ts` has the hard rules between VMs.
 
@@ -42,6 +42,8 @@ export interface Target extends Readonly<Room> {
   readonly running: readonly Pick<RunningVm, 'vm'>[];
   /** How many hosts it reaches on the storage network. */
   readonly reachableHosts: number;
+  /** The targets at its site, itself included. Absent: it has no site. */
+  readonly siteHosts?: readonly HostId[];
   readonly offer?: Offer | undefined;
   /** Its storage link is faulty. */
   readonly isQuarantined?: boolean;
@@ -177,7 +179,7 @@ export function choose(targets: readonly Target[], preferences: Preferences): Ho
 export function compareHosts(a: Target, b: Target, preferences: Preferences): number {
   return (
     compareByRules(a, b, preferences) ||
-    isIn(preferences.dataHosts, b) - isIn(preferences.dataHosts, a) ||
+    dataDistance(preferences.dataHosts, a) - dataDistance(preferences.dataHosts, b) ||
     loadWith(preferences, a) - loadWith(preferences, b) ||
     (a.host < b.host ? -1 : 1)
   );
@@ -210,8 +212,14 @@ export function hasSameFaults(a: Target, b: Target | undefined): boolean {
   return text(a) === text(b);
 }
 
-function isIn(hosts: readonly string[], { host }: Target): number {
-  return Number(hosts.includes(host));
+/** How far a VM's reads travel from this host. 0: it has the data. 1: its site has. 2: neither. The data of a host that is
+ * down does not count for its site. */
+export function dataDistance(
+  dataHosts: readonly HostId[],
+  { host, siteHosts }: Pick<Target, 'host' | 'siteHosts'>,
+): number {
+  if (dataHosts.includes(host)) return 0;
+  return siteHosts?.some((it) => dataHosts.includes(it)) === true ? 1 : 2;
 }
 
 function emulates({ offer }: Target): boolean {

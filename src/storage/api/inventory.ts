@@ -240,6 +240,7 @@ export interface StorageInventory {
   vmOutlooks(): (vm: VmId) => VmOutlook | null;
   /** For one pass over many VMs. Null: the cluster has fewer than two sites. */
   siteOutlook(): SiteOutlook | null;
+  siteOf(host: HostId): string | null;
   hosts(): StorageHostView[];
   objects(vm: VmId): ObjectView[];
   object(object: ObjectId): ObjectView | null;

@@ -68,13 +68,14 @@ export class LayoutBuilder {
     replicaState: ReplicaState,
   ): Replica {
     const { fence, options } = this.state;
-    const { peer, clock, timings } = options;
+    const { peer, clock, timings, isAtOwnSite } = options;
     this.state.unreadable.stores.add(component.store);
     return new Replica(component, replicaState, {
       peer,
       clock,
       timings,
       fence,
+      isAtOwnSite,
       isThick: layout.blueprint.thick === true,
       versions: () => (layout.mirrors[stripe] as Mirror).versions,
       isReconciling: (replica) => this.state.reconciling.has(replica),

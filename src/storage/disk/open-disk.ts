@@ -49,6 +49,8 @@ export interface DiskOptions extends OpenContext {
   readonly onDeviceError: (store: StoreId, begunAtMs: number) => void;
   readonly failingReplicas: FailingReplicas;
   readonly ownLink: OwnLink;
+  /** Absent: the cluster has no sites. */
+  readonly isAtOwnSite?: (host: HostId) => boolean;
   readonly object: ObjectId;
   readonly epoch: Epoch;
   /** It is a snapshot's layer, so its offsets are not the guest's. */

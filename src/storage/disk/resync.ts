@@ -45,7 +45,7 @@ export class Resyncer {
     // One whose daemon has crashed cannot tell whether its files still have the writes since that flush.
     const proven = newest.filter((replica) => settled.includes(replica));
     const candidates = proven.length > 0 ? proven : newest;
-    const source = candidates.find((replica) => replica.isLocal) ?? candidates[0];
+    const source = candidates.toSorted((a, b) => a.distance - b.distance)[0];
     const targets = inSyncSet.filter((replica) => replica !== source);
     const regions = mirror.activeRegions();
     if (regions.size === 0) return;

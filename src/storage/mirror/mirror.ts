@@ -1,5 +1,5 @@
 // One stripe of a disk with all its replicas (RAID 1). A write goes to every replica that is in sync or resyncing, and
-// is acknowledged when all have it. A read comes from an in-sync replica, preferably the local one. The disk decides
+// is acknowledged when all have it. A read comes from the nearest in-sync replica. The disk decides
 // what to do about a faulty replica; until then, requests block.
 
 import type { HoldfastError } from '../../model/errors.ts';
@@ -448,13 +448,13 @@ export class Mirror {
     return this.replicas.filter((replica) => replica.state !== 'absent');
   }
 
-  /** The replica to read from: `first` if possible, or else the local one. Undefined: none can be read now. */
+  /** The replica to read from: `first` if possible, or else the nearest. Undefined: none can be read now. */
   private source(first: Replica | null): Replica | undefined {
     let best: Replica | undefined;
     for (const replica of this.replicas) {
       if (replica.state !== 'inSync' || !replica.isReady) continue;
       if (replica === first) return replica;
-      if (best === undefined || (replica.isLocal && !best.isLocal)) best = replica;
+      if (best === undefined || replica.distance < best.distance) best = replica;
     }
     return best;
   }

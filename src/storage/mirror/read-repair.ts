@@ -231,10 +231,10 @@ function isTarget(replica: Replica, sources: ReadSources): boolean {
   return replica.state === 'joining' && sources.also.includes(replica);
 }
 
-/** The order in which replicas are asked: `first`, the local one in sync, others in sync, all others. */
+/** The order in which replicas are asked: `first`, those in sync by their distance, all others. */
 function rank(replica: Replica, sources: ReadSources): number {
   if (replica === sources.first) return 0;
-  return replica.state !== 'inSync' ? 3 : replica.isLocal ? 1 : 2;
+  return replica.state !== 'inSync' ? 4 : 1 + replica.distance;
 }
 
 function repair(

@@ -6,6 +6,7 @@
 // the object's register whether the replica stays in the in-sync set.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
 import { limits, type Timings } from '../../model/limits.ts';
 import type { Component, Fence } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
@@ -115,6 +116,7 @@ export class Replica {
     readonly timings: Timings;
     readonly fence: Fence;
     readonly isThick?: boolean;
+    readonly isAtOwnSite?: ((host: HostId) => boolean) | undefined;
     readonly versions: () => StripeVersions;
     readonly isReconciling: (replica: Replica) => boolean;
     /** The record says that all components have format 2. */
@@ -168,6 +170,12 @@ export class Replica {
 
   get isLocal(): boolean {
     return this.component.host === this.options.peer.self;
+  }
+
+  /** 0: on this host. 1: at this host's site. 2: elsewhere. */
+  get distance(): number {
+    if (this.isLocal) return 0;
+    return this.options.isAtOwnSite?.(this.component.host) === true ? 1 : 2;
   }
 
   /** As far as this writer knows, it lacks only what the marks name. */

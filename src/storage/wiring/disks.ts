@@ -25,7 +25,7 @@ export function addDisks(parts: WithConsensus) {
   const members = parts.memberHosts;
   const link = new LinkMonitor({ peer, clock, timings, inForce, heartbeats, members, emit });
   directory.onChange((record) => failingReplicas.onRecord(record));
-  const presence = hostPresence(heartbeats, clock, timings);
+  const presence = hostPresence(heartbeats, parts.topology, clock, timings);
   const { workers: threads, streams, isRemoved } = options;
   const repairPriority = () => repairPriorityOf(options.settings);
   const workers =

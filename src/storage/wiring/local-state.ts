@@ -27,6 +27,7 @@ import { createDirectory } from '../directory/directory.ts';
 import { DirectorySync } from '../directory/sync.ts';
 import { trackUsage } from '../directory/usage.ts';
 import { FormerStores } from '../found/former-stores.ts';
+import { topologyOf } from '../link/topology.ts';
 import { LongestLease } from '../lock/longest-lease.ts';
 import { type StoreMember } from '../objects/host-views.ts';
 
@@ -77,6 +78,7 @@ export async function openLocalState(options: StoreOptions) {
   const log = options.log.child('storage');
   const memberHosts = mappedList(options.members, ({ host }) => host);
   const isMember = (host: HostId) => options.members().some((member) => member.host === host);
+  const topology = topologyOf(self, options.members);
 
   const disk = measured(options.disk, clock);
   const rollbacks = new RollbackDetector({
@@ -123,6 +125,7 @@ export async function openLocalState(options: StoreOptions) {
     emit,
     memberHosts,
     isMember,
+    topology,
     mayConvert: (): boolean =>
       (options.level?.() ?? supportedLevel) >= features.replicaFormat.level,
     mayAddTwins: (): boolean =>

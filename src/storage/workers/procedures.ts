@@ -76,6 +76,7 @@ export interface HostsView {
   readonly reachable: readonly HostId[];
   readonly mayReturn: readonly HostId[];
   readonly presumedDown: readonly HostId[];
+  readonly atOwnSite: readonly HostId[];
   readonly blackHoles: readonly HostId[];
 }
 

@@ -33,6 +33,7 @@ export class HostsViews {
       reachable: members.filter((host) => presence.isReachable(host)),
       mayReturn: members.filter((host) => presence.mayReturn(host)),
       presumedDown: members.filter((host) => presence.isPresumedDown(host)),
+      atOwnSite: members.filter((host) => presence.isAtOwnSite(host)),
       blackHoles: members.filter((host) => ownLink.isBlackHole(host)),
     };
     if (this.#last === null || !isSame(this.#last, view)) this.invalidate();

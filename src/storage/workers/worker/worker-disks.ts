@@ -34,6 +34,7 @@ export class WorkerDisks {
     reachable: [],
     mayReturn: [],
     presumedDown: [],
+    atOwnSite: [],
     blackHoles: [],
   };
   repairPriority: RepairPriority = 'normal';
@@ -181,6 +182,7 @@ export class WorkerDisks {
         isReachable: (host) => this.hosts.reachable.includes(host),
         mayReturn: (host) => this.hosts.mayReturn.includes(host),
         isPresumedDown: (host) => this.hosts.presumedDown.includes(host),
+        isAtOwnSite: (host) => this.hosts.atOwnSite.includes(host),
       });
       this.#disks.set(handle, disk);
       this.#pushStatus(handle);
