@@ -1,4 +1,4 @@
-// A lab of three hosts for the length of a measurement, and its guests.
+// A lab, by default of three hosts, for the length of a measurement, and its guests.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
@@ -16,15 +16,23 @@ import { root, waitFor } from './processes.ts';
 
 export const silent: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent };
 
-/** `cluster` has further keys for a scenario's `cluster`. If this process exits early, the reaper removes the lab. */
+/** `hosts` is that key of a scenario's `cluster`, and `cluster` has further ones. If this process exits early, the reaper removes the lab. */
 export async function inLab(
-  { cluster = '', ...options }: Partial<ClusterOptions> & { cluster?: string },
+  {
+    hosts = '3',
+    cluster = '',
+    ...options
+  }: Partial<ClusterOptions> & { hosts?: string; cluster?: string },
   measure: (cluster: LabCluster) => Promise<void>,
 ): Promise<void> {
   const scenario = readScenario(
-    `{name: Benchmark, duration: 1s, cluster: {hosts: 3, ${cluster}}, vms: []}`,
+    `{name: Benchmark, duration: 1s, cluster: {hosts: ${hosts}, ${cluster}}, vms: []}`,
   );
-  const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts: ['h1', 'h2', 'h3'] });
+  const lab = registerLab({
+    kind: 'run',
+    scenario: scenario.name,
+    hosts: scenario.cluster.hosts.map(({ name }) => name),
+  });
   const reaper = startReaper(program, ['lab', 'down', lab.id]);
   const over = new AbortController();
   const [loadBefore] = loadavg();

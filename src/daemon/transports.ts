@@ -46,6 +46,7 @@ export function createTransports(daemon: Daemon) {
       random,
       log,
       idleTimeoutMs,
+      isWitness: config.kind === 'witness',
       memberOf: members.get,
       onSuperseded(by) {
         if (noteSuperseded(members, config.name, by)) membersChanged();

@@ -340,7 +340,7 @@ class HaModule implements Ha {
     peer.on('ha.heartbeat', (from, beat) => this.#onHeartbeat(from, beat));
     peer.on('ha.vms', (from, list) => this.#onVmList(from, list));
     peer.on('ha.wantVms', (from) => {
-      if (this.#turns.isRunning) this.#heartbeats.sendList([from]);
+      if (this.#turns.isRunning) this.#heartbeats.sendList([from], this.#clock.now());
     });
     peer.on('ha.waiting', (from, list) => this.#waitList.receive(from, list, this.#clock.now()));
     peer.on('ha.protect', (from, report, _payload, reply) =>
@@ -364,7 +364,7 @@ class HaModule implements Ha {
     peer.onSession((host, isUp, end) => {
       if (end === 'closed') this.#membership.closed(host);
       if (!isUp || !this.#turns.isRunning) return;
-      this.#heartbeats.sendList([host]);
+      this.#heartbeats.sendList([host], this.#clock.now());
       this.#beat([host], this.#clock.now());
     });
   }

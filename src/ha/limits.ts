@@ -12,6 +12,8 @@ export const haLimits = {
   comparePauseMs: 50,
   /** Minimum interval between two VM lists of a host while its VMs keep changing. */
   listPauseMs: 100,
+  /** The same towards a witness, for each VM in the list. */
+  witnessListPauseMs: 25,
 
   /** Share of the time that comparisons may take. With thousands of missing VMs one takes long, and guests' I/O
    * waits behind it. */
@@ -24,6 +26,8 @@ export const haLimits = {
   startsAtFirst: 4,
   startsAtLeast: 2,
   startsAtMost: 32,
+  /** With a far witness, a target begins with one start for each such part of the round trip. */
+  roundTripPerStartMs: 6,
   /** From this many on, starts on one target are ordered in batches, and so are a failover's writes of the protection
    * state within `protectBatchMs`. */
   batchFrom: 8,

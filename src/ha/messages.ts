@@ -42,8 +42,9 @@ export interface HaMessages {
   'ha.canReach': Message<ReachQuestion, ReachQuestion>;
   /** A failure carries the runner's error code. */
   'ha.start': Message<StartOrder, StartAnswer>;
-  /** One way: launches a prestarted guest and keeps it for this time, or with 0 discards it. */
-  'ha.standby': Message<{ readonly vm: VmId; readonly forMs: number }>;
+  /** One way: launches a prestarted guest and keeps it for this time, or with 0 discards it. `isFar`: the VM's quorum needs a
+   * far witness. */
+  'ha.standby': Message<{ readonly vm: VmId; readonly forMs: number; readonly isFar?: true }>;
   /** Kills a hung guest. Refused if the guest is not hung. */
   'ha.endHung': Message<KillHungOrder>;
 

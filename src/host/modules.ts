@@ -220,6 +220,7 @@ export function createModules(
     peers,
     level,
     files: ports.history ?? null,
+    isWitness: (name) => members.list().some((it) => it.name === name && it.kind === 'witness'),
     vm: (nameOrId) => manager.vm(nameOrId),
     log: log.child('history'),
   });

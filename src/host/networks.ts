@@ -39,6 +39,10 @@ export class Networks {
     this.ha = createPeer({ ...common, network: 'HA', transport: ports.haNetwork });
     this.secondPath = new SecondPath({
       ...detours,
+      isFar: (host) =>
+        members
+          .list()
+          .some(({ name, kind }) => kind === 'witness' && (name === host || name === self)),
       direct: ports.storageNetwork,
       ha: this.ha,
       clock: ports.clock,

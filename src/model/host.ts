@@ -6,6 +6,11 @@ import type { ClusterSettings } from './settings/settings.ts';
 /** What a host is for: `full` runs VMs and holds data; a `witness` only votes. */
 export type HostKind = 'full' | 'witness';
 
+/** The largest TCP segment on a witness's connections. With its headers it fits into `witnessMtu`. */
+export const witnessSegmentBytes = 1200;
+/** The MTU that the path to a witness needs: the least of IPv6, which tunnels keep to. */
+export const witnessMtu = 1280;
+
 /** How many hosts are given the key of the cluster CA, without which no host can join. */
 export const wantedCaKeyHolders = 3;
 

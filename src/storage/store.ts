@@ -152,6 +152,7 @@ function locksApi(parts: StoreParts): StorageLocks {
       // A lock that is held for repair is released on request, so no caller needs to wait for its lease.
       return status.use === 'repair' ? { ...status, remainingMs: 0 } : status;
     },
+    prepareTakeover: (vm) => locks.prepareTakeover(vm),
     lock: (vm, wanted) => locks.lock(vm, wanted),
     adopt(vm, epoch, guardDeadlineMs) {
       if (guardDeadlineMs !== undefined) holder.guardedUntil(guardDeadlineMs);

@@ -546,6 +546,7 @@ export class HaCluster {
       silentForMs: () => null,
       delayEvictions: () => {},
       siteOf: () => null,
+      prepareTakeover: () => {},
       hosts: () => [],
       vms: () => [...this.#vms.values()].map((fake) => this.#view(host, fake)),
       vmIds: () => [...this.#vms.keys()],

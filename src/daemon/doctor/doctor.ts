@@ -107,7 +107,11 @@ export function checksOf(subject: Subject): Check[] {
     { name: 'file-system', title: 'the file systems', run: () => checkStorage(subject) },
     { name: 'encryption', title: 'the encryption', run: () => checkEncryption(subject) },
     { name: 'ports', title: 'the ports', run: ports },
-    { name: 'round-trip', title: 'the round trips', run: withPeers('round-trip', checkRoundTrips) },
+    {
+      name: 'round-trip',
+      title: 'the round trips',
+      run: withPeers('round-trip', (peers) => checkRoundTrips(peers, subject.config?.kind)),
+    },
     { name: 'mtu', title: 'the MTU', run: mtu },
     { name: 'clock', title: 'the clock', run: () => checkClock(subject) },
     ...systemChecks(subject),

@@ -10,6 +10,7 @@ import {
   type NetworkName,
   parseAddress,
 } from '../../model/address.ts';
+import { type HostKind, witnessMtu } from '../../model/host.ts';
 import { qualificationLimits } from '../../model/qualification/steps.ts';
 import type { Member } from '../../platform/net/members.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
@@ -26,7 +27,7 @@ import { type Handshake, probeTcp } from './tcp-probe.ts';
 const networks = ['storage', 'ha'] as const;
 const networkTitles = { storage: 'storage', ha: 'HA' } as const;
 /** Half of the time that a host allows for a TCP connect. */
-const maxRoundTripMs = 200;
+const maxRoundTripMs = { full: 200, witness: 450 };
 const handshakes = 5;
 
 const addressOf = (member: Member, network: NetworkName): Address =>
@@ -87,26 +88,36 @@ async function isOwn(host: string): Promise<boolean> {
   }
 }
 
-export async function checkRoundTrips(peers: readonly Member[]): Promise<Finding[]> {
+export async function checkRoundTrips(
+  peers: readonly Member[],
+  ownKind: HostKind = 'full',
+): Promise<Finding[]> {
   const paths = peers.flatMap((peer) =>
-    networks.map((network) => ({ host: peer.name, network, address: addressOf(peer, network) })),
+    networks.map((network) => ({
+      host: peer.name,
+      network,
+      address: addressOf(peer, network),
+      isFar: [peer.kind, ownKind].includes('witness'),
+    })),
   );
   // The timeouts of dead hosts pass together. The others are timed one by one, or they would wait for each other here.
   const first = await Promise.all(paths.map(({ address }) => probeTcp(address)));
   const findings: Finding[] = [];
-  for (const [index, { host, network, address }] of paths.entries()) {
+  for (const [index, { host, network, address, isFar }] of paths.entries()) {
     const known = first[index];
     const result = known?.outcome === 'silent' ? known : await probeTcp(address, handshakes);
-    findings.push(judgeRoundTrip(host, network, address, result));
+    findings.push(judgeRoundTrip(host, network, address, result, isFar));
   }
   return findings;
 }
 
+/** `isFar`: one of the two hosts is a witness, for which no write waits. */
 export function judgeRoundTrip(
   host: string,
   network: NetworkName,
   address: Address,
   result: Handshake,
+  isFar = false,
 ): Finding {
   const { ok, warning, failed } = findingsOf('round-trip');
   const path = `${host}, ${networkTitles[network]} (${formatAddress(address)})`;
@@ -120,10 +131,15 @@ export function judgeRoundTrip(
     return failed(`${text}, but the connection is refused`, fix);
   }
   const fix = 'Look for a congested link, or use a network with a shorter path.';
-  if (result.roundTripMs >= maxRoundTripMs) {
-    return failed(`${text}; hosts need less than ${maxRoundTripMs} ms`, fix);
+  const maxMs = maxRoundTripMs[isFar ? 'witness' : 'full'];
+  if (result.roundTripMs >= maxMs) {
+    return failed(
+      `${text}; ${isFar ? 'a witness needs' : 'hosts need'} less than ${maxMs} ms`,
+      fix,
+    );
   }
-  const isSlow = network === 'storage' && result.roundTripMs > qualificationLimits.slowRoundTripMs;
+  const isSlow =
+    !isFar && network === 'storage' && result.roundTripMs > qualificationLimits.slowRoundTripMs;
   return isSlow ? warning(`${text}; every write of a guest waits for this`, fix) : ok(text);
 }
 
@@ -136,7 +152,7 @@ function otherCaWarning(status: Partial<ClusterReply> | null, host: string) {
 
 /** Reports the verdict of the daemon's link probes. A probe that is dropped costs its session, so none is added. */
 export async function checkMtu(
-  { status }: Subject,
+  { status, config }: Subject,
   peers: readonly Member[],
   machine: MachineNetwork,
 ): Promise<Finding[]> {
@@ -174,6 +190,8 @@ export async function checkMtu(
         `The logs of both daemons say if one refuses the other's certificate or release. If neither does, the MTU may be wrong. ${fix}`,
       );
     }
+    if ([peer.kind, config?.kind].includes('witness'))
+      return ok(`${path}; the connections of a witness need a path MTU of only ${witnessMtu}`);
     return ok(`${path}; the daemon's probes have found no loss of large frames`);
   };
   return Promise.all(peers.map(check));

@@ -14,7 +14,9 @@ import type { ReachabilityReport } from './reachability-report.ts';
 
 export function serveMasterRequests(options: {
   readonly peer: TypedPeer<HaMessages>;
-  readonly storage: StorageAccess & Pick<StorageCatalog, 'vm'> & Pick<StorageLocks, 'hasStore'>;
+  readonly storage: StorageAccess &
+    Pick<StorageCatalog, 'vm'> &
+    Pick<StorageLocks, 'hasStore' | 'prepareTakeover'>;
   readonly own: VmAccess;
   readonly reachability: ReachabilityReport;
   readonly runner: VmRunner;
@@ -46,8 +48,9 @@ export function serveMasterRequests(options: {
     return { epoch: await runner.start(vm, { byHa: true, proof, isAfterOutage, reservations }) };
   });
 
-  peer.on('ha.standby', (from, { vm, forMs }) => {
+  peer.on('ha.standby', (from, { vm, forMs, isFar }) => {
     if (options.master() !== from) return;
+    if (isFar === true) storage.prepareTakeover(vm);
     if (forMs > 0) runner.prestartedGuests?.prepare(vm, forMs);
     else void runner.prestartedGuests?.discard(vm);
   });

@@ -314,7 +314,8 @@ function distance({ dataHosts }: SnapshotVm, host: LoadedHost): number {
 }
 
 function leavesItsData(vm: SnapshotVm, from: LoadedHost, to: LoadedHost): boolean {
-  const hasData = ({ siteHosts = [] }: LoadedHost) => siteHosts.some((it) => vm.dataHosts.includes(it));
+  const hasData = ({ siteHosts = [] }: LoadedHost) =>
+    siteHosts.some((it) => vm.dataHosts.includes(it));
   return hasData(from) && !hasData(to);
 }
 

@@ -172,6 +172,26 @@ describe('balancing', () => {
     expect(moves([remote, vm('b', 2, 10)], 2)).toEqual([]);
   });
 
+  test('keeps a VM at a site that has its data, and brings it to one', () => {
+    const west = [h(1), h(3), h(4)];
+    const atSites = (vms: SnapshotVm[]): Snapshot => ({
+      vms,
+      targets: cluster(4, vms).targets.map((it) => ({
+        ...it,
+        siteHosts: west.includes(it.host) ? west : [it.host],
+      })),
+    });
+    const load = () => ({ cpus: 1.5, memoryBytes: 5 });
+    const pinned = vm('pinned', 4, 10, { cpus: 8, dataHosts: [h(4)] });
+    const heavy = (it: SnapshotVm) => (it.name === 'pinned' ? { cpus: 3, memoryBytes: 5 } : load());
+    const crowded = plan(atSites([...three({ dataHosts: [h(4)] }), pinned]), heavy);
+    expect(crowded.moves).toMatchObject([{ to: 'h3', reason: 'cpu' }]);
+    const remote = plan(atSites([vm('a', 2, 10, { dataHosts: [h(4)] }), pinned]), heavy);
+    expect(remote.moves).toMatchObject([
+      { text: 'the site of h1 has its data, and the site of h2 has none' },
+    ]);
+  });
+
   test('keeps soft rules, and moves a group as one', () => {
     expect(moves(three({ affinity: { hosts: [h(1)] } }), 2)).toEqual([]);
     const rivals = [vm('a', 1, 10, { separate: 'x' }), vm('b', 1, 10, { separate: 'y' })];

@@ -136,6 +136,8 @@ interface LockHistory {
   isHeldElsewhere: boolean;
   /** When the lease of a silent holder will have expired, by the last answer; null after any other answer. */
   expiresAtMs: number | null;
+  /** By the last answer, its quorum needs a far witness. */
+  isFar: boolean;
 }
 
 /** What the attempts to place the VM have shown so far. */
@@ -185,6 +187,7 @@ export class Entry {
     renewedAtMs: Number.NEGATIVE_INFINITY,
     isHeldElsewhere: false,
     expiresAtMs: null,
+    isFar: false,
   };
   readonly placement: PlacementHistory = {
     tried: new Map(),

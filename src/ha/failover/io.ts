@@ -91,7 +91,13 @@ export type Action =
       readonly reservations?: readonly DeviceReservation[];
     }
   /** `forMs` 0: discard it. */
-  | { readonly kind: 'prestart'; readonly vm: VmId; readonly host: HostId; readonly forMs: number }
+  | {
+      readonly kind: 'prestart';
+      readonly vm: VmId;
+      readonly host: HostId;
+      readonly forMs: number;
+      readonly isFar?: true;
+    }
   | { readonly kind: 'save'; readonly save: AttemptsToSave }
   | { readonly kind: 'note'; readonly note: Note };
 

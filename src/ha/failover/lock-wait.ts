@@ -15,6 +15,8 @@ import { lockFingerprint, type WaitList } from './wait-list.ts';
 
 /** The shortest pause between two queries of the same lock. */
 const minPauseMs = 20;
+/** A query to a far witness leaves this share of a round trip early, and so arrives just after the lease has expired. */
+const leadShare = 0.9;
 
 function awaitsDaemon({ isForRestart, graceLeftMs }: LockStatus): boolean {
   return isForRestart === true || graceLeftMs !== undefined;
@@ -49,6 +51,7 @@ export class LockWait {
     const entry = entries.get(vm);
     if (entry?.stage.name !== 'asking') return; // the answer is no longer needed
     entry.lock.expiresAtMs = null;
+    entry.lock.isFar = answer.ok && answer.status.roundTripMs !== undefined;
     if (!answer.ok) this.#queryFailed(entry, answer, nowMs);
     else if (!answer.status.isProtected) entries.dismiss(entry, 'it was powered off', nowMs);
     else if (answer.status.remainingMs <= 0) this.#lockIsFree(entry, answer.status, nowMs);
@@ -113,7 +116,7 @@ export class LockWait {
     const roundMs = (entries.size / haLimits.heldLockQueriesPerSecond) * 1000;
     const waitMs = isHeld
       ? Math.max(leaseDurationMs, roundMs)
-      : this.#untilNextQueryMs(status.remainingMs);
+      : this.#untilNextQueryMs(status.remainingMs - leadShare * (status.roundTripMs ?? 0));
     const isSilent = isElsewhere && !isHeld;
     const where = isHeld && status.holder !== null && { runsOn: status.holder };
     this.#waitList.add(

@@ -62,7 +62,13 @@ export class PrestartOrders {
     const forMs = Math.ceil((entry.lock.expiresAtMs ?? nowMs) - nowMs) + haLimits.prestartKeptMs;
     entry.placement.prestartedOn = host;
     this.#ordered.set(vm, { entry, host });
-    this.#context.outbox.push({ kind: 'prestart', vm, host, forMs });
+    this.#context.outbox.push({
+      kind: 'prestart',
+      vm,
+      host,
+      forMs,
+      ...(entry.lock.isFar && { isFar: true }),
+    });
   }
 
   /** Forgets the guests that a start has taken, and discards those that none is about to take. */

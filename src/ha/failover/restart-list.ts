@@ -69,6 +69,7 @@ export class RestartList {
     if (returnReason === undefined) {
       outbox.note(entry, 'accessible', nowMs, `All objects of VM ${entry.name} are accessible`);
     }
+    this.#throttle.allowFor(freeLock.roundTripMs ?? 0);
     entry.enter({ name: 'restart', freeLock }, returnReason ?? 'storage accessible');
   }
 

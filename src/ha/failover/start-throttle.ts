@@ -19,9 +19,21 @@ const overloadCodes: readonly ErrorCode[] = [...unknownOutcomes, 'inaccessible']
 export class StartThrottle {
   readonly #windows = new Map<HostId, Window>();
   readonly #failing = new Set<HostId>();
+  #startsAtFirst: number = haLimits.startsAtFirst;
+
+  /** Starts that wait for a far witness load no host meanwhile, so the first limit grows with the round trip. */
+  allowFor(roundTripMs: number): void {
+    const starts = Math.min(
+      haLimits.startsAtMost,
+      Math.ceil(roundTripMs / haLimits.roundTripPerStartMs),
+    );
+    this.#startsAtFirst = Math.max(this.#startsAtFirst, starts);
+  }
 
   startsAtOnce(host: HostId): number {
-    return this.#windows.get(host)?.starts ?? haLimits.startsAtFirst;
+    const window = this.#windows.get(host);
+    if (window !== undefined && Number.isFinite(window.halvedAtMs)) return window.starts;
+    return Math.max(window?.starts ?? 0, this.#startsAtFirst);
   }
 
   /** How many starts must be allowed before any is ordered. Starts that are ordered together share their messages to
@@ -44,7 +56,7 @@ export class StartThrottle {
     if (code === null) this.#failing.delete(host);
     else this.#failing.add(host);
     const before = this.#windows.get(host);
-    const starts = before?.starts ?? haLimits.startsAtFirst;
+    const starts = this.startsAtOnce(host);
     const halvedAtMs = before?.halvedAtMs ?? Number.NEGATIVE_INFINITY;
     if (code === null && !isSlow) {
       this.#windows.set(host, { starts: Math.min(haLimits.startsAtMost, starts + 1), halvedAtMs });

@@ -334,6 +334,7 @@ export class Master {
         return this.#peer.send(action.host, 'ha.standby', {
           vm: action.vm,
           forMs: action.forMs,
+          ...(action.isFar && { isFar: true }),
         });
       case 'save':
         return void this.#saveAttempts(action.save);

@@ -1,5 +1,6 @@
 // Sends this host's heartbeats and its VM list. The list also names the storage hosts that it reaches and its
-// capabilities. It is sent whenever it has changed, but at most every 100 ms.
+// capabilities. It is sent whenever it has changed, but at most every 100 ms. A witness only shows the list to users, and its
+// line may be narrow. It gets a long list less often, and asks again with each heartbeat that names a newer one.
 
 import type { HostId } from '../../model/ids.ts';
 import { healthyLink, type LinkHealth } from '../../model/link-health.ts';
@@ -20,6 +21,8 @@ export class HeartbeatSender {
   readonly #load: MeasuredLoad | undefined;
   readonly #instance: string;
   readonly #clock: ClusterClock;
+  /** Until when each witness gets no further list. */
+  readonly #sparedUntilMs = new Map<HostId, number>();
   #sent: VmList;
   #reaches: readonly HostId[] = [];
   #link = healthyLink;
@@ -139,13 +142,21 @@ export class HeartbeatSender {
     };
     this.sendList(
       [...this.#membership.hosts()],
+      nowMs,
       cpuVersion === version ? this.#sent : withoutCpu(this.#sent),
     );
   }
 
-  sendList(to: readonly HostId[], list = this.#sent): void {
-    const connected = to.filter((host) => this.#peer.isConnected(host));
-    this.#peer.sendAll(connected, 'ha.vms', list);
+  sendList(to: readonly HostId[], nowMs: number, list = this.#sent): void {
+    const isDue = (host: HostId) => nowMs >= (this.#sparedUntilMs.get(host) ?? nowMs);
+    const due = to.filter((host) => this.#peer.isConnected(host) && isDue(host));
+    this.#peer.sendAll(due, 'ha.vms', list);
+    const pauseMs = list.vms.length * haLimits.witnessListPauseMs;
+    if (pauseMs <= haLimits.listPauseMs) return;
+    for (const host of due) {
+      if (this.#membership.member(host)?.beat?.kind === 'witness')
+        this.#sparedUntilMs.set(host, nowMs + pauseMs);
+    }
   }
 
   /** Asks another host for its list. */

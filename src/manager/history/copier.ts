@@ -13,6 +13,7 @@ interface CopierOptions extends ArchiveOptions {
   readonly archive: Archive;
   readonly network: HistoryNetwork;
   readonly members: () => readonly HostId[];
+  readonly isWitness?: (host: HostId) => boolean;
 }
 
 interface Receiver {
@@ -101,7 +102,8 @@ export class Copier {
     if (due === null) return;
     const { run, last } = due;
     const next = await eventsAfter(archive, self, { run, sequence: held[run] ?? 0 });
-    const batch = fitting(next, limits.batchChars);
+    const isFar = [self, host].some((it) => this.#options.isWitness?.(it) === true);
+    const batch = fitting(next, isFar ? limits.witnessBatchChars : limits.batchChars);
     if (batch.length > 0) await network.query(host, 'history.copy', batch);
     held[run] = batch.at(-1)?.sequence ?? last;
   }

@@ -31,6 +31,8 @@ export const historyLimits = {
   /** The pause before each batch of copies, and the size of a batch. Heartbeats share the connection. */
   copyDelayMs: 20,
   batchChars: 32 * 1024,
+  /** A witness's line may be narrow, and a failover needs it for votes. */
+  witnessBatchChars: 8 * 1024,
   copyRetryMs: 1000,
   /** A host that has refused so many batches in a row is passed over for `passOverMs`. */
   copyAttempts: 5,

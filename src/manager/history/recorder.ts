@@ -23,6 +23,8 @@ export interface RecorderOptions extends ArchiveOptions {
   readonly files: HistoryFiles | null;
   readonly network: HistoryNetwork;
   readonly members: () => readonly HostId[];
+  /** Absent: no host is. */
+  readonly isWitness?: (host: HostId) => boolean;
   readonly level: () => number;
 }
 

@@ -35,6 +35,8 @@ export const markers = { alive: 1, ping: 2, enter: 3 } as const;
 export const aliveMarker = Uint8Array.of(markers.alive);
 /** Larger than any jumbo frame, so that a path which drops those does not pass for repaired. */
 export const pingMarker = new Uint8Array(16 * 1024).fill(markers.ping);
+/** For a witness, whose line may be narrow, and whose segments are small anyway. */
+export const smallPingMarker = Uint8Array.of(markers.ping);
 
 /** `id`: the receiver's. */
 export function enterMarker(id: string): Uint8Array {

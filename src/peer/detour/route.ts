@@ -7,7 +7,14 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { SessionEnd, Transport, TransportEvents } from '../../ports/transport.ts';
 import type { TypedPeer } from '../typed-peer.ts';
-import { type DetourMessages, enterMarker, idIn, markers, type Piece } from './messages.ts';
+import {
+  type DetourMessages,
+  enterMarker,
+  idIn,
+  markers,
+  type Piece,
+  smallPingMarker,
+} from './messages.ts';
 import { Recovery } from './recovery.ts';
 import { Tunnel } from './tunnel.ts';
 
@@ -22,6 +29,8 @@ export interface RouteContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly events: TransportEvents;
+  /** Whether that host or this one is a witness. */
+  readonly isFar: (host: HostId) => boolean;
 }
 
 interface Detour {
@@ -273,7 +282,10 @@ export class Route {
   }
 
   #ping(): void {
-    this.#sendDirectly([this.#recovery.nextMarker(this.#context.clock.now())]);
+    const { clock, isFar } = this.#context;
+    this.#sendDirectly([
+      isFar(this.host) ? smallPingMarker : this.#recovery.nextMarker(clock.now()),
+    ]);
   }
 
   #sendDirectly(chunks: readonly Uint8Array[], sent?: () => void): boolean {

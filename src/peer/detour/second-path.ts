@@ -24,6 +24,8 @@ export interface SecondPathOptions {
   /** Whether this host may open detours. It accepts them in any case, and ends none early. */
   readonly isOn: () => boolean;
   readonly heartbeatIntervalMs: () => number;
+  /** Whether that host or this one is a witness. Absent: there is none. */
+  readonly isFar?: (host: HostId) => boolean;
   /** The first detour has begun, or with no hosts the last one has ended. */
   readonly onChange: (hosts: readonly HostId[]) => void;
 }
@@ -47,8 +49,8 @@ export class SecondPath implements Transport {
   }
 
   start(events: TransportEvents): void {
-    const { direct, clock, random } = this.#options;
-    this.#context = { direct, ha: this.#ha, clock, random, events };
+    const { direct, clock, random, isFar = () => false } = this.#options;
+    this.#context = { direct, ha: this.#ha, clock, random, events, isFar };
     direct.start({
       up: (host) => this.#route(host)?.directUp(),
       down: (host, end) => this.#route(host)?.directDown(end),
@@ -118,7 +120,7 @@ export class SecondPath implements Transport {
   }
 
   #listen(): void {
-    const { direct, heartbeatIntervalMs } = this.#options;
+    const { direct, heartbeatIntervalMs, isFar } = this.#options;
     const ha = this.#ha;
     ha.onSession((host, isUp, end) => {
       const route = this.#route(host);
@@ -129,7 +131,10 @@ export class SecondPath implements Transport {
       direct.send(from, [aliveMarker]);
       ha.send(from, 'detour.here', null);
     });
-    ha.on('detour.here', (from) => this.#route(from)?.answered(heartbeatIntervalMs() / 5));
+    // On a long line, a marker behind one lost packet is later by more than a round trip.
+    ha.on('detour.here', (from) =>
+      this.#route(from)?.answered(heartbeatIntervalMs() / (isFar?.(from) === true ? 1 : 5)),
+    );
     ha.on('detour.open', (from, { id }) => {
       if (this.#context === null) return ha.send(from, 'detour.refuse', null);
       this.#route(from)?.opened(id);

@@ -15,6 +15,7 @@ import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { isOlder } from '../../model/revocation.ts';
 import type { Log } from '../../ports/log.ts';
+import { dialSmallSegments } from '../linux/small-segments.ts';
 import { readIdentity } from './identity.ts';
 import type { JoinToken } from './pki.ts';
 
@@ -95,6 +96,7 @@ export function requestJoin(
           : undefined;
       },
     });
+    dialSmallSegments(socket); // a witness may join through a tunnel
     let sent = false;
     let failure: NodeJS.ErrnoException = new Error('it closed the connection');
     const timer = setTimeout(() => socket.destroy(new Error('timed out')), timeoutMs);

@@ -17,6 +17,8 @@ import type { SessionClose, TlsSession } from './tls-session.ts';
 /** Timeout of the TCP connect. The kernel of a reachable host answers at once, however busy its daemon is. TCP would
  * retransmit a lost SYN only after a second, and guests would wait that long when the network comes back. */
 const connectTimeoutMs = 400;
+/** The same if one end is a witness. */
+const farConnectTimeoutMs = 900;
 /** After this many consecutive failures the other side may dial instead. Its address may have changed while this host
  * was down, or it may not have announced the new one yet. */
 const failuresBeforeReversal = 10;
@@ -51,6 +53,8 @@ export interface TlsDialerOptions {
   /** Whether a session with the host is up, whichever side dialled. */
   isConnected(host: HostId): boolean;
   isStopped(): boolean;
+  /** Whether that host or this one is a witness. */
+  isFar(host: HostId): boolean;
   openSession(host: HostId, socket: TLSSocket): TlsSession;
 }
 
@@ -230,7 +234,7 @@ export class TlsDialer {
     const socket = this.#connect(route, target);
     const session = openSession(route.host, socket);
     // Deferred: a busy daemon may not have seen yet that it is connected.
-    const timeout = clock.after(connectTimeoutMs, () =>
+    const timeout = clock.after(this.#connectTimeoutMs(route), () =>
       clock.defer(() => socket.connecting && session.close('the connection timed out')),
     );
     socket.once('connect', () => timeout.cancel());
@@ -239,12 +243,16 @@ export class TlsDialer {
     return socket;
   }
 
+  #connectTimeoutMs({ host }: Route): number {
+    return this.#options.isFar(host) ? farConnectTimeoutMs : connectTimeoutMs;
+  }
+
   #connect(route: Route, target: { host: string; port: number }): TLSSocket {
     const tcp: TcpNetConnectOpts = {
       ...target,
       lookup: this.#lookup,
       // A name may resolve to a second address, which needs its share of the timeout.
-      autoSelectFamilyAttemptTimeout: connectTimeoutMs / 2,
+      autoSelectFamilyAttemptTimeout: this.#connectTimeoutMs(route) / 2,
     };
     return connect({
       ...tcp,

@@ -41,6 +41,8 @@ export interface SessionClose {
 export interface TlsSessionOptions {
   readonly clock: Clock;
   readonly idleTimeoutMs: number;
+  /** One end is a witness. The handshake takes three round trips, so it gets twice the time. */
+  readonly isFar?: boolean;
   onFrame(session: TlsSession, frame: Uint8Array): void;
   /** Called once, from within `close`. */
   onClose(session: TlsSession, close: SessionClose): void;
@@ -69,7 +71,8 @@ export class TlsSession {
     this.#options = options;
     this.#writer = new FrameWriter(socket, () => this.#drainBacklog());
     this.#lastReceivedAt = options.clock.now();
-    this.#timer = options.clock.after(handshakeTimeoutFor(options.idleTimeoutMs), () =>
+    const timeoutMs = handshakeTimeoutFor(options.idleTimeoutMs) * (options.isFar === true ? 2 : 1);
+    this.#timer = options.clock.after(timeoutMs, () =>
       this.close('the handshake timed out', 'silent', 'timedOut'),
     );
     this.#watchSocket();

@@ -26,6 +26,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Transport, TransportEvents } from '../../ports/transport.ts';
+import { acceptSmallSegments, dialSmallSegments } from '../linux/small-segments.ts';
 import { bindServer } from './bind.ts';
 import { createSortingListener, type SortingEvents } from './data/sorting-listener.ts';
 import { type HostIdentity, hostAt, readIdentity, type TlsCredentials } from './identity.ts';
@@ -48,6 +49,8 @@ export interface TlsTransportOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
+  /** All connections of this host have small segments, so that they pass any tunnel. */
+  readonly isWitness?: boolean;
   /** Serves peers that present a join token. Default: they are refused. */
   readonly onJoin?: JoinHandler;
   /** Takes the connections of hosts that send a migrating guest. Default: they are refused. */
@@ -61,7 +64,7 @@ export interface TlsTransportOptions {
   /** The member entry of a host. A certificate that is older than it gets no session. */
   readonly memberOf?: (
     host: HostId,
-  ) => (CertificateVersion & { readonly removed?: true }) | undefined;
+  ) => (CertificateVersion & { readonly removed?: true; readonly kind?: string }) | undefined;
   /** Another host has refused this one, because a later installation has its name. */
   readonly onSuperseded?: (by: HostId) => void;
   /** A session that receives nothing for this long is closed. The layers above send heartbeats. */
@@ -168,7 +171,9 @@ class MutualTlsTransport implements TlsTransport {
       protocols,
       isConnected: (host) => this.#sessions.has(host),
       isStopped: () => this.#isStopped,
+      isFar: (host) => this.#isFar(host),
       openSession: (host, socket) => {
+        if (options.isWitness === true) dialSmallSegments(socket);
         this.#track(socket);
         return this.#openSession(host, socket);
       },
@@ -194,6 +199,7 @@ class MutualTlsTransport implements TlsTransport {
             channel,
             tls: (socket) => this.#server.emit('connection', socket),
           });
+    if (options.isWitness === true) acceptSmallSegments(this.#listener);
     this.#listener.maxConnections = maxConnections;
     this.#listener.on('connection', (socket: Socket) => {
       if (this.#isRunning()) this.#track(socket);
@@ -291,6 +297,11 @@ class MutualTlsTransport implements TlsTransport {
 
   #isRunning(): boolean {
     return this.#events !== null && !this.#isStopped && !this.#isOffline;
+  }
+
+  #isFar(host: HostId): boolean {
+    const { isWitness, memberOf } = this.#options;
+    return isWitness === true || memberOf?.(host)?.kind === 'witness';
   }
 
   #isTooOld(host: HostId, socket: TLSSocket): boolean {
@@ -414,6 +425,7 @@ class MutualTlsTransport implements TlsTransport {
     return new TlsSession(host, socket, {
       clock: this.#options.clock,
       idleTimeoutMs: this.#options.idleTimeoutMs ?? defaultIdleTimeoutMs,
+      isFar: this.#isFar(host),
       onFrame: (session, frame) => {
         // Checked for each frame, because the certificate may be revoked while a session is up.
         identity ??= hostAt(socket);

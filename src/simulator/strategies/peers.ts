@@ -218,11 +218,11 @@ class PeersHa implements Ha {
         this.#turns.schedule();
     });
     peer.on('ha.wantVms', (from) => {
-      if (this.#turns.isRunning) this.#heartbeats.sendList([from]);
+      if (this.#turns.isRunning) this.#heartbeats.sendList([from], this.#now());
     });
     peer.onSession((host, isUp) => {
       if (!isUp || !this.#turns.isRunning) return;
-      this.#heartbeats.sendList([host]);
+      this.#heartbeats.sendList([host], this.#now());
       this.#beat(host);
     });
     runner.onChange(() => {

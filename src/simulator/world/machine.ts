@@ -565,6 +565,7 @@ export class Machine {
   #start(process: Process): Promise<Host> {
     const world = this.#world;
     const { name, kind } = this.member;
+    const isWitness = kind === 'witness';
     const parts: HostParts = world.options.parts?.(this, process) ?? {};
     const hasWorkers = this.workerCount > 0 && this.build.supportedLevel >= 2;
     this.threads = hasWorkers ? this.#threadsOf(process) : null;
@@ -573,8 +574,13 @@ export class Machine {
         clock: process,
         random: this.#random.stream('daemon').stream(String(this.#random.next())),
         ...this.#threadPorts(process),
-        storageNetwork: world.storageNetwork.attach(name, process, this.build.supportedLevel),
-        haNetwork: world.haNetwork.attach(name, process, this.build.supportedLevel),
+        storageNetwork: world.storageNetwork.attach(
+          name,
+          process,
+          this.build.supportedLevel,
+          isWitness,
+        ),
+        haNetwork: world.haNetwork.attach(name, process, this.build.supportedLevel, isWitness),
         disk: this.disk.attach(process),
         devices: this.devices.flatMap((device) =>
           device.isConfigured ? device.port(process) : [],

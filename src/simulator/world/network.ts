@@ -1,7 +1,8 @@
 // A simulated network between the hosts. It behaves like TCP, as the port promises: a session delivers its frames in
 // order, or breaks. So a lost packet is a late frame that delays all frames behind it. A cut link is silent until both
 // ends time out, and what was sent on it is then lost. Links are cut and healed per direction. A frame that is
-// too large for a link blocks its direction of the session in the same way, but new sessions can be opened.
+// too large for a link blocks its direction of the session in the same way, but new sessions can be opened. The sessions
+// of a witness have small segments, so no frame is too large for them.
 
 import { sinkPayload } from '../../manager/qualification/participant/link-meter.ts';
 import { supportedLevel } from '../../model/feature-level.ts';
@@ -44,6 +45,8 @@ export interface Line {
   readonly delayMs: number;
   /** Of each connection, in each direction; absent: frames take no time by their size. */
   readonly bitsPerSecond?: number;
+  /** Connections with the same queue share that rate. */
+  readonly queue?: { lastSentMs: number };
 }
 
 const manners: NetworkProfile = {
@@ -80,6 +83,7 @@ interface Endpoint {
   readonly level: number;
   isAdmitted: (host: HostId, level: number) => boolean;
   isOffline: boolean;
+  hasSmallSegments: boolean;
   events: TransportEvents | null;
   peers: ReadonlySet<HostId>;
   former: ReadonlySet<HostId>;
@@ -93,6 +97,7 @@ function newEndpoint(host: HostId, receiver: Listener, level: number): Endpoint 
     level,
     isAdmitted: () => true,
     isOffline: false,
+    hasSmallSegments: false,
     events: null,
     peers: new Set(),
     former: new Set(),
@@ -180,8 +185,9 @@ export class VirtualNetwork {
   }
 
   /** The transport of one run of a host's daemon; `receiver` is that run, and `level` what its build supports. */
-  attach(host: HostId, receiver: Listener, level = supportedLevel): Transport {
+  attach(host: HostId, receiver: Listener, level = supportedLevel, isWitness = false): Transport {
     const endpoint = newEndpoint(host, receiver, level);
+    endpoint.hasSmallSegments = isWitness;
     return {
       start: (events) => {
         endpoint.events = events;
@@ -380,8 +386,9 @@ export class VirtualNetwork {
     return isUncut && this.#blackHoles.size + this.#unplugged.size === 0;
   }
 
-  #isBlackHole(a: HostId, b: HostId): boolean {
-    return this.#blackHoles.size > 0 && (this.#blackHoles.has(a) || this.#blackHoles.has(b));
+  #isBlackHole({ a, b }: Session): boolean {
+    if (this.#blackHoles.size === 0 || a.hasSmallSegments || b.hasSmallSegments) return false;
+    return this.#blackHoles.has(a.host) || this.#blackHoles.has(b.host);
   }
 
   #isOpen(a: HostId, b: HostId): boolean {
@@ -520,8 +527,9 @@ export class VirtualNetwork {
     if (line?.bitsPerSecond === undefined) return line?.delayMs ?? 0;
     const nowMs = this.#time.now();
     const sendMs = (8000 * bytes) / line.bitsPerSecond;
-    direction.lastSentMs = Math.max(nowMs, direction.lastSentMs) + sendMs;
-    return direction.lastSentMs - nowMs + line.delayMs;
+    const { queue = direction } = line;
+    queue.lastSentMs = Math.max(nowMs, queue.lastSentMs) + sendMs;
+    return queue.lastSentMs - nowMs + line.delayMs;
   }
 
   /** Returns what happens when the frame arrives. */
@@ -544,7 +552,7 @@ export class VirtualNetwork {
         if (!this.manners.dropsWhileCut) direction.stuck.push(frame);
         return;
       }
-      if (frame.length > smallFrameBytes && this.#isBlackHole(from, to)) {
+      if (frame.length > smallFrameBytes && this.#isBlackHole(session)) {
         direction.stuck.push(frame);
         this.#time.after(this.#giveUpMs(), () => {
           if (direction.stuck[0] === frame) this.#breakSession(session);

@@ -18,6 +18,8 @@ export interface LockStatus {
   readonly isForRestart?: true;
   /** The holder's daemon is silent, and its keeper asks for time. The voters wait for at most this long. */
   readonly graceLeftMs?: number;
+  /** The quorum needs a far witness, so each step of a takeover takes this long. */
+  readonly roundTripMs?: number;
 }
 
 export interface LockOptions {
@@ -59,6 +61,8 @@ export interface RestartLeaseRequest {
 export interface StorageLocks {
   /** Asks the voters; rejects with `inaccessible`. */
   lockStatus(vm: VmId): Promise<LockStatus>;
+  /** This host is about to take the lock through a far witness. Only saves time. */
+  prepareTakeover(vm: VmId): void;
   /** Takes the VM's lock for this host and begins to hold its lease. Rejects with `lock-held`,
    * `not-protected`, `inaccessible`, `outcome-unknown`. */
   lock(vm: VmId, options?: LockOptions): Promise<Epoch>;

@@ -101,6 +101,7 @@ describe('two hosts with different directories', () => {
   async function converge(
     fill: (one: Directory, two: Directory) => void,
     loss = 0,
+    isFar = false,
   ): Promise<number> {
     const clock = new VirtualClock();
     const network = new TestNetwork(clock, new SeededRandom(1), { drop: loss, giveUpMs: 50 });
@@ -117,6 +118,7 @@ describe('two hosts with different directories', () => {
         timings,
         directory,
         isMember: () => true,
+        isFar: () => isFar,
       });
       peer.start();
       transport.setPeers(new Map(hosts.filter((host) => host !== self).map((host) => [host, ''])));
@@ -167,6 +169,16 @@ describe('two hosts with different directories', () => {
       two.update(entry('two', 1));
     });
     expect(beats).toBeLessThan(20);
+  });
+
+  it("become equal in small pages on a witness's line", async () => {
+    const fill = (one: Directory, two: Directory) => {
+      for (let index = 0; index < 300; index += 1) {
+        one.update(entry(`one ${index}`, index + 1, index === 0 ? 100_000 : 1000));
+        two.update(entry(`two ${index}`, index + 1));
+      }
+    };
+    expect(await converge(fill, 0, true)).toBeLessThan(5);
   });
 
   it('become equal although messages are lost', async () => {

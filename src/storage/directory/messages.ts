@@ -11,7 +11,7 @@ export interface DirectoryMessages {
   /** One-way. These records are committed. */
   'directory.announce': Message<readonly DirectoryEntry[]>;
   /** The payload is the sender's bucket digests, as little-endian 32-bit numbers. */
-  'directory.compare': Message<null, CompareAnswer>;
+  'directory.compare': Message<ComparePage | null, CompareAnswer>;
   /** The response has as many of the receiver's entries as fit into one message. */
   'directory.fetch': Message<readonly ObjectId[], readonly DirectoryEntry[]>;
   /** The response lists the objects whose tombstones the receiver no longer needs. */
@@ -27,10 +27,20 @@ export interface DirectoryMessages {
 /** An object and the ballot of its record. */
 export type ObjectVersion = readonly [ObjectId, Ballot];
 
+/** Limits a comparison. Releases before 0.7.0 neither send nor read it. */
+export interface ComparePage {
+  /** The first bucket to compare. */
+  readonly from: number;
+  /** The response ends with the bucket in which it reaches this number of objects. */
+  readonly objects: number;
+}
+
 /** The first buckets that differ, and what the receiver has in them. */
 export interface CompareAnswer {
   readonly buckets: readonly number[];
   readonly ballots: readonly ObjectVersion[];
+  /** With a `ComparePage`: the characters of each of those entries. */
+  readonly sizes?: readonly number[];
 }
 
 export interface ConfirmRequest {

@@ -1,6 +1,7 @@
 // Anti-entropy between the directories of all hosts. Each commit is announced to all hosts at once. If the digests of
 // two hosts (in their heartbeats) still differ, one asks the other which objects differ, bucket by bucket. It sends its
-// newer records and fetches the other's, round by round, until nothing is left.
+// newer records and fetches the other's, round by round, until nothing is left. On a witness's line, which may be
+// narrow, the rounds are small, and so are bursts of announcements.
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
@@ -11,12 +12,16 @@ import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { bucketCount, type Directory, type DirectoryEntry } from './directory.ts';
-import type { CompareAnswer, DirectoryMessages } from './messages.ts';
+import type { CompareAnswer, ComparePage, DirectoryMessages } from './messages.ts';
 
 /** Limits of one message. They let a host that has everything to learn send heartbeats between two messages. */
 const maxObjectsPerComparison = 2000;
 const maxEntriesPerMessage = 500;
 const maxCharactersPerMessage = 4 * 1024 * 1024;
+/** Towards a far host. `characters` bounds one message, and the announcements of one heartbeat interval. A record that is
+ * not known here counts as `unknownCharacters`. */
+const far = { objectsPerPage: 64, characters: 24 * 1024, unknownCharacters: 2048 };
+const wholeDirectory: ComparePage = { from: 0, objects: maxObjectsPerComparison };
 /** How many hosts this one compares with at a time. Most hosts know the same, so a host that has just been started would
  * get everything from each of them. */
 const maxComparisons = 3;
@@ -37,6 +42,8 @@ interface DirectorySyncOptions {
   readonly directory: Directory;
   /** Only members' records are accepted: a removed host may still send records of objects whose tombstones are gone. */
   readonly isMember: (host: HostId) => boolean;
+  /** See `Topology`. Absent: no host is. */
+  readonly isFar?: (host: HostId) => boolean;
 }
 
 export class DirectorySync {
@@ -50,6 +57,10 @@ export class DirectorySync {
   /** Hosts with a new session, or with much to catch up with. These are compared with even while directories change. */
   readonly #fresh = new Set<HostId>();
   readonly #compared = new Set<HostId>();
+  /** Far hosts from which `want` is fetching. */
+  readonly #fetching = new Set<HostId>();
+  /** What was announced to far hosts in the present heartbeat interval. */
+  #announced = { sinceMs: 0, characters: 0 };
   #comparedInMotionAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: DirectorySyncOptions) {
@@ -63,12 +74,12 @@ export class DirectorySync {
     this.#peer.on('directory.announce', (from, entries) => {
       if (options.isMember(from)) this.#take(entries);
     });
-    this.#peer.on('directory.compare', (from, _body, payload, reply) =>
-      reply.ok(this.#differences(from, payload)),
+    this.#peer.on('directory.compare', (from, page, payload, reply) =>
+      reply.ok(this.#differences(from, page ?? wholeDirectory, payload)),
     );
     this.#peer.on('directory.fetch', (_from, wanted, _payload, reply) => {
       const known = wanted.flatMap((object) => options.directory.get(object) ?? []);
-      reply.ok(fitting(known));
+      reply.ok(fitting(known, maxCharactersPerMessage, sizeOf));
     });
   }
 
@@ -77,16 +88,47 @@ export class DirectorySync {
     const others = this.#peer
       .connected()
       .filter((host) => host !== this.#peer.self && !notified.includes(host));
-    if (others.length === 0) return;
-    this.#peer.sendAll(others, 'directory.announce', [entry]);
+    const near = others.filter((host) => !this.#isFar(host));
+    const hosts = near.length === others.length || this.#fitsFarLine(entry) ? others : near;
+    if (hosts.length > 0) this.#peer.sendAll(hosts, 'directory.announce', [entry]);
+  }
+
+  /** A far host learns the rest of a burst by comparison. */
+  #fitsFarLine(entry: DirectoryEntry): boolean {
+    const { clock, timings } = this.#options;
+    if (clock.now() - this.#announced.sinceMs >= timings.heartbeatIntervalMs)
+      this.#announced = { sinceMs: clock.now(), characters: 0 };
+    if (this.#announced.characters >= far.characters) return false;
+    this.#announced.characters += sizeOf(entry);
+    return true;
+  }
+
+  #isFar(host: HostId): boolean {
+    return this.#options.isFar?.(host) === true;
+  }
+
+  /** The first of these objects, as many as a far host may send in one message. */
+  #farPortion(
+    objects: readonly ObjectId[],
+    sizes?: ReadonlyMap<ObjectId, number | undefined>,
+  ): ObjectId[] {
+    return fitting(objects, far.characters, (object) => {
+      const known = this.#options.directory.get(object);
+      return sizes?.get(object) ?? (known === null ? far.unknownCharacters : sizeOf(known));
+    });
   }
 
   /** Fetches these objects from the host, which is known to have something newer of them. */
   want(host: HostId, objects: readonly ObjectId[]): void {
-    this.#fetch(host, objects.slice(0, maxEntriesPerMessage)).then(
-      (entries) => this.#take(entries),
-      (error: unknown) => this.#log.debug(`records not fetched: ${String(error)}`, { host }),
-    );
+    if (this.#fetching.has(host)) return; // a comparison finds them
+    const isFar = this.#isFar(host);
+    if (isFar) this.#fetching.add(host);
+    this.#fetch(host, isFar ? this.#farPortion(objects) : objects.slice(0, maxEntriesPerMessage))
+      .then(
+        (entries) => this.#take(entries),
+        (error: unknown) => this.#log.debug(`records not fetched: ${String(error)}`, { host }),
+      )
+      .finally(() => this.#fetching.delete(host));
   }
 
   /** Resolves once this host knows what all these hosts know of the objects. Rejects if one does not answer. */
@@ -129,43 +171,37 @@ export class DirectorySync {
     for (const entry of entries) this.#options.directory.update(entry);
   }
 
-  #differences(from: HostId, payload: Uint8Array): CompareAnswer {
+  #differences(from: HostId, page: ComparePage, payload: Uint8Array): CompareAnswer {
     const { clock, directory } = this.#options;
     this.#askedAtMs.set(from, clock.now());
     const theirs = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
     const ours = directory.bucketDigests();
     const buckets: number[] = [];
     const ballots: [ObjectId, Ballot][] = [];
-    for (let bucket = 0; bucket < bucketCount; bucket += 1) {
+    for (let bucket = page.from; bucket < bucketCount; bucket += 1) {
       if (theirs.getUint32(bucket * 4, true) === ours[bucket]) continue;
-      if (ballots.length >= maxObjectsPerComparison) break;
+      if (ballots.length >= page.objects) break;
       buckets.push(bucket);
       for (const { record, ballot } of directory.bucket(bucket)) ballots.push([record.id, ballot]);
     }
-    return { buckets, ballots };
+    if (page === wholeDirectory) return { buckets, ballots };
+    return {
+      buckets,
+      ballots,
+      sizes: ballots.map(([object]) => sizeOf(directory.get(object) as DirectoryEntry)),
+    };
   }
 
   /** Continues until both hosts have the same. A host that does not answer is asked again at its next heartbeats. */
   async #catchUp(host: HostId): Promise<void> {
-    const { directory } = this.#options;
+    if (this.#isFar(host)) return this.#catchUpByPages(host);
     for (;;) {
-      const { buckets, ballots } = await this.#compare(host);
+      const answer = await this.#compare(host, null);
+      const { buckets, ballots } = answer;
       if (buckets.length === 0) return;
-      const theirs = new Map(ballots);
-      const isNewer = (mine: Ballot | null, other: Ballot | null | undefined) =>
-        compareBallots(mine, other ?? null) > 0;
-      const newer: DirectoryEntry[] = [];
-      for (const bucket of buckets) {
-        for (const entry of directory.bucket(bucket)) {
-          if (isNewer(entry.ballot, theirs.get(entry.record.id))) newer.push(entry);
-        }
-        if (newer.length > maxEntriesPerMessage) break;
-      }
-      const wanted = ballots
-        .filter(([object, ballot]) => isNewer(ballot, directory.get(object)?.ballot))
-        .map(([object]) => object);
+      const { newer, wanted } = this.#news(answer, maxEntriesPerMessage);
       // What does not fit still differs in the next round.
-      const sent = fitting(newer);
+      const sent = fitting(newer, maxCharactersPerMessage, sizeOf);
       if (sent.length > 0) this.#peer.send(host, 'directory.announce', sent);
       const learned = await this.#fetch(host, wanted.slice(0, maxEntriesPerMessage));
       this.#take(learned);
@@ -175,7 +211,51 @@ export class DirectorySync {
     }
   }
 
-  #compare(host: HostId): Promise<CompareAnswer> {
+  /** One pass over the buckets, with one small message in flight in each direction. */
+  async #catchUpByPages(host: HostId): Promise<void> {
+    const { directorySyncMs } = this.#options.timings;
+    for (let from = 0; from < bucketCount; ) {
+      const answer = await this.#compare(host, { from, objects: far.objectsPerPage });
+      if (answer.buckets.length === 0) return;
+      const { wanted, lastBucket, ...news } = this.#news(answer, far.objectsPerPage);
+      // Many hosts may find the same. A large record is left to the other host, which fetches it from one.
+      const newer = news.newer.filter((entry) => sizeOf(entry) <= far.characters);
+      const sizes = new Map(answer.ballots.map(([object], at) => [object, answer.sizes?.[at]]));
+      while (newer.length + wanted.length > 0) {
+        const sent = newer.splice(0, fitting(newer, far.characters, sizeOf).length);
+        if (sent.length > 0) this.#peer.send(host, 'directory.announce', sent);
+        // Even an empty reply says that the announcement has left the line.
+        const asked = wanted.splice(0, this.#farPortion(wanted, sizes).length);
+        this.#take(await this.#peer.ask(host, 'directory.fetch', asked, directorySyncMs));
+      }
+      if (answer.ballots.length < far.objectsPerPage && lastBucket === answer.buckets.at(-1))
+        return;
+      from = Math.max(from, lastBucket) + 1;
+    }
+  }
+
+  /** What each host has to learn. `newer` ends with `lastBucket`, in which it exceeds `most` entries. */
+  #news({ buckets, ballots }: CompareAnswer, most: number) {
+    const { directory } = this.#options;
+    const theirs = new Map(ballots);
+    const isNewer = (mine: Ballot | null, other: Ballot | null | undefined) =>
+      compareBallots(mine, other ?? null) > 0;
+    const newer: DirectoryEntry[] = [];
+    let lastBucket = 0;
+    for (const bucket of buckets) {
+      for (const entry of directory.bucket(bucket)) {
+        if (isNewer(entry.ballot, theirs.get(entry.record.id))) newer.push(entry);
+      }
+      lastBucket = bucket;
+      if (newer.length > most) break;
+    }
+    const wanted = ballots
+      .filter(([object, ballot]) => isNewer(ballot, directory.get(object)?.ballot))
+      .map(([object]) => object);
+    return { newer, wanted, lastBucket };
+  }
+
+  #compare(host: HostId, page: ComparePage | null): Promise<CompareAnswer> {
     const { directory, timings } = this.#options;
     const digests = new Uint8Array(bucketCount * 4);
     const view = new DataView(digests.buffer);
@@ -186,7 +266,7 @@ export class DirectorySync {
       this.#peer.request(
         host,
         'directory.compare',
-        null,
+        page,
         digests,
         timings.directorySyncMs,
         (error, body) => (error === null ? resolve(body) : reject(error)),
@@ -207,8 +287,10 @@ export class DirectorySync {
   #compareWith(host: HostId): void {
     const { clock, timings } = this.#options;
     if (this.#comparing.has(host) || this.#comparing.size >= maxComparisons) return;
+    if (this.#isFar(host) && [...this.#comparing].some((other) => this.#isFar(other))) return;
     const sinceMs = clock.now() - (this.#askedAtMs.get(host) ?? Number.NEGATIVE_INFINITY);
-    if (sinceMs < timings.heartbeatIntervalMs) return;
+    // A far host that has asked sends no large records.
+    if (sinceMs < timings.heartbeatIntervalMs && !this.#isFar(host)) return;
     this.#comparing.add(host);
     this.#catchUp(host)
       .then(
@@ -245,14 +327,20 @@ export class DirectorySync {
   }
 }
 
-/** As many of the first entries as fit into one message, but at least one. */
-function fitting(entries: readonly DirectoryEntry[]): DirectoryEntry[] {
+const sizeOf = (entry: DirectoryEntry): number => JSON.stringify(entry).length;
+
+/** As many of the first items as fit into one message, but at least one. */
+function fitting<Item>(
+  items: readonly Item[],
+  maxCharacters: number,
+  size: (item: Item) => number,
+): Item[] {
   let characters = 0;
-  const first: DirectoryEntry[] = [];
-  for (const entry of entries.slice(0, maxEntriesPerMessage)) {
-    characters += JSON.stringify(entry).length;
-    if (first.length > 0 && characters > maxCharactersPerMessage) break;
-    first.push(entry);
+  const first: Item[] = [];
+  for (const item of items.slice(0, maxEntriesPerMessage)) {
+    characters += size(item);
+    if (first.length > 0 && characters > maxCharacters) break;
+    first.push(item);
   }
   return first;
 }

@@ -10,7 +10,12 @@ import type { Heartbeats } from '../lock/heartbeat.ts';
 export type HostPresence = Pick<DiskOptions, 'isReachable' | 'mayReturn'> &
   Required<Pick<DiskOptions, 'isPresumedDown' | 'isAtOwnSite'>>;
 
-export function hostPresence(heartbeats: Heartbeats, { isAtOwnSite }: Topology, clock: Clock, timings: Timings): HostPresence {
+export function hostPresence(
+  heartbeats: Heartbeats,
+  { isAtOwnSite }: Topology,
+  clock: Clock,
+  timings: Timings,
+): HostPresence {
   const startedAtMs = clock.now();
   /** Right after this daemon's start, a missing heartbeat says nothing about the host. */
   const isNotSeenYet = (host: HostId) =>

@@ -4,15 +4,20 @@
 // On such a path, TCP delivers nothing behind the first large segment, so the session ends and a new one opens. A probe
 // that is lost with an old session proves nothing, because the host may be dead. The evidence is a new session, whose
 // handshake shows that small frames pass, that ends without answering its first probe.
+//
+// A witness's connections have small segments, so a probe would prove nothing there. It neither sends nor gets any.
 
 import type { EventType } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import { isFromOlderRelease } from '../../model/older-releases.ts';
+import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import { type LinkMessages, probePayload } from './messages.ts';
+import type { Topology } from './topology.ts';
 
 /** Lets the first heartbeats of a session pass before a probe can stall it. They renew the leases. */
 const firstProbeAfterMs = 50;
@@ -29,7 +34,8 @@ const probeTimeoutMs = 30_000;
 
 /** What the writer of a disk asks before it blames another host for a fault. */
 export interface OwnLink {
-  /** Whether a probe that was sent at about this time, or later, has come back from any host. */
+  /** Whether a probe that was sent at about this time, or later, has come back from any host. Also true if no probe could
+   * tell which end is at fault. */
   hasPassedSince(atMs: number): boolean;
   /** Probes until `hasPassedSince(atMs)` holds, for at most `componentTimeout`. */
   confirm(atMs: number, done: (hasPassed: boolean) => void): void;
@@ -40,7 +46,8 @@ export interface PathProbesOptions {
   readonly peer: Peer;
   readonly clock: Clock;
   readonly timings: Timings;
-  readonly heartbeats: Pick<Heartbeats, 'lastFrom'>;
+  readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'isReachable'>;
+  readonly topology: Topology;
   readonly members: () => readonly HostId[];
   readonly emit: (type: EventType, text: string) => void;
 }
@@ -50,6 +57,7 @@ interface Path {
   isProbing: boolean;
   /** No probe has been sent on the current session. */
   isNewSession: boolean;
+  openedAtMs: number;
   /** When the first probe was sent that was lost since the last one passed; null: the last one passed. */
   lostSinceMs: number | null;
   strikes: number;
@@ -68,10 +76,12 @@ export class PathProbes implements OwnLink {
   readonly #waiters = new Set<Waiter>();
   /** Send time of the newest probe that has come back. */
   #passedAtMs = Number.NEGATIVE_INFINITY;
+  /** Send time of the newest question to a witness whose answer has made a probe needless. */
+  #excusedAtMs = Number.NEGATIVE_INFINITY;
   #routineAtMs: number;
 
   constructor(options: PathProbesOptions) {
-    const { clock } = options;
+    const { clock, heartbeats, topology } = options;
     this.#options = options;
     this.#peer = typedPeer<LinkMessages>(options.peer);
     this.#routineAtMs = clock.now() + routineIntervalMs;
@@ -79,9 +89,14 @@ export class PathProbes implements OwnLink {
       reply.ok(null, probePayload);
       if (this.isBlackHole(from)) this.#probe(from); // it may have been repaired
     });
+    this.#peer.on('link.reached', (_from, _body, _payload, reply) =>
+      reply.ok(this.#fullHosts().filter((host) => heartbeats.isReachable(host))),
+    );
     this.#peer.onSession((host, isUp) => {
-      if (!isUp || this.isBlackHole(host)) return;
+      if (!isUp || topology.isFar(host)) return;
       const path = this.#path(host);
+      path.openedAtMs = clock.now();
+      if (this.isBlackHole(host)) return;
       path.isNewSession = true;
       clock.after(firstProbeAfterMs, () => {
         if (path.isNewSession) this.#probe(host);
@@ -90,8 +105,12 @@ export class PathProbes implements OwnLink {
   }
 
   hasPassedSince(atMs: number): boolean {
+    // A witness and two hosts: whichever end is at fault, no third host could read either replica.
+    const fullHosts = this.#fullHosts().length;
+    if (fullHosts <= 2 && this.#options.members().length > fullHosts) return true;
     // One probe serves all disks that time out together. Their requests were lost long before it was sent.
-    return this.#passedAtMs >= atMs - this.#options.timings.componentTimeoutMs / 4;
+    const passedAtMs = Math.max(this.#passedAtMs, this.#excusedAtMs);
+    return passedAtMs >= atMs - this.#options.timings.componentTimeoutMs / 4;
   }
 
   confirm(atMs: number, done: (hasPassed: boolean) => void): void {
@@ -157,10 +176,45 @@ export class PathProbes implements OwnLink {
       .filter((host) => !this.isBlackHole(host))
       .sort((a, b) => heardAtMs(b) - heardAtMs(a));
     for (const host of hosts.slice(0, pathsAtOnce)) this.#probe(host);
+    if (this.#waiters.size === 0) return;
+    const { members, topology } = this.#options;
+    for (const host of members()) if (topology.isWitness(host)) this.#askWitness(host);
+  }
+
+  /** A host that is left with a witness has nobody to probe. Behind a black hole, the witness would reach two or more
+   * hosts with which this one keeps opening sessions. Otherwise they are dead or cut off, or only one path is in doubt. */
+  #askWitness(witness: HostId): void {
+    const { clock, timings, heartbeats } = this.#options;
+    if (!this.#canProbe(witness)) return;
+    const path = this.#path(witness);
+    const sentAtMs = clock.now();
+    // Longer than a stalled session and its redial last.
+    const silentSinceMs = sentAtMs - timings.failAfterMs - 2 * timings.heartbeatIntervalMs;
+    const isInTouch = (host: HostId) =>
+      host !== this.#peer.self &&
+      Math.max(
+        this.#path(host).openedAtMs,
+        heartbeats.lastFrom(host)?.receivedAtMs ?? silentSinceMs,
+      ) > silentSinceMs;
+    path.isProbing = true;
+    this.#peer.request(witness, 'link.reached', null, noPayload, probeTimeoutMs, (error, hosts) => {
+      path.isProbing = false;
+      if (isFromOlderRelease(error)) return this.#probe(witness); // its segments have the full size
+      if (error !== null || hosts.filter(isInTouch).length > 1) return;
+      this.#excusedAtMs = Math.max(this.#excusedAtMs, sentAtMs);
+      this.#releaseWaiters();
+      if (this.#waiters.size > 0) this.#askWitness(witness);
+    });
+  }
+
+  #fullHosts(): HostId[] {
+    const { members, topology } = this.#options;
+    return members().filter((host) => !topology.isWitness(host));
   }
 
   #idleHosts(): HostId[] {
-    return this.#options.members().filter((host) => this.#canProbe(host));
+    const { members, topology } = this.#options;
+    return members().filter((host) => !topology.isFar(host) && this.#canProbe(host));
   }
 
   #canProbe(host: HostId): boolean {
@@ -198,13 +252,17 @@ export class PathProbes implements OwnLink {
       );
       this.#retryBlackHoles(clock.now());
     }
+    this.#releaseWaiters();
+    if (this.#waiters.size > 0) this.#probe(host);
+  }
+
+  #releaseWaiters(): void {
     for (const waiter of [...this.#waiters]) {
       if (!this.hasPassedSince(waiter.atMs)) continue;
       this.#waiters.delete(waiter);
       waiter.timer.cancel();
       waiter.done(true);
     }
-    if (this.#waiters.size > 0) this.#probe(host);
   }
 
   #lost(host: HostId, sentAtMs: number, isNewSession: boolean): void {
@@ -228,6 +286,7 @@ export class PathProbes implements OwnLink {
         probedAtMs: 0,
         isProbing: false,
         isNewSession: false,
+        openedAtMs: Number.NEGATIVE_INFINITY,
         lostSinceMs: null,
         strikes: 0,
       };

@@ -7,6 +7,7 @@ import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Registers } from '../register/registers.ts';
+import { farFactor } from '../register/timeouts.ts';
 import { votingKey } from './lease.ts';
 import type { ConfirmAnswer, ConfirmRequest, LockMessages } from './messages.ts';
 import type { VoterLinks } from './quorums.ts';
@@ -51,10 +52,15 @@ function confirm(
 }
 
 /** The holder's end. */
-export function confirmationClient(peer: Peer, timeoutMs: number): VoterLinks['confirm'] {
+export function confirmationClient(
+  peer: Peer,
+  timeoutMs: number,
+  isFar: (host: HostId) => boolean,
+): VoterLinks['confirm'] {
   const typed = typedPeer<LockMessages>(peer);
+  const timeoutOf = (host: HostId) => timeoutMs * (isFar(host) ? farFactor : 1);
   return (host, request, done) =>
-    typed.request(host, 'lease.confirm', request, noPayload, timeoutMs, (error, answer) =>
+    typed.request(host, 'lease.confirm', request, noPayload, timeoutOf(host), (error, answer) =>
       done(error === null ? answer : null),
     );
 }

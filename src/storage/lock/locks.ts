@@ -34,6 +34,7 @@ import {
   withoutProtection,
 } from './record-edits.ts';
 import { queryLockStatus, serveLockStatus, statusTimeoutMs } from './status.ts';
+import type { Takeovers } from './takeovers.ts';
 import type { LeaseVoter } from './voter.ts';
 
 /** Pause between two checks whether the lock has been released on request. */
@@ -42,6 +43,8 @@ const yieldPauseMs = 100;
  * voters need to make it durable. */
 const confirmPauseMs = 200;
 const leasePollMs = 10;
+/** A witness with a shorter round trip is as near as any host. */
+const minFarRoundTripMs = 25;
 
 interface LocksOptions {
   readonly peer: Peer;
@@ -58,6 +61,9 @@ interface LocksOptions {
   /** Whether the host's heartbeats arrive. */
   readonly isReachable: (host: HostId) => boolean;
   readonly commitLatency: () => Pick<StatusAnswer, 'commitMs'>;
+  /** See `Topology`. */
+  readonly isFar: (host: HostId) => boolean;
+  readonly takeovers: Takeovers;
 }
 
 export class Locks {
@@ -70,6 +76,8 @@ export class Locks {
   readonly #releasing = new Map<VmId, Promise<void>>();
   /** From each voter's last answer about a lock. Heartbeats have this too, but may be older than a rival's change. */
   readonly #commitMs = new Map<HostId, number>();
+  /** The quickest answer of each far voter. Any slower one may have waited for a queue or a processor. */
+  readonly #roundTripMs = new Map<HostId, number>();
   readonly #timeouts: VoterTimeouts;
   readonly #yielders: ((vm: VmId) => Promise<void>)[] = [];
   /** Ends this host's offline repair of the VM, unless that would lose its progress. */
@@ -108,10 +116,22 @@ export class Locks {
   }
 
   status(vm: VmId): Promise<LockStatus> {
-    const { isReachable } = this.#options;
-    const onAnswer = (host: HostId, { commitMs = 0 }: StatusAnswer) =>
-      void this.#commitMs.set(host, commitMs);
-    return queryLockStatus({ peer: this.#peer, isReachable, onAnswer }, this.#known(vm));
+    const { clock, isReachable, isFar } = this.#options;
+    const askedAtMs = clock.now();
+    const onAnswer = (host: HostId, { commitMs = 0 }: StatusAnswer) => {
+      this.#commitMs.set(host, commitMs);
+      const tookMs = Math.floor(clock.now() - askedAtMs);
+      if (isFar(host))
+        this.#roundTripMs.set(host, Math.min(tookMs, this.#roundTripMs.get(host) ?? tookMs));
+    };
+    const roundTripMs = (host: HostId) => {
+      const quickestMs = this.#roundTripMs.get(host) ?? 0;
+      return quickestMs < minFarRoundTripMs ? 0 : quickestMs;
+    };
+    return queryLockStatus(
+      { peer: this.#peer, isReachable, isFar, roundTripMs, onAnswer },
+      this.#known(vm),
+    );
   }
 
   /** `assert` throws if the VM must not be locked in its present state. By default the VM must be `ready`. */
@@ -121,6 +141,7 @@ export class Locks {
     assert: (record: NamespaceRecord) => void = assertReady,
   ): Promise<Epoch> {
     const { log, probe, directory, records, holder } = this.#options;
+    this.#options.takeovers.cancel(vm);
     assertSupportedWithDisks(directory, this.#known(vm));
     if (wanted.use !== 'repair') await this.#yieldHere(vm);
     else if (wanted.pausesRepair) await this.#askRepairToPause(vm);
@@ -165,6 +186,10 @@ export class Locks {
     } finally {
       this.#busy.delete(vm);
     }
+  }
+
+  prepareTakeover(vm: VmId): void {
+    this.#options.takeovers.prepare(vm);
   }
 
   /** Runs an acquisition other than `lock`, and keeps all other uses of the lock on this host out meanwhile. */

@@ -18,6 +18,7 @@ import {
 import { noPayload } from '../../peer/frame.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { LockStatus } from '../api/locks.ts';
+import { farFactor } from '../register/timeouts.ts';
 import { votingKey } from './lease.ts';
 import type { LockMessages, StatusAnswer } from './messages.ts';
 import { isProtected } from './record-edits.ts';
@@ -28,6 +29,9 @@ export const statusTimeoutMs = 1000;
 interface VoterAccess {
   readonly peer: TypedPeer<LockMessages>;
   readonly isReachable: (host: HostId) => boolean;
+  readonly isFar: (host: HostId) => boolean;
+  /** The shortest round trip to a far host so far; 0 if it is short. */
+  readonly roundTripMs: (host: HostId) => number;
   /** Called for each answer, even one that comes after the result. */
   readonly onAnswer: (host: HostId, answer: StatusAnswer) => void;
 }
@@ -92,6 +96,7 @@ export async function queryLockStatus(
   const graces = [...answers.values()].flatMap(({ holder, graceLeftMs }) =>
     holder === newest.holder ? (graceLeftMs ?? []) : [],
   );
+  const roundTripMs = farRoundTripMs(voters, voting);
   return {
     holder: newest.holder,
     epoch: newest.epoch,
@@ -100,7 +105,14 @@ export async function queryLockStatus(
     remainingMs: remainingMs(voting, answers),
     ...(isForRestart ? { isForRestart } : {}),
     ...(graces.length === 0 ? {} : { graceLeftMs: Math.max(...graces) }),
+    ...(roundTripMs === 0 ? {} : { roundTripMs }),
   };
+}
+
+/** 0 if the other voters that are reachable make a quorum. */
+function farRoundTripMs({ isReachable, roundTripMs }: VoterAccess, voting: Voting): number {
+  if (isQuorum(voting, ({ host }) => roundTripMs(host) === 0 && isReachable(host))) return 0;
+  return Math.max(...votersOf(voting).map(({ host }) => roundTripMs(host)));
 }
 
 function answerOf(answers: Answers, voter: Voter): StatusAnswer | null {
@@ -120,7 +132,7 @@ function remainingMs(voting: Voting, answers: Answers): number {
 /** Resolves as soon as a majority has answered, unless that majority protects the lock and a further voter is
  * reachable: with that voter the lock may be free sooner. */
 function askVoters(
-  { peer, isReachable, onAnswer }: VoterAccess,
+  { peer, isReachable, isFar, onAnswer }: VoterAccess,
   object: ObjectId,
   voting: Voting,
 ): Promise<Answers> {
@@ -132,7 +144,8 @@ function askVoters(
       (remainingMs(voting, answers) === 0 || ![...missing].some(({ host }) => isReachable(host)));
     for (const voter of [...missing]) {
       const { host } = voter;
-      peer.request(host, 'lease.status', { object }, noPayload, statusTimeoutMs, (error, body) => {
+      const timeoutMs = statusTimeoutMs * (isFar(host) && isReachable(host) ? farFactor : 1);
+      peer.request(host, 'lease.status', { object }, noPayload, timeoutMs, (error, body) => {
         missing.delete(voter);
         if (error === null) {
           answers.set(voter, body);

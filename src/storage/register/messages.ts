@@ -9,9 +9,11 @@ import type { Patch } from './patch.ts';
 export interface RegisterMessages {
   'register.prepare': Message<PrepareRequest, AcceptorAnswer>;
   'register.accept': Message<AcceptRequest, AcceptorAnswer>;
+  /** See short-forms.ts. */
+  'register.acceptShort': Message<ShortAcceptRequest, AcceptorAnswer>;
   /** Many accepts in one message, each as a patch. The payload is the changes, encoded as in change-batch.ts. */
   'register.changes': Message<ChangesHead, ChangesAnswer>;
-  /** Proposers send it one-way. */
+  /** Proposers ignore the reply. */
   'register.learn': Message<LearnRequest, AcceptorAnswer>;
   /** One-way. */
   'register.chosen': Message<ChosenNotice>;
@@ -62,6 +64,8 @@ export interface PrepareRequest {
   /** All voters. An empty state keeps them, so that its finisher knows whom to ask. A voter that joins makes its state
    * whether or not `create` is set. */
   readonly voting: Voting;
+  /** The proposer has the record of this ballot. A promise that reports this ballot may have null for it. */
+  readonly known?: Ballot;
 }
 
 export interface AcceptRequest {
@@ -72,6 +76,12 @@ export interface AcceptRequest {
   readonly history: History;
   /** The acceptor promises this ballot as well, so that the proposer's next change needs no prepare. */
   readonly nextBallot: Ballot;
+}
+
+/** An accept whose record is a patch of the record of the ballot `base`. */
+export interface ShortAcceptRequest extends Omit<AcceptRequest, 'record'> {
+  readonly base: Ballot;
+  readonly patch: Patch;
 }
 
 /** The body of `register.changes`; the changes themselves are its payload. */

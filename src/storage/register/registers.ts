@@ -87,6 +87,8 @@ interface RegistersOptions extends LearnerEvents {
   readonly admission: Admission;
   readonly timings: Timings;
   readonly commitMs: CommitMs;
+  /** Which hosts are behind a witness's line, and the peer through which the proposer shares it. Absent: none is. */
+  readonly far?: { readonly isFar: (host: HostId) => boolean; readonly peer: Peer };
   /** Called when a record is committed. Calls may repeat and come out of order: the higher ballot wins. `notified`
    * lists the hosts whose voters have the record and are notified that it is committed. */
   readonly onCommitted: (record: ObjectRecord, ballot: Ballot, notified: readonly HostId[]) => void;
@@ -97,8 +99,13 @@ export function createRegisters(options: RegistersOptions): Registers {
   const log = options.log.child('register');
   const incarnation =
     journal instanceof HoldfastError ? journal : journal.superblock.state.incarnation;
-  const timeouts = new VoterTimeouts(timings, options.commitMs);
-  const proposer = new Proposer({ ...options, timeouts, incarnation });
+  const timeouts = new VoterTimeouts(timings, options.commitMs, options.far?.isFar);
+  const proposer = new Proposer({
+    ...options,
+    peer: options.far?.peer ?? peer,
+    timeouts,
+    incarnation,
+  });
 
   // Registers that the journal replays may be open before the finisher exists: they are kept for it here.
   const early: ObjectId[] = [];

@@ -10,6 +10,7 @@ import type { Log } from '../../ports/log.ts';
 import type { Acceptor } from './acceptor.ts';
 import { decodeChanges } from './change-batch.ts';
 import type { RegisterMessages } from './messages.ts';
+import { shortAnswer, wholeAccept } from './short-forms.ts';
 
 export interface LearnerEvents {
   /** Called when a proposer notified this voter that a record is committed; it notifies the other voters, too. */
@@ -26,9 +27,17 @@ export function serveAcceptor(
 ): void {
   const peer = typedPeer<RegisterMessages>(untyped);
   peer.on('register.prepare', (from, request, _payload, reply) =>
-    acceptor.prepare(from, request, answerTo(reply)),
+    acceptor.prepare(from, request, (error, answer) =>
+      answerTo(reply)(error, answer && shortAnswer(request, answer)),
+    ),
   );
   peer.on('register.accept', (from, request, _payload, reply) => {
+    assertRecord(request.record);
+    acceptor.accept(from, request, answerTo(reply));
+  });
+  peer.on('register.acceptShort', (from, short, _payload, reply) => {
+    const request = wholeAccept(short, acceptor.state(short.object)?.accepted ?? null);
+    if (request === null) return reply.ok({ answer: 'behind' });
     assertRecord(request.record);
     acceptor.accept(from, request, answerTo(reply));
   });

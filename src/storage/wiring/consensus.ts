@@ -8,13 +8,16 @@ import { SlowDevices } from '../devices/slow-devices.ts';
 import { type DirectoryEntry } from '../directory/directory.ts';
 import { Records } from '../directory/records.ts';
 import type { Journal } from '../journal/journal.ts';
+import { pacedPeer } from '../link/paced-peer.ts';
 import { confirmationClient, serveConfirmations } from '../lock/confirm.ts';
 import { Heartbeats } from '../lock/heartbeat.ts';
 import { LeaseHolder } from '../lock/holder.ts';
 import { Locks } from '../lock/locks.ts';
+import { Takeovers } from '../lock/takeovers.ts';
 import { LeaseVoter } from '../lock/voter.ts';
 import { type StoreMember, storeReachability, storeReadability } from '../objects/host-views.ts';
 import { createRegisters } from '../register/registers.ts';
+import { withShortForms } from '../register/short-forms.ts';
 import { loneVoteRefusal } from '../repair/retreat/lone-vote.ts';
 import type { Local } from './local-state.ts';
 
@@ -37,7 +40,7 @@ export function addConsensus(parts: Local) {
     probe,
     leaseDurationMs: timings.leaseDurationMs,
     safetyMarginMs: timings.safetyMarginMs,
-    confirm: confirmationClient(peer, timings.registerTimeoutMs),
+    confirm: confirmationClient(peer, timings.registerTimeoutMs, parts.topology.isFar),
     reconfirm: (vm, epoch) => locks.reconfirm(vm, epoch),
     beatNow: (hosts) => heartbeats.beatNow(hosts),
   });
@@ -76,6 +79,7 @@ export function addConsensus(parts: Local) {
     journal,
     timings,
     admission: voter,
+    far: farVoters(parts),
     commitMs: (host) =>
       heartbeats.isReachable(host) ? (heartbeats.lastFrom(host)?.store.commitMs ?? 0) : null,
     onCommitted: (record, ballot, notified) => {
@@ -108,6 +112,8 @@ export function addConsensus(parts: Local) {
     accepted: (object) => registers.accepted(object)?.record ?? null,
     isReachable: (host) => heartbeats.isReachable(host),
     commitLatency: () => commitLatency(journal),
+    isFar: parts.topology.isFar,
+    takeovers: new Takeovers(directory, registers),
   });
   return {
     ...parts,
@@ -121,6 +127,21 @@ export function addConsensus(parts: Local) {
     isReadable: storeReadability(heartbeats),
     inForce,
     space,
+  };
+}
+
+function farVoters({ peer, clock, timings, topology, directory }: Local) {
+  const { isFar } = topology;
+  const maxWaitMs = timings.changeTimeoutMs / 2;
+  return {
+    isFar,
+    peer: withShortForms({
+      peer,
+      isFar,
+      known: (object) => directory.get(object),
+      paced: (replyBytes) => pacedPeer({ peer, clock, topology, maxWaitMs, replyBytes }),
+      learnTimeoutMs: maxWaitMs,
+    }),
   };
 }
 

@@ -18,12 +18,11 @@ import type { WithConsensus } from './consensus.ts';
 export type WithDisks = ReturnType<typeof addDisks>;
 
 export function addDisks(parts: WithConsensus) {
-  const { options, peer, clock, log, timings, emit } = parts;
-  const { directory, holder, heartbeats, inForce } = parts;
+  const { options, peer, clock, log, timings, directory, holder, heartbeats } = parts;
   const deviceBackoff = new DeviceBackoff(clock);
   const failingReplicas = new FailingReplicas(clock);
   const members = parts.memberHosts;
-  const link = new LinkMonitor({ peer, clock, timings, inForce, heartbeats, members, emit });
+  const link = new LinkMonitor({ ...parts, members });
   directory.onChange((record) => failingReplicas.onRecord(record));
   const presence = hostPresence(heartbeats, parts.topology, clock, timings);
   const { workers: threads, streams, isRemoved } = options;

@@ -109,7 +109,15 @@ export async function openLocalState(options: StoreOptions) {
 
   const directory = createDirectory();
   const usage = trackUsage(directory);
-  const sync = new DirectorySync({ peer, clock, log, timings, directory, isMember });
+  const sync = new DirectorySync({
+    peer,
+    clock,
+    log,
+    timings,
+    directory,
+    isMember,
+    isFar: topology.isFar,
+  });
   const longestLease = isDamaged ? null : new LongestLease(journal.superblock, clock, log);
   const { devices, mainDevice } = await openPool(options, opening, journal, usage);
   return {

@@ -113,6 +113,7 @@ export async function startHost(
     address?: string;
     credentials?: TlsCredentials;
     idleTimeoutMs?: number;
+    isWitness?: boolean;
     memberOf?: () => { generation: number };
     onJoin?: JoinHandler;
     onHoldRequest?: (host: HostId, request: unknown) => void;
@@ -130,6 +131,7 @@ export async function startHost(
     random: createRandom(),
     log: quietLog(logged),
     idleTimeoutMs: options.idleTimeoutMs ?? 60_000,
+    isWitness: options.isWitness === true,
     ...(options.supportedLevel === undefined ? {} : { supportedLevel: options.supportedLevel }),
     ...(options.onWorkerConnection && { onWorkerConnection: options.onWorkerConnection }),
     ...(options.onHoldRequest && { onHoldRequest: options.onHoldRequest }),

@@ -2,6 +2,7 @@
 // all pairs. In a larger cluster they still cover each port, and cross any line that splits the hosts.
 
 import type { NetworkName } from '../../../model/address.ts';
+import { witnessMtu } from '../../../model/host.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import { hostsText, rateText, timeText } from '../../../model/qualification/figures.ts';
 import { blame, muchBetter } from '../../../model/qualification/outliers.ts';
@@ -46,7 +47,8 @@ const dropsLargePackets: Fault = {
     const { mtu, pathMtu } = link.row;
     // TCP keeps to the smaller MTU of its two ends.
     const used = Math.min(mtu ?? 0, backOf(link, all)?.row.mtu ?? Infinity);
-    if (pathMtu === null || pathMtu >= used) return null;
+    const isWitness = link.sender.row.witness || link.receiver.row.witness; // it has small segments
+    if (pathMtu === null || pathMtu >= Math.min(used, isWitness ? witnessMtu : used)) return null;
     return `packets of more than ${pathMtu} bytes are dropped, although the MTU is ${used}`;
   },
 };

@@ -271,6 +271,14 @@ it.each([
   expect(judgeRoundTrip('h2', name, { host: 'h2', port: 1 }, result).status).toBe(status);
 });
 
+it.each([
+  [200, 'ok'],
+  [450, 'failed'],
+] as const)('a round trip to a witness of %i ms is %s', (roundTripMs, status) => {
+  const result = { outcome: 'accepted', roundTripMs } as const;
+  expect(judgeRoundTrip('w', 'storage', { host: 'w', port: 1 }, result, true).status).toBe(status);
+});
+
 it('warns of a clock that is not synchronised, and of one that differs', async () => {
   const hosts = [0, -600_000, null].map((clockOffsetMs, n) => ({ name: `h${n}`, clockOffsetMs }));
   expect(await checkClock({ status: { hosts } as Subject['status'] }, false)).toMatchObject([
