@@ -4,6 +4,7 @@
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, ObjectId } from '../../../model/ids.ts';
 import { components } from '../../../model/record.ts';
+import { counted } from '../../../model/text/counted.ts';
 import { pause } from '../../../ports/clock.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
 import { type PlannedRelocation, Slots } from './balance-plan.ts';
@@ -78,6 +79,11 @@ export class BalanceRunner {
     try {
       await this.#relocate(order);
       this.#history.record(order.disk, left, clock.now());
+      const { disk, from, fromDevices, to, toDevices } = relocation;
+      const what = `${counted(order.from.length, 'stripe')} of ${disk}`;
+      log.info(
+        `moved ${what} from ${from} (${fromDevices.join(', ')}) to ${to} (${toDevices.join(', ')})`,
+      );
     } catch (error) {
       this.error = `${relocation.disk} was not moved to ${relocation.to}: ${asHoldfastError(error).message}`;
       this.#failedAtMs.set(order.disk, clock.now());
