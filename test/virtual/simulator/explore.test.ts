@@ -99,6 +99,14 @@ describe('a run', () => {
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
+  it('with full drives completes moves of single stripes during its faults', async () => {
+    const { run, lines } = await story(planOf(644));
+    expect(lines.join('\n')).toMatch(
+      /Removed the replica of one stripe[^]*moved 1 stripe of[^]*the faults stop/,
+    );
+    expect([...run.violations, ...run.livenessProblems]).toEqual([]);
+  });
+
   it('begins when all hosts reach each other, also where first words are lost', async () => {
     const plan = { ...roomyPlanOf(996103), faultPoints: [] };
     const { cluster } = plan.scenario;
