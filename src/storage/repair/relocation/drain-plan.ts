@@ -28,7 +28,7 @@ import { keepsSites, type ReplicaAt, replicaShape, replicasOf } from './rules.ts
 /** With `alone`, only these stripes move, one after the other, and `stores` has their new devices. */
 type Place = ReturnType<typeof placeAnother> & { readonly alone?: readonly Component[] };
 
-export interface DrainedReplica extends ReplicaAt {
+interface DrainedReplica extends ReplicaAt {
   /** The stripes that have to leave, if they can do so without the others. */
   readonly alone: readonly Component[];
 }
