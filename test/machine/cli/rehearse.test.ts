@@ -43,6 +43,19 @@ async function cure({ run, cluster }: Served, { vms }: RehearsedCase): Promise<s
   return [...commands];
 }
 
+it('follows rules about sites that a user has named', async () => {
+  const api = await served(new Cluster({ hosts: 3, witnesses: ['host-3'] }));
+  for (const line of ['east host-1', 'west host-2']) await api.run(`site set ${line}`);
+  const apart = { separate: 'db', separateBy: 'site' } as const;
+  await api.runVm('must', 'host-2', { affinity: { hosts: [], sites: ['west'], required: true } });
+  await api.runVm('db', 'host-2', apart);
+  await api.run('cluster admission --site-failure yes');
+  const lost = await rehearsed(api, 'site:west');
+  expect(outcomes(lost)).toEqual({ db: 'restarted', must: 'down rule' });
+  expect(lost.scenario).toMatchObject({ cluster: { admission: { siteFailure: true } } });
+  expect(lost.scenario.vms).toMatchObject([apart, { affinity: { sites: ['west'] } }]);
+});
+
 it('cuts the link between two sites, or gives it a delay before another failure', async () => {
   const sites = ['east', 'west', 'third'];
   const api = await served(new Cluster({ hosts: 3, sites, witnesses: ['host-3'] }));
