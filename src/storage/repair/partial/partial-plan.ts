@@ -10,6 +10,7 @@ import {
   type NamespaceRecord,
   namedComponents,
   type PartialReplica,
+  stripeMoveOf,
 } from '../../../model/record.ts';
 import { dormantObjects } from '../../../model/snapshots/dependence.ts';
 import { diskName, specOf } from '../../../model/vm/vm.ts';
@@ -36,8 +37,11 @@ export function stripesOf({ blueprint }: DiskRecord): number[] {
   return blueprint.mirrors[0]?.stripes.map((_, stripe) => stripe) ?? [];
 }
 
-export function replicasOf({ blueprint }: DiskRecord, stripe: number): Component[] {
-  return componentsOfStripe(blueprint, stripe);
+/** The successor of a component that is in sync is no further replica, because that component goes when it is complete. */
+export function replicasOf({ blueprint, inSync }: DiskRecord, stripe: number): Component[] {
+  const move = stripeMoveOf(blueprint);
+  const successor = move !== null && inSync.includes(move.from.id) ? move.to.id : null;
+  return componentsOfStripe(blueprint, stripe).filter(({ id }) => id !== successor);
 }
 
 function inSyncOf(record: DiskRecord, stripe: number): Component[] {
@@ -147,7 +151,7 @@ export function partialTarget(
   record: DiskRecord,
   stripe: number,
 ): Target | null {
-  const replicas = replicasOf(record, stripe);
+  const replicas = componentsOfStripe(record.blueprint, stripe);
   const inSync = inSyncOf(record, stripe);
   const staying = inSync.filter(({ host }) => inSync.length === 1 || !view.isStopping(host));
   const hosts = view.placementHosts().map((host) => ({
