@@ -195,7 +195,7 @@ export interface RetiredReplica extends PlacedComponent {
   readonly isTracked?: true;
   /** Its host needs the space, so it is released once the disk has been verified, even if that still lacks a replica. */
   readonly isInTheWay?: true;
-  /** It belonged to a target layout that was aborted, and so was never in sync. It is released once the in-sync replicas answer. */
+  /** It belonged to a target layout that was aborted, and so was never in sync. It is released first, even if the disk lacks a replica. */
   readonly isAbandoned?: true;
 }
 

@@ -63,9 +63,14 @@ async function run(
   for (const [stripe, mirror] of state.mirrors.entries()) {
     const isOfMirror = (one: RetiredReplica): boolean =>
       one.stripe === stripe || one.stripes !== state.mirrors.length;
-    // What an abandoned copy holds was read from the in-sync replicas, or written to them, while it was made.
-    const kept = leaving.filter((one) => isOfMirror(one) && one.isAbandoned !== true);
-    if (kept.length > 0 && !wasJustCopied(state, mirror)) await readBack(state, mirror, isWanted);
+    const own = leaving.filter(isOfMirror);
+    if (own.length === 0 || wasJustCopied(state, mirror)) continue;
+    // An abandoned copy may have a block that a single replica has lost since. A write that waits for its space comes first.
+    const isEnough = (): boolean =>
+      own.every(({ isAbandoned }) => isAbandoned) &&
+      (mirror.replicas.filter((one) => inSync.includes(one)).length > 1 ||
+        inSync.some((one) => isOutOfSpace(state, one)));
+    if (!isEnough()) await readBack(state, mirror, isWanted, isEnough);
   }
   const reachable = retired.filter(({ id }) => sources.includes(id));
   await restoreFromRetired(state, reachable, isWanted);
@@ -99,15 +104,21 @@ function wasJustCopied(state: DiskState, { replicas }: Mirror): boolean {
   return inSync.length > 1 && inSync.some((one) => (filledAtMs.get(one) ?? -Infinity) >= sinceMs);
 }
 
-/** Reads all data of the stripe within the budget for repair. That repairs or lists each bad block, as any read does. */
-async function readBack(state: DiskState, mirror: Mirror, isWanted: () => boolean): Promise<void> {
+/** Reads all data of the stripe within the budget for repair, or until `isEnough`. That repairs or lists each bad block, as any
+ * read does. */
+async function readBack(
+  state: DiskState,
+  mirror: Mirror,
+  isWanted: () => boolean,
+  isEnough: () => boolean,
+): Promise<void> {
   const sizeBytes = mirror.replicas[0]?.component.sizeBytes ?? 0;
   const uses = () => ({ ...mirror.uses, writes: [] });
   const turn = state.options.budget.addJob({ isWanted, inSyncReplicas: () => Infinity, uses });
   const holes = new HoleSkipper((offset, length, done) =>
     mirror.emptyBytes(offset, length, 'source', done),
   );
-  for (let offset = 0; offset < sizeBytes && isWanted(); ) {
+  for (let offset = 0; offset < sizeBytes && isWanted() && !isEnough(); ) {
     const left = sizeBytes - offset;
     const skipped = await new Promise<number>((resolve) => holes.skip(offset, left, resolve));
     const length = skipped > 0 ? skipped : Math.min(left, limits.regionBytes);

@@ -18,7 +18,7 @@ export const repairBugs: readonly PlantedBug[] = [
     name: 'last copy: a retired replica goes before the disk is read back',
     why: 'the replica that stays may have rotted',
     file: 'storage/disk/retired-review.ts',
-    find: 'await readBack(state, mirror, isWanted);',
+    find: 'await readBack(state, mirror, isWanted, isEnough);',
     replace: 'continue;',
     ...lastCopy,
     seed: 107,
