@@ -41,7 +41,7 @@ it.each(['drains', 'relieves'])(
 
     await cluster.until(() => places('a').length > 2, 10_000, 1);
     expect(asked().object('a/disk0')).toMatchObject({
-      problems: [],
+      problems: how === 'drains' ? [] : [expect.stringContaining('is full')],
       components: [
         { mirror: 0, stripe: 0, device: 'd1', state: 'active' },
         { mirror: 0, stripe: 0, device: 'd3' },
