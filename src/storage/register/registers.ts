@@ -95,17 +95,12 @@ interface RegistersOptions extends LearnerEvents {
 }
 
 export function createRegisters(options: RegistersOptions): Registers {
-  const { peer, clock, random, probe, journal, admission, timings, onCommitted } = options;
+  const { peer, clock, random, probe, journal, admission, timings, onCommitted, far } = options;
   const log = options.log.child('register');
   const incarnation =
     journal instanceof HoldfastError ? journal : journal.superblock.state.incarnation;
-  const timeouts = new VoterTimeouts(timings, options.commitMs, options.far?.isFar);
-  const proposer = new Proposer({
-    ...options,
-    peer: options.far?.peer ?? peer,
-    timeouts,
-    incarnation,
-  });
+  const timeouts = new VoterTimeouts(timings, options.commitMs, far?.isFar);
+  const proposer = new Proposer({ ...options, peer: far?.peer ?? peer, timeouts, incarnation });
 
   // Registers that the journal replays may be open before the finisher exists: they are kept for it here.
   const early: ObjectId[] = [];

@@ -100,12 +100,7 @@ export function addConsensus(parts: Local) {
   const refusal = loneVoteRefusal({ ...parts, heartbeats, holder });
   const records = new Records({ registers, directory, self, refusal });
   const locks = new Locks({
-    peer,
-    clock,
-    log,
-    probe,
-    timings,
-    directory,
+    ...parts,
     records,
     holder,
     voter,
