@@ -9,6 +9,7 @@ export function requestsTo(client: ApiClient): Requests {
     startVm: (vm, body) => client.call('POST /v1/vms/:vm/start', { vm, body }),
     stopVm: (vm) => client.call('POST /v1/vms/:vm/stop', { vm }),
     changeVm: (vm, body) => client.call('PATCH /v1/vms/:vm', { vm, body }),
+    unpinDisks: (vm) => client.call('POST /v1/vms/:vm/unpin', { vm }),
     async setDiskPolicy(vm, disk, policy) {
       const name = nameOf(policy);
       const known = await client.call('GET /v1/policies');

@@ -246,6 +246,7 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
           { kind: 'failStart', vm, on: [to], forMs: null },
           { kind: 'failStart', vm, on: null, forMs: draw(time) + 1 },
           { kind: 'setPolicy', vm, disk: draw(diskName), policy: drawPolicy(draw), via },
+          { kind: 'unpinDisks', vm, via },
           { kind: 'serveDisk', vm, disk: draw(diskName), forMs: draw(time) + 1, via },
         ];
   const ofPairs: StepKind[] =

@@ -23,6 +23,11 @@ export const diskUseSteps = {
       return problems.length === 0 ? 'it complies' : problems.join('; ');
     },
   }),
+  unpinDisks: step({
+    keys: { vm, via },
+    text: ({ vm, via }) => `a user unpins the disks of ${vm}${at(via)}`,
+    request: ({ vm }, manager) => manager.unpinDisks(vm).then(() => 'they may move'),
+  }),
   /** Serves a disk of a VM that is off, and uses it as a guest would. */
   serveDisk: simulatorStep({
     keys: { vm, disk: optional(disk, 'disk0'), forMs, via },

@@ -165,6 +165,7 @@ export interface Requests {
   startVm(vm: string, options: { on?: HostId }): Promise<{ power: string }>;
   stopVm(vm: string, options: { force: false }): Promise<{ power: string }>;
   changeVm(vm: string, change: { protected: boolean }): Promise<{ protection: { status: string } }>;
+  unpinDisks(vm: string): Promise<unknown>;
   setDiskPolicy(
     vm: string,
     disk: string,

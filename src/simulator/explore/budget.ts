@@ -352,6 +352,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'removeVm',
     'createVm',
     'serveDisk',
+    'unpinDisks',
     'imageDisk',
     'setClock',
     'startAgent',

@@ -30,6 +30,7 @@ import { MemoryAudit } from './ending/memory-audit.ts';
 import { NetworkAudit } from './ending/network-audit.ts';
 import { OperationAudit } from './ending/operation-audit.ts';
 import { qualificationProblems } from './ending/qualification.ts';
+import { siteProblems } from './ending/site-audit.ts';
 import { SnapshotAudit } from './ending/snapshot-audit.ts';
 import { SurvivorAudit } from './ending/survivor-audit.ts';
 import { UpdateAudit } from './ending/update-audit.ts';
@@ -218,7 +219,7 @@ function recover(
       // A VM that has lost its voters is removed without its images.
       ...(isWhole ? invariants.images.orphans().map((name) => `image ${name} has no VM`) : []),
       ...(isWhole ? clocks.problems() : []),
-      ...(isWhole ? layoutProblems(ledger, due) : []),
+      ...(isWhole ? [...layoutProblems(ledger, due), ...siteProblems(world, ledger)] : []),
     ];
   };
   let latestMs = world.nowMs() + longestPauseMs + recoverWithinMs;

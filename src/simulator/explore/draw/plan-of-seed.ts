@@ -56,6 +56,7 @@ import { drawHostRemovals, drawRemovals } from './removals.ts';
 import { withPlannedRestarts } from './restarts.ts';
 import { withRetreats } from './retreats.ts';
 import { withSecondFailure } from './second-failures.ts';
+import { withLostSpread } from './site-spread.ts';
 import { withSites } from './sites.ts';
 import { withSnapshots } from './snapshots.ts';
 import { withWorkers } from './workers.ts';
@@ -89,6 +90,7 @@ export function operatedPlanOf(seed: number, drives: DrawDrives = drawDevices): 
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed, drives));
   plan = withSites(random.stream('sites'), plan);
+  plan = withLostSpread(random.stream('spread'), plan);
   return withCapacityLimits(random.stream('capacity'), plan);
 }
 
