@@ -100,6 +100,8 @@ it('gives every majority to the larger of two sites, also that of three replicas
   for (const number of [1, 2]) cluster.machine(`host-${number}`).crash();
   await cluster.run(4000);
   for (const vm of ['two', 'three']) await cluster.machine('host-3').startVm(vm);
+  // A daemon judges its stored records while its store is still being opened.
+  await cluster.machine('host-1').boot();
 });
 
 it('says why the loss of a site would not be survived', async () => {
