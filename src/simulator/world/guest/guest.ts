@@ -7,6 +7,7 @@ import { isFirmwareState } from '../../../model/vm/firmware.ts';
 import type {
   DiskActivity,
   Guest,
+  GuestDisk,
   GuestEvent,
   GuestLaunch,
   ServedDisk,
@@ -303,7 +304,9 @@ export class VirtualGuest implements DiskWriter {
   }
 
   get pathActivity(): DiskActivity {
-    return this.#program.pathActivity;
+    const { requests, inFlight } = this.#program.pathActivity;
+    const relayed = this.#program.missed(0).filter((it) => this.hotplug.isRelayed(`disk${it}`));
+    return { requests, inFlight: inFlight + relayed.length };
   }
 
   get deadlineMs(): number {
@@ -358,7 +361,7 @@ export class VirtualGuest implements DiskWriter {
   }
 
   /** Plugs a disk in. This takes a running processor, so it rejects with `not-running` if the guest is paused. */
-  async attachDisk(served: ServedDisk, layers: readonly ServedDisk[] = []): Promise<void> {
+  async attachDisk(served: GuestDisk, layers: readonly ServedDisk[] = []): Promise<void> {
     const { name } = served;
     if (this.#state !== 'running') {
       throw new HoldfastError('not-running', `the guest of ${this.name} is ${this.#state}`);

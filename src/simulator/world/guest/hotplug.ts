@@ -39,13 +39,13 @@ export class VirtualHotplug {
       },
       refusal: async (disk) => ('path' in disk ? 'files are not modelled' : null),
       plug: (disk, socket, layers = []) => {
-        const served = { name: disk.name, socket: socket ?? '' };
+        const served = 'path' in disk ? disk : { name: disk.name, socket: socket ?? '' };
         if (this.#expected.includes(disk.name) && !changes.has(disk.name) && daemon.isAlive) {
           return guest.attachDisk(served, layers);
         }
         return command(commandMs, () => {
           if (guest.diskNames.includes(disk.name)) return;
-          changes.set(disk.name, isRbdDisk(disk) ? 'relayed' : 'served');
+          changes.set(disk.name, isRbdDisk(disk) ? 'relayed' : 'path' in disk ? 'other' : 'served');
           return guest.attachDisk(served, layers);
         });
       },
