@@ -5,14 +5,14 @@ duration: 35s
 cluster:
   secondPath: on
   hosts:
-    - {name: a}
-    - {name: b}
-    - {name: w, kind: witness}
+    - { name: a }
+    - { name: b }
+    - { name: w, kind: witness }
 vms:
-  - {name: at-a, on: a, disks: [4MiB]}
-  - {name: at-b, on: b, disks: [4MiB]}
+  - { name: at-a, on: a, disks: [4MiB] }
+  - { name: at-b, on: b, disks: [4MiB] }
 steps:
-  - {at: 2s, dropLargeFrames: w, network: both}
-  - {at: 25s, crash: a}
+  - { at: 2s, dropLargeFrames: w, network: both }
+  - { at: 25s, crash: a }
 expect:
-  - {at: 35s, vm: "*", state: running, on: [b]}
+  - { at: 35s, vm: "*", state: running, on: [b] }
