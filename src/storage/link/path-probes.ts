@@ -105,6 +105,8 @@ export class PathProbes implements OwnLink {
   }
 
   hasPassedSince(atMs: number): boolean {
+    // A witness can send no probe, and has no replica that an eviction could leave alone.
+    if (this.#options.topology.isWitness(this.#peer.self)) return true;
     // A witness and two hosts: whichever end is at fault, no third host could read either replica.
     const fullHosts = this.#fullHosts().length;
     if (fullHosts <= 2 && this.#options.members().length > fullHosts) return true;

@@ -121,6 +121,27 @@ it('is called faulty by nobody, and delays no write and no migration', async () 
   for (const { manager } of cluster.machines) expect(manager.status().warnings).toEqual([]);
 });
 
+it('opens a disk whose other replica is on a dead host', async () => {
+  const cluster = await withFarWitness(['east', 'west', 'west']);
+  await cluster.makeWeb({ disks, hosts: ['h1', 'h2', 'h4'] }, 'h1');
+  cluster.machine('h1').crash();
+  await cluster.run(4000);
+  const { manager } = cluster.machine('h4');
+  const request = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded: () => {} };
+  await cluster.wait(manager.serveDisk('web', request));
+  expect(manager.object('web/disk0').inSync).toHaveLength(1);
+});
+
+it('lets a room of one host hand its VM to the preferred site', async () => {
+  const cluster = await withFarWitness(['east', 'west', 'east']);
+  await cluster.wait(cluster.machine('h1').manager.ha.setPreferredSite('east'));
+  await runVms(cluster, 'v', 1, ['h2']);
+  await cluster.run(3000);
+  cluster.world.setLink('both', ['east', 'west'], false);
+  await cluster.until(() => cluster.boots('v0') === 2, 14_000, 250);
+  expect(cluster.running('v0')).toEqual([expect.stringMatching(/^h[13]$/)]);
+});
+
 describe('a host that is left with the witness', () => {
   async function writerWithWitness(): Promise<Cluster> {
     const cluster = await withFarWitness(['east', 'west', 'west']);
