@@ -218,8 +218,10 @@ export class DirectorySync {
       const answer = await this.#compare(host, { from, objects: far.objectsPerPage });
       if (answer.buckets.length === 0) return;
       const { wanted, lastBucket, ...news } = this.#news(answer, far.objectsPerPage);
-      // Many hosts may find the same. A large record is left to the other host, which fetches it from one.
-      const newer = news.newer.filter((entry) => sizeOf(entry) <= far.characters);
+      // Many hosts may find the same. A large record is left to the other host, which fetches it from one. An older
+      // release sends no sizes, and would not: it begins no comparison with a host that keeps asking it.
+      const isOlder = answer.sizes === undefined;
+      const newer = news.newer.filter((entry) => isOlder || sizeOf(entry) <= far.characters);
       const sizes = new Map(answer.ballots.map(([object], at) => [object, answer.sizes?.[at]]));
       while (newer.length + wanted.length > 0) {
         const sent = newer.splice(0, fitting(newer, far.characters, sizeOf).length);
