@@ -2,26 +2,32 @@
 // the VM's records through its register, which leaves this host with the promises for the next change. The start then saves
 // a round trip for the lock and one for the disks, and sends patches instead of whole records.
 //
-// A read changes no record and ends no lock, so it is as harmless as a finisher's.
+// A read changes no record and ends no lock. But it gives the record a new ballot, with which an outdated one would replace
+// the current one in all directories. So it obeys the same refusal as a change.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';
-import { votingOf } from '../../model/record.ts';
+import { type ObjectRecord, votingOf } from '../../model/record.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Registers } from '../register/registers.ts';
 
 /** The first starts wait behind the reads that are in flight. */
 const vmsAtOnce = 24;
 
+/** Why this host must not change the object now; null if it may. */
+type Refusal = (known: ObjectRecord) => HoldfastError | null;
+
 export class Takeovers {
   readonly #directory: Directory;
   readonly #registers: Pick<Registers, 'change'>;
+  readonly #refusal: Refusal;
   readonly #queued = new Set<VmId>();
   #running = 0;
 
-  constructor(directory: Directory, registers: Pick<Registers, 'change'>) {
+  constructor(directory: Directory, registers: Pick<Registers, 'change'>, refusal: Refusal) {
     this.#directory = directory;
     this.#registers = registers;
+    this.#refusal = refusal;
   }
 
   prepare(vm: VmId): void {
@@ -51,7 +57,7 @@ export class Takeovers {
   /** Never rejects: after a failure the start prepares for itself. */
   #read(object: ObjectId): Promise<unknown> {
     const known = this.#directory.get(object)?.record;
-    if (known === undefined) return Promise.resolve();
+    if (known === undefined || this.#refusal(known) !== null) return Promise.resolve();
     return new Promise((resolve) =>
       this.#registers.change(
         { object, voting: votingOf(known), known },

@@ -108,7 +108,7 @@ export function addConsensus(parts: Local) {
     isReachable: (host) => heartbeats.isReachable(host),
     commitLatency: () => commitLatency(journal),
     isFar: parts.topology.isFar,
-    takeovers: new Takeovers(directory, registers),
+    takeovers: new Takeovers(directory, registers, refusal),
   });
   return {
     ...parts,
