@@ -136,9 +136,11 @@ export function withoutMirror(
   if (mirrors.length === blueprint.mirrors.length) return current;
   const inSync = current.inSync.filter((id) => !gone.has(id));
   const move = stripeMoveOf(blueprint);
+  // Twins count as one replica, so one of them is spare under any policy.
+  const areTwins = new Set(components(blueprint).map(({ host }) => host)).size === 1;
   const isSpare =
     move === null
-      ? mirrors.length >= replicaCount(current.policy)
+      ? mirrors.length >= (areTwins ? 1 : replicaCount(current.policy))
       : gone.size === 1 && (gone.has(move.from.id) || gone.has(move.to.id));
   const isExact =
     components(blueprint).length - components({ ...blueprint, mirrors }).length === gone.size;

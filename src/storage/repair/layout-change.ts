@@ -169,7 +169,7 @@ class LayoutChanger implements LayoutChange {
       return host ? { kind: 'relieve', host } : twinStep(record, view, this.options.placementHosts);
     }
     if (step?.kind === 'addMirror' && mayAddTwins() && this.isLayer(record))
-      return layerTwinStep(record, this.options.placementHosts()) ?? step;
+      return this.planLayerTwin(record) ?? step;
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
     if (step.kind === 'spread') {
       const to = this.space.place(record, (hosts) => placeSpread(sites, record, hosts));
@@ -225,7 +225,7 @@ class LayoutChanger implements LayoutChange {
       case 'spread':
       case 'addTwin':
         return 'isThin' in action
-          ? this.addThinTwin(record, disk, action.to)
+          ? this.addThinTwin(record, disk)
           : this.addMirror(record, disk, action.to);
       case 'relieve':
         return this.relieve(record, disk);
@@ -416,14 +416,18 @@ class LayoutChanger implements LayoutChange {
     return disks.some((one) => one.name === name && one.media === 'layer');
   }
 
-  private async addThinTwin(
-    record: DiskRecord,
-    disk: OpenDisk,
-    to: ReturnType<typeof placeAnother>,
-  ): Promise<void> {
+  /** It goes by the last estimate of the data. */
+  private planLayerTwin(record: DiskRecord): TwinStep | null {
+    const dataBytes = this.space.dataBytes({ ...record, overcommitted: true });
+    return layerTwinStep(record, this.options.placementHosts(), dataBytes);
+  }
+
+  /** The place is chosen anew for the measured data, or a twin would return to the device that it has filled. */
+  private async addThinTwin(record: DiskRecord, disk: OpenDisk): Promise<void> {
     const marked: DiskRecord = { ...record, overcommitted: true };
     await this.measure(record, disk);
-    await this.addMirror(marked, disk, to);
+    const step = this.planLayerTwin(record);
+    if (step?.kind === 'addTwin') await this.addMirror(marked, disk, step.to);
   }
 
   /** Stores the mark of a `record` that was placed by its data, if that data fits. The hosts of new components then go by

@@ -51,6 +51,8 @@ export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | n
   const spare = blueprint.mirrors.length - replicaCount(policy);
   // The two mirrors of a moving stripe count as one replica, and no other goes meanwhile.
   if (move !== null) return spare > 0 ? null : { kind: 'addMirror' };
+  const crowded = spare <= 0 ? crowdedTwin(record, view) : null;
+  if (crowded !== null) return { kind: 'removeMirror', gone: crowded };
   // Twins count as one replica.
   if (spare === 0 && twinsOf(blueprint).length > 0) return { kind: 'addMirror' };
   const scattered = blueprint.mirrors.filter((one) => hostsOf(one).size > 1);
@@ -63,6 +65,14 @@ export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | n
   if (spare === 0) return canEvacuate(record, view) ? { kind: 'evacuate' } : null;
   const gone = leastWanted(record, view);
   return gone === null ? null : { kind: 'removeMirror', gone };
+}
+
+/** The twins of a layer that has never had another replica are not spare, but one must leave a full device all the same. */
+function crowdedTwin(record: DiskRecord, view: LayoutView): ReadonlySet<ComponentId> | null {
+  const { blueprint } = record;
+  const hasOnlyTwins = twinsOf(blueprint).length === blueprint.mirrors.length;
+  if (!hasOnlyTwins || !view.isCrowded || components(blueprint).some(view.isSlow)) return null;
+  return leastWanted(record, view);
 }
 
 /** The component whose removal ends the move of a stripe; null while the move goes on. One that is in sync goes only if the

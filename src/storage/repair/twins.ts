@@ -51,6 +51,7 @@ export function twinStep(
 export function layerTwinStep(
   { blueprint }: DiskRecord,
   hosts: readonly PlacementHost[],
+  dataBytes: number,
 ): TwinStep | null {
   const [only, ...mirrors] = blueprint.mirrors;
   const [host, ...others] = hosts.filter((one) => one.kind === 'full' && devicesAt(one).length > 0);
@@ -60,8 +61,9 @@ export function layerTwinStep(
   if (to !== null) return { kind: 'addTwin', to };
   // A twin that may outgrow its device stays away from the host's votes.
   const devices = devicesAt(host).filter(({ store }) => store !== host.store);
-  const empty = only.stripes.map((one) => ({ ...one, sizeBytes: limits.regionBytes }));
-  const thin = placeTwin({ ...host, devices }, blueprint, empty);
+  const sizeBytes = Math.max(limits.regionBytes, dataBytes / only.stripes.length);
+  const data = only.stripes.map((one) => ({ ...one, sizeBytes }));
+  const thin = placeTwin({ ...host, devices }, blueprint, data);
   return thin && { kind: 'addTwin', to: thin, isThin: true };
 }
 

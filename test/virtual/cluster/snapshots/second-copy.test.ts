@@ -177,6 +177,30 @@ it.each([4 * MiB, 900 * MiB])(
   },
 );
 
+it("gives a layer's twin up when its device is full, and makes none that would fill it again", async () => {
+  const options = { ...twoNodes, devices: drives, timings };
+  const request = { disks: [{ sizeBytes: 900 * MiB }] };
+  const web = await webWithSnapshots(true, request, undefined, options);
+  const { cluster, owner } = web;
+  // No device has room for the layer's whole size.
+  owner.disk.capacityBytes = GiB;
+  cluster.machine('host-2').crash();
+  await cluster.run(7000);
+  await web.create('a');
+  const layer = () => owner.manager.objects({}).at(-1).components;
+  await cluster.until(() => layer()[1]?.state === 'active', 5000, 200);
+  const { disk } = owner.virtual.device(layer()[1].device);
+  disk.capacityBytes = Math.ceil(disk.usedBytes / 0.96);
+  await cluster.until(() => layer().length === 1, 60_000, 500);
+  for (let round = 0; round < 20; round += 1) {
+    await cluster.run(500);
+    expect(layer()).toHaveLength(1);
+  }
+  await web.writes();
+  await cluster.machine('host-2').boot();
+  await cluster.until(() => layer()[1]?.state === 'active', 40_000, 500);
+});
+
 it('removes an older snapshot on two nodes if another drive takes the partial replica', async () => {
   const web = await degraded(['a', 'b'], { ...twoNodes, devices: drives });
   await web.stop();
