@@ -158,9 +158,14 @@ export const requestChecks: Record<Mark, Check | null> = {
   }),
 
   together: ifGiven(({ scope, present }, label) => assertGroup(scope, label, [present?.together])),
-  separate: ifGiven(({ scope, present = {} }, label) =>
-    assertGroup(scope, label, separateLabels(present)),
-  ),
+  separate({ scope, present }, { name, holder }) {
+    const kept = separateLabels(present ?? {});
+    if (name !== undefined) assertGroup(scope, name, kept);
+    // `separateBy` also binds the other VMs of a group, which an admin may have shared between projects.
+    if (holder['separateBy'] !== 'site' || present?.separateBy === 'site') return;
+    const shared = kept.find((label) => !label.startsWith(`${targetOf(scope).project}/`));
+    if (shared !== undefined) throw forbidden(`Separating the group ${shared} by site`);
+  },
 
   image: ifGiven(({ scope, planned, present }, source) => {
     const name = source.replace(/^image:/, '');

@@ -11,6 +11,18 @@ import { twoProjects } from './two-projects.ts';
 
 const repository = 'nas';
 
+it('does not let a member separate the VMs of other projects by site', async () => {
+  const { ann, addVm } = await twoProjects();
+  await addVm('secret-db', { project: 'secret-team', separate: 'db' });
+  await addVm('db', { project: 'shop', separate: 'db' });
+  await addVm('web', { project: 'shop', separate: 'shop/web' });
+  const refused = await ann('PATCH /v1/vms/db', { separateBy: 'site' });
+  expect(refused).toMatchObject({ status: 403 });
+  expect(refused.body.message).toContain('Separating the group db by site');
+  expect((await ann('PATCH /v1/vms/db', { separateBy: 'host' })).status).toBe(200);
+  expect((await ann('PATCH /v1/vms/web', { separateBy: 'site' })).status).toBe(200);
+});
+
 it('lets a member create, back up and restore VMs, within what the project allows', async () => {
   const { ann, ended, run, manager, addVm, cluster } = await twoProjects();
   cluster.allowViolation('removed-by-user'); // a restore in place deletes the former disk
