@@ -164,7 +164,9 @@ export function hasAllObjects(
   vm: VmId,
   hosts: ReadonlySet<HostId>,
 ): boolean {
-  const detached = storage.vm(vm)?.detached ?? [];
+  const view = storage.vm(vm);
+  if (view === null) return false;
+  const { detached } = view;
   return storage.objects(vm).every((it) => detached.includes(it.name) || isServed(it, hosts));
 }
 

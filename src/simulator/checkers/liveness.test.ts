@@ -97,7 +97,8 @@ class Fake {
       objects: this.unknown.has(name) ? [] : [object],
     };
     return {
-      status: () => ({ master: host.master, waiting: host.waiting }),
+      status: () => ({ waiting: host.waiting }),
+      ha: { status: () => ({ master: host.master }) },
       hosts: () => [
         {
           name,

@@ -104,10 +104,13 @@ it.each([true, false])('moves a replica for the majority only beside no older ho
 });
 
 it('places objects and moves votes to where neither this release nor an older one moves them again', () => {
-  const layouts = fc.array(fc.tuple(fc.constantFrom(...'aabbc'), fc.nat(4), fc.nat(99)), {
-    minLength: 5,
-    maxLength: 9,
-  });
+  const layouts = fc.array(
+    fc.tuple(fc.constantFrom('a', 'a', 'b', 'b', 'c'), fc.nat(4), fc.nat(99)),
+    {
+      minLength: 5,
+      maxLength: 9,
+    },
+  );
   const property = fc.property(layouts, fc.nat(1), fc.nat(2), (drawn, more, extra) => {
     const names = drawn.map(([site, kind], at) => `${kind === 0 ? 'w-' : ''}${site}${at}`);
     const { sites, state, pass } = watched(names.join(' '));

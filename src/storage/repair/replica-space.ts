@@ -11,7 +11,6 @@ import type { Directory } from '../directory/directory.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { devicesAt, type PlacementHost } from '../placement/offers.ts';
-import type { Target } from './targets.ts';
 
 /** An estimate is renewed after the longer time, or after the shorter one if the use of the disk's devices has changed by
  * `changeShare` of it. */
@@ -118,7 +117,7 @@ export class ReplicaSpace {
     if (shortage !== null) throw shortage;
   }
 
-  isBeyondLimit(device: Target): boolean {
+  isBeyondLimit(device: Pick<Component, 'host' | 'store'>): boolean {
     return !this.#fits(device, 0);
   }
 
@@ -170,7 +169,7 @@ export class ReplicaSpace {
   }
 
   /** With 0 bytes: whether the device is within its limit. */
-  #fits(device: Target, bytes: number): boolean {
+  #fits(device: Pick<Component, 'host' | 'store'>, bytes: number): boolean {
     const demand = { objects: [], newComponents: [{ ...device, bytes }] };
     return this.#options.space.shortage(demand, bytes === 0) === null;
   }

@@ -1,7 +1,7 @@
 // What the parts of a simulated guest share, and how a daemon's commands reach them.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { Guest, ServedDisk } from '../../../ports/guests.ts';
+import type { Guest, GuestDisk, ServedDisk } from '../../../ports/guests.ts';
 import type { Process } from '../process.ts';
 import type { DiskWriter, Program, ProgramSurroundings } from './program.ts';
 
@@ -11,7 +11,7 @@ export interface GuestInside extends ProgramSurroundings {
   readonly guest: DiskWriter & {
     readonly state: Guest['state'];
     readonly diskNames: readonly string[];
-    attachDisk(disk: ServedDisk, layers: readonly ServedDisk[]): Promise<void>;
+    attachDisk(disk: GuestDisk, layers: readonly ServedDisk[]): Promise<void>;
     /** Calls back when the guest has flushed and closed the disk. */
     releaseDisk(name: string, done: () => void): void;
   };

@@ -136,8 +136,8 @@ export class MoveSearch {
       if (moved.has(disk.record.id)) continue;
       const { stripes } = replica;
       const here = stripes.filter((one) => one.store === store);
-      const stripe =
-        here.find(({ id }) => !disk.record.inSync.includes(id)) ?? (here[0] as Component);
+      const stripe = here.find(({ id }) => !disk.record.inSync.includes(id)) ?? here[0];
+      if (stripe === undefined) continue;
       const add = (way: Candidate['way'], freed: readonly Component[], copied = freed): void => {
         const freedBytes = sum(freed.map((one) => source.weigh(goal.measure, disk, one)));
         if (freedBytes < minGain * totalBytes && !takesAny) return;

@@ -64,7 +64,10 @@ it('rivals by site move apart, and a required one waits rather than join the oth
   await expect(
     cluster.wait(manager.createVm(definition('c', { ...bySite, separateRequired: true }))),
   ).rejects.toThrow(/a, b and c must run in different sites .* only site east and site west/);
-  await cluster.until(() => [siteOf('a'), siteOf('b')].sort().join() === 'east,west', 30_000);
+  await cluster.until(
+    () => [siteOf('a'), siteOf('b')].map(String).sort().join() === 'east,west',
+    30_000,
+  );
   await cluster.run(3000);
   const [lost, kept] = siteOf('a') === 'west' ? ['a', 'b'] : ['b', 'a'];
   const { failures } = await cluster.wait(manager.capacity.whatIf({ sites: ['west'] }));

@@ -116,7 +116,7 @@ it('advises a recovery after a cut link and a dead drive, and the copy has the l
     copied.add(truth.currentBlockIn(bytes.subarray(at, at + 4096)));
   const record = cluster.ledger.disk(three.manager.object('web/disk0').object);
   const onPartial = currentCopies(cluster.world, record).filter(({ file }) =>
-    /p\.data$/.test(file),
+    file.endsWith('p.data'),
   );
   expect(onPartial).not.toEqual([]);
   expect(onPartial.filter(({ block }) => !copied.has(block))).toEqual([]);
