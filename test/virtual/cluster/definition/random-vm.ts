@@ -39,7 +39,7 @@ export const settingSamples = [
   { protected: false },
   { priority: 'high' },
   { after: ['db'], readyWhen: 'heard' },
-  { separate: ['front', 'rack'], separateRequired: true },
+  { separate: ['front', 'rack'], separateRequired: true, separateBy: 'site' },
   { together: 'shop' },
   { affinity: { hosts: ['host-1', 'host-2'], ranks: { 'host-1': 2 }, failback: true } },
   { maxRestarts: 3 },
