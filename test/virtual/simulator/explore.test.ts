@@ -86,7 +86,10 @@ describe('a run', () => {
   });
 
   it('accepts a lock transfer whose voters never return', async () => {
-    const plan = planOf(197661557, drawDevices);
+    const drawn = planOf(197661557, drawDevices);
+    // Another fault point would abort the migration before its transfer.
+    const faultPoints = drawn.faultPoints.filter(({ point }) => point !== 'migration.begun');
+    const plan = { ...drawn, faultPoints };
     const { run, lines } = await story(plan);
     expect(plan.abandoned).toEqual(expect.arrayContaining(['h1', 'h2']));
     expect(lines.join('\n')).toMatch(/h7 reaches migration.sent[^]*vm2: running -> paused/);
