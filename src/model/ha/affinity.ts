@@ -4,7 +4,7 @@
 import type { HostSites } from '../host-sites.ts';
 import type { HostAffinity } from '../vm/vm.ts';
 
-/** The affinity with the present hosts of its sites among its `hosts`. Placement works only with this form. */
+/** Adds the current hosts of the affinity's sites to its `hosts`, because placement looks only at hosts. */
 export function withSiteHosts(
   affinity: HostAffinity,
   cluster: Pick<HostSites, 'hostsIn'>,

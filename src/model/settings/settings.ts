@@ -31,7 +31,7 @@ export interface SettingValues {
     readonly evacuateData: boolean;
     /** VMs with PCI or USB devices leave it by a restart. */
     readonly allowRestart?: true;
-    /** It began with the maintenance of its whole site, so its VMs go to other sites. */
+    /** The host entered maintenance together with its whole site, so its VMs go to other sites. */
     readonly isOfSite?: true;
   };
   /** By host. It replaces the site of the host's configuration; null: the host is in no site. */

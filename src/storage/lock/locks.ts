@@ -76,7 +76,7 @@ export class Locks {
   readonly #releasing = new Map<VmId, Promise<void>>();
   /** From each voter's last answer about a lock. Heartbeats have this too, but may be older than a rival's change. */
   readonly #commitMs = new Map<HostId, number>();
-  /** The quickest answer of each far voter. Any slower one may have waited for a queue or a processor. */
+  /** The shortest round trip to each far voter. Longer ones may include time in a queue or waiting for a processor. */
   readonly #roundTripMs = new Map<HostId, number>();
   readonly #timeouts: VoterTimeouts;
   readonly #yielders: ((vm: VmId) => Promise<void>)[] = [];

@@ -47,7 +47,7 @@ export interface PlacementHost
   readonly kind: HostKind;
   /** Hosts that may fail together: a building, a room. All hosts without a site count as one site. */
   readonly site?: string | null;
-  /** Its site is the one of two that gets the majority of the votes. */
+  /** The cluster has only two sites, and this host is in the one that gets the majority of the votes. */
   readonly prevails?: boolean;
   readonly votes?: number;
   /** The host is in maintenance, with or without the evacuation of its data. Others are preferred to it. */
