@@ -150,6 +150,7 @@ export const features = {
   smallSegments: { level: 6, subject: 'A witness behind a tunnel that drops large packets' },
   resumableImport: { level: 6, subject: 'An import from a move file' },
   smallSectors: { level: 6, subject: 'A VM with small sectors' },
+  cpuShare: { level: 6, subject: 'A CPU weight or limit' },
   siteMaintenance: { level: 6, subject: 'The maintenance of a site' },
 } as const;
 

@@ -57,6 +57,14 @@ export function durationBetween(minMs: number, maxMs: number): (text: string) =>
   };
 }
 
+export function decimalBetween(least: number, most: number): (text: string) => number {
+  return (text) => {
+    const value = Number(text);
+    if (/^\d*\.?\d+$/.test(text) && value >= least && value <= most) return value;
+    throw new InvalidArgumentError(`Expected a number from ${least} to ${most}.`);
+  };
+}
+
 export function sizeIn(range: SizeRange): (text: string) => number {
   return (text) => orThrow(readSize(text, range));
 }

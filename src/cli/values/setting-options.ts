@@ -22,7 +22,7 @@ import { defined, Settings } from '../shell/settings.ts';
 import { affinityArgument, joinedAffinity } from './affinity-argument.ts';
 import { bootOrderArgument, each } from './device-arguments.ts';
 import { accumulated } from './option-rules.ts';
-import { durationBetween, memorySize, yesOrNo } from './quantity-arguments.ts';
+import { decimalBetween, durationBetween, memorySize, yesOrNo } from './quantity-arguments.ts';
 
 type Parser = (text: string, earlier: never) => unknown;
 
@@ -107,6 +107,7 @@ function parserOf(type: SettingType): Parser | undefined {
   if (type.kind === 'choice') return (word) => choiceArgument(type, word);
   if (type.kind === 'memory') return memorySize;
   if (type.kind === 'count') return wholeNumber(type.min, type.max);
+  if (type.kind === 'decimal') return decimalBetween(type.min, type.max);
   if (type.kind === 'list') return each(String);
   return type.kind === 'duration' ? durationBetween(type.min, type.max) : undefined;
 }

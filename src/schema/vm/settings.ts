@@ -56,6 +56,11 @@ function schemaOf(type: SettingType): TSchema {
     case 'count':
     case 'duration':
       return between(type.min, type.max);
+    case 'decimal': {
+      const { min: minimum, max: maximum } = type;
+      const description = `a number from ${minimum} to ${maximum}`;
+      return Type.Number({ minimum, maximum, description });
+    }
     case 'choice': {
       const { description = type.choices.join(', ').replace(/, (?=[^,]*$)/, ' or ') } = type;
       return Type.Enum([...type.choices], { description });

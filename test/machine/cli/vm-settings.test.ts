@@ -37,6 +37,8 @@ const samples: Partial<Record<SettingKey, Sample>> = {
   },
   topology: { option: 'cores=2', value: { sockets: 1, cores: 2, threads: 1 } },
   maxCpus: { option: '4', value: 4 },
+  cpuWeight: { option: '250', value: 250 },
+  cpuLimit: { option: '0.35', value: 0.35 },
   maxMemoryBytes: { option: '1GiB', file: '1GiB', value: 2 ** 30 },
   tags: { option: 'b,a', value: ['a', 'b'] },
   pci: { option: 'cards,cards:optional', value: ['cards', 'cards:optional'] },

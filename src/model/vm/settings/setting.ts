@@ -39,7 +39,7 @@ export type SettingType =
   | ListType
   | { readonly kind: 'flag' | 'memory' }
   | ChoiceType
-  | { readonly kind: 'count' | 'duration'; readonly min: number; readonly max: number }
+  | { readonly kind: 'count' | 'decimal' | 'duration'; readonly min: number; readonly max: number }
   | { readonly kind: 'topology' | 'affinity'; readonly description: string };
 
 export const flag = { kind: 'flag' } as const;
@@ -67,6 +67,7 @@ export type ValueOf<Type extends SettingType> = {
   memory: number;
   choice: WordOf<Type>;
   count: number;
+  decimal: number;
   duration: number;
   topology: Partial<Topology>;
   affinity: Affinity;
@@ -76,6 +77,7 @@ export type AnyValue = ValueOf<SettingType>;
 
 /** What a setting may conflict with. */
 export interface VmShape {
+  readonly cpus: number;
   readonly memoryBytes: number;
   readonly maxMemoryBytes?: number;
   readonly topology?: Topology;

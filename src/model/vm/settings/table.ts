@@ -3,6 +3,7 @@
 
 import { basicSettings } from './basics.ts';
 import { checkSettings } from './checks.ts';
+import { cpuShareSettings } from './cpu-share.ts';
 import { protectionSettings, ruleSettings } from './ha.ts';
 import { labelSettings } from './labels.ts';
 import { machineSettings } from './machine.ts';
@@ -11,6 +12,7 @@ import { operationSettings } from './operation.ts';
 export const vmSettings = {
   ...basicSettings,
   ...machineSettings,
+  ...cpuShareSettings,
   ...operationSettings,
   ...labelSettings,
   ...checkSettings,

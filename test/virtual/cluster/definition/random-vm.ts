@@ -23,6 +23,7 @@ export const settingSamples = [
   { hugepages: true, maxMemoryBytes: undefined },
   { pci: ['gpu:optional'] },
   { usb: ['key'] },
+  { cpuWeight: 200, cpuLimit: 0.5 },
   { freeze: false },
   { shutdownGraceMs: 5000 },
   { whenNetworkFails: 'stay' },

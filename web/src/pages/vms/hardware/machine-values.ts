@@ -33,6 +33,7 @@ export interface Machine extends Fields {
 /** The types that a form has as numbers, with the unit of their fields. */
 export const units: Partial<Record<SettingType['kind'], { size: number; suffix: string }>> = {
   count: { size: 1, suffix: '' },
+  decimal: { size: 1, suffix: '' },
   memory: { size: 2 ** 20, suffix: ' in MiB' },
   duration: { size: 1000, suffix: ' in seconds' },
 };
@@ -49,6 +50,7 @@ function settingIn(machine: Machine, key: SettingKey): AnyValue | null {
   const { type, form, default: absent = null } = settingOf(key);
   const field = machine[key as FormKey];
   if (typeof field === 'boolean') return field;
+  if (type.kind === 'decimal') return Number(field) || absent;
   const unit = units[type.kind];
   if (unit !== undefined) return Math.round(Number(field) * unit.size) || absent;
   if (type.kind !== 'list') return field || absent;

@@ -29,7 +29,11 @@ export function SettingField(props: MachineProps & { name: FormKey; hint?: Compo
   const unit = units[type.kind];
   if (unit === undefined) return <TextField {...field} />;
   const number = { min: 1, label: label + unit.suffix, placeholder } as const;
-  const range = type.kind === 'duration' && { max: type.max / unit.size, step: 'any' };
+  const range = 'max' in type && {
+    min: type.min / unit.size,
+    max: type.max / unit.size,
+    step: type.kind === 'count' ? 1 : 'any',
+  };
   return <NumberField {...field} {...number} {...range} />;
 }
 
