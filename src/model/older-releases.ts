@@ -152,6 +152,7 @@ export const features = {
   smallSectors: { level: 6, subject: 'A VM with small sectors' },
   cpuShare: { level: 6, subject: 'A CPU weight or limit' },
   siteMaintenance: { level: 6, subject: 'The maintenance of a site' },
+  policyLimits: { level: 6, subject: 'A storage policy with I/O limits' },
 } as const;
 
 export type Feature = keyof typeof features;
