@@ -151,6 +151,7 @@ export const features = {
   resumableImport: { level: 6, subject: 'An import from a move file' },
   smallSectors: { level: 6, subject: 'A VM with small sectors' },
   cpuShare: { level: 6, subject: 'A CPU weight or limit' },
+  bondOptions: { level: 6, subject: "Setting a bond's primary port, delays or LACP rate" },
   siteMaintenance: { level: 6, subject: 'The maintenance of a site' },
   policyLimits: { level: 6, subject: 'A storage policy with I/O limits' },
 } as const;

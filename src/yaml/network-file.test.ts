@@ -106,6 +106,27 @@ it.each([
     'dns: "1.1.1.1\\nDHCP=yes"',
     '9: interfaces.br0.dns: 1.1.1.1\\u000aDHCP=yes is no IP address',
   ],
+  [
+    'mode: 802.3ad',
+    'primary: eno1',
+    '22: hosts.h2.bond0.primary: eno1 is no port of bond0, which has left',
+  ],
+  ['802.3ad', '802.3ad, primary: left', '22: hosts.h2.bond0.primary: only an active-backup bond'],
+  [
+    'mode: 802.3ad',
+    'lacpRate: fast',
+    '22: hosts.h2.bond0.lacpRate: only a bond with `mode: 802.3ad`',
+  ],
+  [
+    'mode: 802.3ad',
+    'upDelayMs: 30',
+    '22: hosts.h2.bond0.upDelayMs: expected milliseconds in steps of 100',
+  ],
+  [
+    'mode: 802.3ad',
+    'downDelayMs: 10100',
+    '22: hosts.h2.bond0.downDelayMs: expected a whole number from 0 to 10000',
+  ],
   ['mode: 802.3ad', 'dhcp: true', '22: hosts.h2.bond0.dhcp: bond0 belongs to br0'],
 ])('names the line if %j becomes %j', (right, wrong, message) => {
   expect(() => readNetworkFile(valid.replace(right, wrong), 'n.yaml')).toThrow(`n.yaml:${message}`);

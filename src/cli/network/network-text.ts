@@ -1,7 +1,7 @@
 // The hosts' networks, and the plan and the progress of a change, as text.
 
 import { changeStepTexts } from '../../model/network/host-change.ts';
-import { linkText, turnLines } from '../../model/network/network-words.ts';
+import { bondStateText, linkText, turnLines } from '../../model/network/network-words.ts';
 import type {
   HostNetworkReply,
   NetworkChangeReply,
@@ -37,7 +37,10 @@ export function networksText(io: Io, hosts: readonly HostNetworkReply[]): string
     'SWITCH',
     'MANAGED BY',
   ];
-  const notes = hosts.flatMap(({ name, answered, problem, isDamaged }) => [
+  const notes = hosts.flatMap(({ name, answered, problem, isDamaged, interfaces }) => [
+    ...interfaces.flatMap((it) =>
+      it.bond ? `${it.name} of ${name}: ${bondStateText(it.bond)}.` : [],
+    ),
     ...(problem === null
       ? []
       : [answered ? `${name} cannot change its network: ${problem}.` : `${problem}.`]),

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { installCommand } from '../../model/debian-packages.ts';
+import { bondText } from '../../model/network/bond-settings.ts';
 import {
   bridgeVlans,
   type HostLayout,
@@ -48,7 +49,9 @@ export function hostNetwork(): HostNetwork {
     async begin(trial) {
       const problem = await obstacle();
       if (problem !== null) throw new Error(problem);
-      await beginTrial(trial);
+      const live = await readLiveNetwork();
+      const isAltered = (name: string): boolean => bondLack(trial.kept, live, name) !== null;
+      await beginTrial(trial, trial.isHarmless ? [] : Object.keys(trial.kept).filter(isAltered));
       await untilInForce(trial);
     },
     keep: keepTrial,
@@ -127,11 +130,25 @@ async function untilInForce({ wanted, limitMs }: NetworkTrial): Promise<void> {
   }
 }
 
-/** What the kernel lacks of a layout. A port that is gone is no lack, because a bond works without it. */
-export function* lacks(
+/** Null if the interface is no bond, or has the settings of the layout. */
+function bondLack(
   wanted: HostLayout,
   { layout: live, links }: LiveNetwork,
-): Generator<string> {
+  name: string,
+): string | null {
+  const it = wanted[name];
+  if (it?.type !== 'bond' || live[name]?.type !== 'bond') return null;
+  // Linux does not report a primary port that is gone.
+  const { primary = '', ...others } = it;
+  const expected = bondText(primary in live ? it : others);
+  const { bond } = links.find((link) => link.name === name) ?? {};
+  const actual = bond === undefined ? 'another mode' : bondText(bond);
+  return actual === expected ? null : `${name} has the settings (${actual}), and not (${expected})`;
+}
+
+/** What the kernel lacks of a layout. A port that is gone is no lack, because a bond works without it. */
+export function* lacks(wanted: HostLayout, network: LiveNetwork): Generator<string> {
+  const { layout: live, links } = network;
   for (const [name, it] of Object.entries(wanted)) {
     const has = live[name];
     if (has === undefined && it.type === 'port') continue;
@@ -147,6 +164,8 @@ export function* lacks(
       const isMember = links.some((one) => one.name === lower && one.master === name);
       if (!isMember && link?.lower !== lower) yield `${name} is not connected to ${lower}`;
     }
+    const settings = bondLack(wanted, network, name);
+    if (settings !== null) yield settings;
     for (const key of ['addresses', ...(link?.link === 'up' ? ['gateways' as const] : [])] as const)
       for (const value of it[key] ?? [])
         if (!has[key]?.includes(value)) yield `${name} lacks ${value}`;

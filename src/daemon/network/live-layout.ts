@@ -1,8 +1,14 @@
 // The network that the kernel has now, as a layout, with what a layout cannot say about it.
 
 import {
-  type Addressing,
+  type BondSettings,
+  bondDefaults,
   bondModes,
+  linkCheckMs,
+  maxBondDelayMs,
+} from '../../model/network/bond-settings.ts';
+import {
+  type Addressing,
   type HostInterface,
   type HostLayout,
   isInterfaceName,
@@ -74,6 +80,7 @@ export function liveNetworkOf(kernel: KernelNetwork): LiveNetwork {
       maxMtu: maxMtu > 0 ? maxMtu : null,
       addresses: addressesOf(link).map(({ local, prefixlen }) => `${local}/${prefixlen}`),
       vlans: it?.type === 'bridge' ? (it.vlans ?? []) : [],
+      ...(it?.type === 'bond' && bondStateOf(link)),
       extras: [...extrasOf(kernel, link)],
     };
   });
@@ -101,8 +108,7 @@ function interfaceOf(kernel: KernelNetwork, link: IpLink): HostInterface | null 
   if (type === 'port')
     return { type, mac: kernel.ports.find(({ name }) => name === link.ifname)?.mac ?? null };
   if (type === 'vlan') return link.link ? { type, on: link.link, id: data.id ?? 0 } : null;
-  if (type === 'bond')
-    return { type, ports: names, mode: data.mode === '802.3ad' ? data.mode : 'active-backup' };
+  if (type === 'bond') return { type, ports: names, ...bondSettingsOf(link) };
   if (type === null) return null;
   const [uplink] = names;
   const tagged = vlansOf(kernel, uplink).map(
@@ -113,6 +119,32 @@ function interfaceOf(kernel: KernelNetwork, link: IpLink): HostInterface | null 
     ...(uplink && { uplink }),
     ...(data.vlan_filtering === 1 && { vlans: vlanRanges(tagged) }),
   };
+}
+
+/** The nearest settings that a layout can have, without those at their defaults. */
+function bondSettingsOf({ linkinfo }: IpLink): BondSettings {
+  const {
+    mode,
+    primary,
+    miimon,
+    updelay = 0,
+    downdelay = 0,
+    ad_lacp_rate: rate,
+  } = linkinfo?.info_data ?? {};
+  const delay = (key: keyof typeof maxBondDelayMs, kernelMs: number): Partial<BondSettings> => {
+    const delayMs = Math.min(Math.ceil(kernelMs / linkCheckMs) * linkCheckMs, maxBondDelayMs[key]);
+    // Only a bond that looks at its links has delays.
+    return miimon && delayMs !== bondDefaults[key] ? { [key]: delayMs } : {};
+  };
+  const delays = { ...delay('upDelayMs', updelay), ...delay('downDelayMs', downdelay) };
+  if (mode === '802.3ad') return { mode, ...delays, ...(rate === 'slow' && { lacpRate: rate }) };
+  return { mode: 'active-backup', ...(primary && { primary }), ...delays };
+}
+
+function bondStateOf(link: IpLink): Pick<HostLink, 'bond'> {
+  const { mode, active_slave: activePort } = link.linkinfo?.info_data ?? {};
+  const settings = bondSettingsOf(link);
+  return mode === settings.mode ? { bond: { ...settings, ...(activePort && { activePort }) } } : {};
 }
 
 const vlansOf = ({ vlans }: KernelNetwork, port: string | undefined): PortVlans['vlans'] =>
@@ -169,7 +201,6 @@ function* extrasOf(kernel: KernelNetwork, link: IpLink): Generator<string> {
   if (type === 'bond') {
     if (!bondModes.some((mode) => mode === data.mode)) yield `the mode ${data.mode}`;
     if (data.arp_interval) yield 'ARP monitoring';
-    if (data.primary) yield `the primary port ${data.primary}`;
   }
   if (type === 'bridge') {
     const members = membersOf(kernel, link).map(({ ifname }) => ifname);

@@ -1,5 +1,6 @@
 // A layout as files of systemd-networkd. See systemd.netdev(5) and systemd.network(5).
 
+import { bondDefaults, linkCheckMs } from '../../model/network/bond-settings.ts';
 import {
   bridgeVlans,
   type HostInterface,
@@ -36,10 +37,14 @@ function netdev(layout: HostLayout, name: string, it: HostInterface): string {
   const device = section('NetDev', ...lines, mac !== null && `MACAddress=${mac}`);
   if (it.type === 'vlan') return device + section('VLAN', `Id=${it.id}`);
   if (it.type === 'bond') {
-    // docs/operating/host-os.md gives the reasons for these times.
-    const monitoring = ['MIIMonitorSec=100ms', 'UpDelaySec=5s'];
+    const { upDelayMs, downDelayMs, lacpRate } = { ...bondDefaults, ...it };
+    const monitoring = [
+      `MIIMonitorSec=${linkCheckMs}ms`,
+      `UpDelaySec=${upDelayMs / 1000}s`,
+      downDelayMs > 0 && `DownDelaySec=${downDelayMs / 1000}s`,
+    ];
     const lacp =
-      it.mode === '802.3ad' ? ['LACPTransmitRate=fast', 'TransmitHashPolicy=layer3+4'] : [];
+      it.mode === '802.3ad' ? [`LACPTransmitRate=${lacpRate}`, 'TransmitHashPolicy=layer3+4'] : [];
     return device + section('Bond', `Mode=${it.mode}`, ...monitoring, ...lacp);
   }
   const filters = bridgeVlans(layout, name) !== null;
@@ -48,6 +53,7 @@ function netdev(layout: HostLayout, name: string, it: HostInterface): string {
 
 function network(layout: HostLayout, name: string, it: HostInterface): string {
   const master = masterOf(layout, name);
+  const above = layout[master ?? ''];
   const { addresses = [], gateways = [], routes = [], dns = [], dhcp = false } = it;
   const hasIpv6 = addresses.some((address) => address.includes(':'));
   const vlans = bridgeVlans(layout, name)?.own ?? bridgeVlans(layout, master ?? '')?.all;
@@ -71,7 +77,8 @@ function network(layout: HostLayout, name: string, it: HostInterface): string {
       `LinkLocalAddressing=${hasIpv6 ? 'ipv6' : 'no'}`,
       'IPv6AcceptRA=no',
       'LLMNR=no',
-      master !== undefined && `${layout[master]?.type === 'bond' ? 'Bond' : 'Bridge'}=${master}`,
+      master !== undefined && `${above?.type === 'bond' ? 'Bond' : 'Bridge'}=${master}`,
+      above?.type === 'bond' && above.primary === name && 'PrimarySlave=yes',
       ...tagged.map((upper) => `VLAN=${upper}`),
       dhcp && 'DHCP=ipv4',
       ...addresses.map((address) => `Address=${address}`),

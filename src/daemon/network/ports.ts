@@ -26,6 +26,11 @@ export interface IpLink {
       readonly mode?: string;
       readonly arp_interval?: number;
       readonly primary?: string;
+      readonly active_slave?: string;
+      readonly miimon?: number;
+      readonly updelay?: number;
+      readonly downdelay?: number;
+      readonly ad_lacp_rate?: string;
       readonly stp_state?: number;
       readonly vlan_filtering?: number;
     };

@@ -3,6 +3,7 @@
 //
 // The commands also undo a change that was cut short, so each must do no harm if its interface is missing.
 
+import { bondText } from '../../model/network/bond-settings.ts';
 import { defaultMtu } from '../../model/network/guest-networks.ts';
 import {
   bottomUp,
@@ -22,18 +23,18 @@ export interface Switch {
   readonly to: HostLayout;
   /** The folder with the files of `to`. */
   readonly files: string;
-  /** Interfaces that change hands. They are built anew, because a layout does not say all about them. */
+  /** Interfaces that change hands, or that were changed by hand. They are built anew, because `from` does not say all about them. */
   readonly rebuilt: readonly string[];
   /** Other interfaces whose files stay. */
   readonly spared: readonly string[];
   readonly isHarmless: boolean;
 }
 
-/** What Linux cannot change in an interface that exists. */
+/** What Linux or systemd-networkd cannot change in an interface that exists. */
 function identityOf(layout: HostLayout, name: string): string {
   const it = layout[name];
   if (it === undefined) return '';
-  const fixed = it.type === 'bond' ? [it.mode] : it.type === 'vlan' ? [it.on, it.id] : [];
+  const fixed = it.type === 'bond' ? [bondText(it)] : it.type === 'vlan' ? [it.on, it.id] : [];
   return [it.type, macOf(layout, name), ...fixed].join();
 }
 

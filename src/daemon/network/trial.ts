@@ -43,11 +43,15 @@ const opening = 'PATH=/usr/sbin:/usr/bin:/sbin:/bin\numask 022\nfailed=';
 /** Keeping and undoing exclude each other. A keeper that hangs must not hold the rollback up. */
 const locking = `exec 9>${folder}.lock`;
 
-export function trialScripts(trial: NetworkTrial): Record<'apply' | 'undo' | 'keep', string> {
+/** `altered` has the bonds whose settings were changed by hand. */
+export function trialScripts(
+  trial: NetworkTrial,
+  altered: readonly string[] = [],
+): Record<'apply' | 'undo' | 'keep', string> {
   const { kept, wanted, takeover, spared, isHarmless } = trial;
   const { found = {}, stops = [] } = takeover ?? {};
   const id = quoted(trial.id);
-  const common = { rebuilt: Object.keys(found), spared, isHarmless };
+  const common = { rebuilt: [...Object.keys(found), ...altered], spared, isHarmless };
   const apply = [
     ...stops.map((manager) => managerCommands[manager].stop),
     ...switchCommands({
@@ -109,7 +113,7 @@ function asUnit(unit: string, script: string, ...options: string[]): Promise<str
 const systemctl = (...args: string[]): Promise<unknown> =>
   runTool('systemctl', args, { timeoutMs: commandMs }).catch(() => null);
 
-export async function beginTrial(trial: NetworkTrial): Promise<void> {
+export async function beginTrial(trial: NetworkTrial, altered: readonly string[]): Promise<void> {
   await rollBackTrial();
   const replaces = [...(await readKept()).replaces, ...(trial.takeover?.stops ?? [])];
   await writeChange('/', trial.id, trial.wanted, replaces);
@@ -122,7 +126,7 @@ export async function beginTrial(trial: NetworkTrial): Promise<void> {
   for (const name of await readdir(liveFolder).catch(ifMissing([])))
     if (name.startsWith(filePrefix))
       await copyFile(join(liveFolder, name), join(folder, 'before', name));
-  for (const [name, content] of Object.entries(trialScripts(trial)))
+  for (const [name, content] of Object.entries(trialScripts(trial, altered)))
     await writeFile(join(folder, name), content);
   await writeFile(join(folder, 'id'), trial.id);
   const timer = ['AccuracySec=100ms', 'RemainAfterElapse=no'].map((it) => `--timer-property=${it}`);

@@ -2,8 +2,9 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { bondOptionTexts } from '../../model/network/bond-settings.ts';
 import type { KnownAddress, NetworkTurn } from '../../model/network/host-change.ts';
-import { addressesIn, type HostLayout, mtuOf } from '../../model/network/host-layout.ts';
+import { addressesIn, bondsIn, type HostLayout, mtuOf } from '../../model/network/host-layout.ts';
 import { managerText, type NetworkReport } from '../../model/network/host-report.ts';
 import { layoutProblems } from '../../model/network/layout-problems.ts';
 import {
@@ -86,6 +87,8 @@ export async function planChange(
       refusals.push({ text, path: pathIn(request.file, host, plan.losesGateway) });
     }
     if (plan.changes.length === 0) continue;
+    if (bondsIn(plan.wanted).some((bond) => bondOptionTexts(bond).length > 0))
+      context.upgrade.require('bondOptions');
     if (report.problem !== null)
       refusals.push(plain(`${host} cannot change its network: ${report.problem}`));
     plans.set(host, plan);

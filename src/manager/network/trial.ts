@@ -1,11 +1,13 @@
 // Tries this host's part of a change of the network, and keeps it only if the host still hears all that it heard before.
 
 import { asHoldfastError } from '../../model/errors.ts';
+import { bondDefaults } from '../../model/network/bond-settings.ts';
 import {
   type NetworkOrder,
   type NetworkTurn,
   trialLimitMs,
 } from '../../model/network/host-change.ts';
+import { bondsIn } from '../../model/network/host-layout.ts';
 import { pause } from '../../ports/clock.ts';
 import type { HostNetwork } from '../../ports/host-network.ts';
 import type { HostContext } from '../context/host.ts';
@@ -27,8 +29,8 @@ export interface Verdict {
 
 /** The part of the machine's limit after which the daemon gives up itself, so that it can say what it has missed. */
 const ownShare = 0.9;
-/** A bond adds a port 5 s after its link has come up, and may begin to use it then. */
-const settleMs = 6000;
+/** A bond adds a port when its up delay has passed, and may begin to use it then. */
+const usualSettleMs = bondDefaults.upDelayMs + 1000;
 const roundPauseMs = 500;
 
 export const notKept = (problem: string | null): Verdict => ({
@@ -64,7 +66,10 @@ export async function tryChange(
   if (!control.isWanted()) return notKept(null);
   const filled = isHarmless || order.allowDowntime ? null : whyNotEmpty(context);
   if (filled !== null) return notKept(`${self} has not tried the change, because ${filled}`);
-  const limitMs = trialLimitMs(timings);
+  const delaysMs = isHarmless ? [] : bondsIn(wanted).map(({ upDelayMs = 0 }) => upDelayMs);
+  const longerMs = Math.max(0, ...delaysMs.map((delayMs) => delayMs - bondDefaults.upDelayMs));
+  const settleMs = isHarmless ? 1500 : usualSettleMs + longerMs;
+  const limitMs = trialLimitMs(timings) + longerMs;
   const endMs = clock.now() + ownShare * limitMs;
   const spared = report.strays.filter((name) => takeover?.found[name] === undefined);
   let why: string | null;
@@ -78,7 +83,7 @@ export async function tryChange(
       isHarmless,
       limitMs,
     });
-    why = await objection(context, hearing, { endMs, isHarmless, ...control });
+    why = await objection(context, hearing, { endMs, settleMs, isHarmless, ...control });
     if (why === null && control.isWanted() && !(await port.keep(order.id)))
       why = 'its daemon has not confirmed the change in time';
   } catch (error) {
@@ -107,11 +112,16 @@ function whyNotEmpty({ self, settings, runner }: HostContext): string | null {
 async function objection(
   { clock, timings }: HostContext,
   { sessions, others }: Hearing,
-  { endMs, isHarmless, isWanted, report }: TrialControl & { endMs: number; isHarmless: boolean },
+  {
+    endMs,
+    settleMs,
+    isHarmless,
+    isWanted,
+    report,
+  }: TrialControl & { endMs: number; settleMs: number; isHarmless: boolean },
 ): Promise<string | null> {
   // A probe that passes later than this was sent after the change.
-  const sinceMs =
-    clock.now() + Math.max(isHarmless ? 1500 : settleMs, 3 * timings.heartbeatIntervalMs);
+  const sinceMs = clock.now() + Math.max(settleMs, 3 * timings.heartbeatIntervalMs);
   for (let lostRounds = 0; isWanted(); await pause(clock, roundPauseMs)) {
     const isSettled = clock.now() >= sinceMs;
     const lost = await unheard(sessions, sinceMs);

@@ -2,12 +2,11 @@
 // docs/internals/protocols/host-networks.md.
 
 import { parseInterfaceAddress, parseRange, rangeContains } from './address-range.ts';
+import type { BondSettings } from './bond-settings.ts';
 import { defaultMtu } from './guest-networks.ts';
 import { vlanRanges } from './vlan-ranges.ts';
 
 export const interfaceTypes = ['port', 'bond', 'bridge', 'vlan'] as const;
-export const bondModes = ['active-backup', '802.3ad'] as const;
-export type BondMode = (typeof bondModes)[number];
 
 export type Addressing = {
   /** Absent: see `mtuOf`. */
@@ -28,7 +27,7 @@ export type HostInterface = Addressing &
         /** Its permanent address, by which it is found. Null if it has none: then its name counts. */
         readonly mac: string | null;
       }
-    | { readonly type: 'bond'; readonly ports: readonly string[]; readonly mode: BondMode }
+    | ({ readonly type: 'bond'; readonly ports: readonly string[] } & BondSettings)
     | {
         readonly type: 'bridge';
         readonly uplink?: string;
@@ -104,6 +103,10 @@ export function macOf(layout: HostLayout, name: string | undefined): string | nu
   return it.type === 'port' ? it.mac : macOf(layout, lowersOf(it)[0]);
 }
 
+export function bondsIn(layout: HostLayout): BondSettings[] {
+  return Object.values(layout).filter((it) => it.type === 'bond');
+}
+
 export function hasAddress({ addresses = [], dhcp }: Addressing): boolean {
   return addresses.length > 0 || dhcp === true;
 }
@@ -127,7 +130,8 @@ export function addressesIn(layout: HostLayout): { readonly ip: string; readonly
 export function renamed(layout: HostLayout, names: ReadonlyMap<string, string>): HostLayout {
   const now = (name: string): string => names.get(name) ?? name;
   const referring = (it: HostInterface): HostInterface => {
-    if (it.type === 'bond') return { ...it, ports: it.ports.map(now) };
+    if (it.type === 'bond')
+      return { ...it, ports: it.ports.map(now), ...(it.primary && { primary: now(it.primary) }) };
     if (it.type === 'vlan') return { ...it, on: now(it.on) };
     return it.type === 'bridge' && it.uplink !== undefined ? { ...it, uplink: now(it.uplink) } : it;
   };

@@ -1,5 +1,6 @@
 // What a host reports of its network: its interfaces, and who has set each of them up.
 
+import type { BondSettings } from './bond-settings.ts';
 import type { HostLayout, interfaceTypes } from './host-layout.ts';
 
 /** `hand`: commands or a script. `networkd`: files of systemd-networkd that Holdfast has not written. */
@@ -35,6 +36,8 @@ export interface HostLink {
   readonly vlans: readonly string[];
   /** From LLDP. Whatever is at the other end of the cable has written these texts. */
   readonly neighbour: { readonly name: string; readonly port: string } | null;
+  /** What the kernel has of a bond. Release 0.6.0 does not report it. */
+  readonly bond?: BondSettings & { readonly activePort?: string };
   /** Null: it is not in use. */
   readonly managedBy: NetworkManager | null;
   /** Its settings that no layout can express. */

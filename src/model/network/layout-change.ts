@@ -1,5 +1,6 @@
 // The differences between two layouts of a host's network, and whether guests can stay on the host while they are made.
 
+import { bondText } from './bond-settings.ts';
 import {
   bottomUp,
   bridgeVlans,
@@ -24,7 +25,7 @@ type Found = Generator<readonly [text: string, isHarmless: boolean]>;
 
 /** What an interface is built of, such as `bond of eno1, eno2 (active-backup)`. */
 function buildText(it: HostInterface): string {
-  if (it.type === 'bond') return `bond of ${it.ports.join(', ')} (${it.mode})`;
+  if (it.type === 'bond') return `bond of ${it.ports.join(', ')} (${bondText(it)})`;
   if (it.type === 'vlan') return `interface in VLAN ${it.id} on ${it.on}`;
   if (it.type === 'port') return it.mac === null ? 'port' : `port ${it.mac}`;
   return it.uplink === undefined ? 'bridge without uplink' : `bridge on ${it.uplink}`;

@@ -1,6 +1,7 @@
 // What makes the layout of a host's network invalid, whatever the host has.
 
 import { parseInterfaceAddress, parseRange, rangesOverlap } from './address-range.ts';
+import { linkCheckMs } from './bond-settings.ts';
 import { defaultMtu } from './guest-networks.ts';
 import {
   bottomUp,
@@ -49,7 +50,7 @@ export function layoutProblems(layout: HostLayout): LayoutProblem[] {
     if (!ordered.has(name)) yield [lowerKeys[it.type], 'leads round in a circle'];
   });
   // The other checks follow the references.
-  return broken.length > 0 ? broken : run(sizes, vlans, addresses, routing);
+  return broken.length > 0 ? broken : run(bonding, sizes, vlans, addresses, routing);
 }
 
 function* structure(layout: HostLayout, name: string, it: HostInterface): Found {
@@ -74,6 +75,19 @@ function* structure(layout: HostLayout, name: string, it: HostInterface): Found 
       ];
     else if (isTaken && master !== name) yield [key, `${lower} belongs to ${master} already`];
   }
+}
+
+function* bonding(_: HostLayout, name: string, it: HostInterface): Found {
+  if (it.type !== 'bond') return;
+  if (it.primary !== undefined && it.mode !== 'active-backup')
+    yield ['primary', `only an active-backup bond has a primary port, and ${name} is ${it.mode}`];
+  else if (it.primary !== undefined && !it.ports.includes(it.primary))
+    yield ['primary', `${it.primary} is no port of ${name}, which has ${it.ports.join(', ')}`];
+  if (it.lacpRate !== undefined && it.mode !== '802.3ad')
+    yield ['lacpRate', `only a bond with \`mode: 802.3ad\` uses LACP, and ${name} is ${it.mode}`];
+  for (const key of ['upDelayMs', 'downDelayMs'] as const)
+    if ((it[key] ?? 0) % linkCheckMs !== 0)
+      yield [key, `expected milliseconds in steps of ${linkCheckMs}, found ${it[key]}`];
 }
 
 function* sizes(layout: HostLayout, name: string, it: HostInterface): Found {

@@ -1,11 +1,11 @@
 // From the content of a network file to the layout of each host, and back.
 
 import { parseInterfaceAddress, parseRange, rangeText } from './address-range.ts';
+import type { BondSettings } from './bond-settings.ts';
 import { defaultMtu } from './guest-networks.ts';
 import {
   type Addressing,
   addressesIn,
-  type BondMode,
   bottomUp,
   type HostInterface,
   type HostLayout,
@@ -17,11 +17,10 @@ import {
 import { layoutProblems } from './layout-problems.ts';
 import { vlanBounds, vlanRanges } from './vlan-ranges.ts';
 
-export interface InterfaceEntry extends Addressing {
+export interface InterfaceEntry extends Addressing, Partial<BondSettings> {
   readonly type?: HostInterface['type'] | 'none';
   readonly mac?: string;
   readonly ports?: readonly string[];
-  readonly mode?: BondMode;
   readonly uplink?: string;
   readonly vlans?: readonly (number | string)[];
   readonly on?: string;
@@ -41,9 +40,10 @@ export interface FileProblem {
   readonly text: string;
 }
 
+const bondOptionKeys = ['primary', 'upDelayMs', 'downDelayMs', 'lacpRate'] as const;
 const typeKeys = {
   port: ['mac'],
-  bond: ['ports', 'mode'],
+  bond: ['ports', 'mode', ...bondOptionKeys],
   bridge: ['uplink', 'vlans'],
   vlan: ['on', 'id'],
 } as const;
@@ -98,7 +98,8 @@ function addressingOf({
 function interfaceOf(entry: InterfaceEntry): HostInterface {
   const { type, mac, ports = [], mode = 'active-backup', uplink, on = '', id = 0 } = entry;
   const addressing = addressingOf(entry);
-  if (type === 'bond') return { type, ports, mode, ...addressing };
+  const options = bondOptionKeys.flatMap((key) => (key in entry ? [[key, entry[key]]] : []));
+  if (type === 'bond') return { type, ports, mode, ...Object.fromEntries(options), ...addressing };
   if (type === 'vlan') return { type, on, id, ...addressing };
   if (type !== 'bridge')
     return { type: 'port', mac: mac?.toLowerCase().replaceAll('-', ':') ?? null, ...addressing };

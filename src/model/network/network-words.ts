@@ -1,11 +1,17 @@
 // Words about the hosts' networks that the CLI, the web UI and the provider share.
 
 import { counted } from '../text/counted.ts';
+import { bondText } from './bond-settings.ts';
 import type { HostLink } from './host-report.ts';
 
 export function linkText({ link, speedMbps }: Pick<HostLink, 'link' | 'speedMbps'>): string {
   if (link !== 'up' || speedMbps === null) return link;
   return speedMbps >= 1000 ? `${speedMbps / 1000} Gbit/s` : `${speedMbps} Mbit/s`;
+}
+
+/** Such as `active-backup, primary eno1, using eno2`. */
+export function bondStateText(bond: NonNullable<HostLink['bond']>): string {
+  return bond.activePort ? `${bondText(bond)}, using ${bond.activePort}` : bondText(bond);
 }
 
 /** One host's part of a plan. */

@@ -1,12 +1,15 @@
 // Schemas for the networks of the hosts: the network file, what each host has, and the plan and progress of a change.
 
 import { Type } from 'typebox';
-import { changeStates, changeSteps } from '../../model/network/host-change.ts';
 import {
+  bondDefaults,
   bondModes,
-  interfaceNamePattern,
-  interfaceTypes,
-} from '../../model/network/host-layout.ts';
+  lacpRates,
+  linkCheckMs,
+  maxBondDelayMs,
+} from '../../model/network/bond-settings.ts';
+import { changeStates, changeSteps } from '../../model/network/host-change.ts';
+import { interfaceNamePattern, interfaceTypes } from '../../model/network/host-layout.ts';
 import { networkManagers } from '../../model/network/host-report.ts';
 import { vlanLimits } from '../../model/network/vlan-ranges.ts';
 import {
@@ -71,6 +74,26 @@ export const InterfaceEntrySchema = closed({
   ),
   ports: optional(listOf(InterfaceName, 16, 'ports'), 'Of a bond: its ports.'),
   mode: optional(oneOf(bondModes), 'Of a bond: `802.3ad` is LACP.', '`active-backup`'),
+  primary: optional(
+    InterfaceName,
+    'Of an `active-backup` bond: the port that it uses whenever that has a link.',
+    'none: it stays on a port that works',
+  ),
+  upDelayMs: optional(
+    between(0, maxBondDelayMs.upDelayMs),
+    `Of a bond: how long a link must be up before its port is used, in milliseconds, in steps of ${linkCheckMs}.`,
+    `\`${bondDefaults.upDelayMs}\``,
+  ),
+  downDelayMs: optional(
+    between(0, maxBondDelayMs.downDelayMs),
+    `Of a bond: how long a link must be down before its port is left, in milliseconds, in steps of ${linkCheckMs}.`,
+    `\`${bondDefaults.downDelayMs}\``,
+  ),
+  lacpRate: optional(
+    oneOf(lacpRates),
+    'Of an `802.3ad` bond: whether the switch is to send an LACP packet every second, or every 30 s.',
+    `\`${bondDefaults.lacpRate}\``,
+  ),
   uplink: optional(
     InterfaceName,
     'Of a bridge: the port, bond or VLAN interface that connects it.',
@@ -185,6 +208,17 @@ export const HostNetworkSchema = closed({
       name: text('Name of the switch.'),
       port: text('Its port.'),
     }),
+    bond: optional(
+      closed({
+        mode: field(Type.Enum([...bondModes]), '`802.3ad` is LACP.'),
+        activePort: optional(Type.String(), 'The port that an `active-backup` bond uses now.'),
+        primary: optional(Type.String(), 'The port that it prefers.'),
+        upDelayMs: optional(Type.Integer(), 'How long a link must be up before its port is used.'),
+        downDelayMs: optional(Type.Integer(), 'How long it must be down before its port is left.'),
+        lacpRate: optional(Type.Enum([...lacpRates]), 'The rate that it asks the switch for.'),
+      }),
+      'The settings of a bond in a mode that a network file has. Those at their defaults are absent.',
+    ),
     managedBy: field(
       nullable(Type.Enum([...networkManagers])),
       'Who has set it up. Null: it is not in use.',

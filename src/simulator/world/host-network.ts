@@ -2,6 +2,7 @@
 // eno3 leads nowhere. The machine is cut off from both networks while its address is not on a bridge that reaches one of
 // the first two.
 
+import type { BondSettings } from '../../model/network/bond-settings.ts';
 import {
   addressesIn,
   type HostLayout,
@@ -20,6 +21,17 @@ const portNames = ['eno1', 'eno2', 'eno3'] as const;
 const gateway = '192.0.2.1';
 /** How long a change takes, and for how long one that is not harmless cuts the machine off. */
 const switchMs = 800;
+
+function settingsOf({
+  mode,
+  primary,
+  upDelayMs,
+  downDelayMs,
+  lacpRate,
+}: BondSettings): BondSettings {
+  const entries = Object.entries({ primary, upDelayMs, downDelayMs, lacpRate });
+  return { mode, ...Object.fromEntries(entries.filter(([, value]) => value !== undefined)) };
+}
 
 export class VirtualHostNetwork {
   /** What it has from each boot on. */
@@ -152,6 +164,7 @@ export class VirtualHostNetwork {
           neighbour: isWired ? { name: `switch${index + 1}`, port: `Eth1/${this.#number}` } : null,
           managedBy: name in live ? (isForeign ? 'ifupdown' : 'holdfast') : null,
           extras: [],
+          ...(it.type === 'bond' && { bond: settingsOf(it) }),
         };
       },
     );

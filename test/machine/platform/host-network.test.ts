@@ -134,7 +134,10 @@ it("reads the kernel's network without the cluster address, and says what a layo
     'the route to default via 192.0.2.3',
     'the route to default via 192.0.2.2 in table 7',
   ]);
-  expect([...lacks(layout, live)]).toEqual(['br0 lacks VLAN 22']);
+  expect([...lacks(layout, live)]).toEqual([
+    'bond0 has the settings (another mode), and not (active-backup)',
+    'br0 lacks VLAN 22',
+  ]);
   const managers = managersOf(live, {}, new Map([['br0', 'ifupdown']]));
   expect(Object.fromEntries(managers)).toEqual({
     br0: 'ifupdown',
@@ -142,6 +145,35 @@ it("reads the kernel's network without the cluster address, and says what a layo
     eno1: 'ifupdown',
     own: 'hand',
   });
+});
+
+it("writes a bond's settings, reads them back, and builds the bond anew to change them", () => {
+  const bond0 = { ...layout.bond0, primary: 'eno1', upDelayMs: 30_000, downDelayMs: 200 };
+  const wanted = { eno1: layout.eno1, bond0 };
+  const files = networkdFiles(wanted);
+  expect(files.get('05-holdfast-bond0.netdev')).toContain('UpDelaySec=30s\nDownDelaySec=0.2s\n');
+  expect(files.get('05-holdfast-eno1.network')).toContain('Bond=bond0\nPrimarySlave=yes\n');
+  const common = { link_type: 'ether', flags: ['UP', 'LOWER_UP'], mtu: 1500 };
+  const kernel = (data, ports = ['eno1']) =>
+    liveNetworkOf({
+      links: [
+        ...ports.map((ifname) => ({ ...common, ifname, master: 'bond0' })),
+        { ...common, ifname: 'bond0', linkinfo: { info_kind: 'bond', info_data: data } },
+      ],
+      ...{ ports: [], routes: [], vlans: [] },
+    });
+  const data = { mode: 'active-backup', miimon: 100, updelay: 30_000, downdelay: 200 };
+  expect(kernel({ ...data, primary: 'eno1' }).layout['bond0']).toEqual({ ...bond0, mtu: 1500 });
+  expect([...lacks(wanted, kernel(data, []))]).toEqual([]);
+  expect([...lacks(wanted, kernel({ ...data, mode: '802.3ad', ad_lacp_rate: 'slow' }))]).toEqual([
+    expect.stringMatching(
+      /^bond0 has the settings \(802.3ad, .*rate slow\), and not .*primary eno1/,
+    ),
+  ]);
+  const change = { from: layout, files: '', rebuilt: [], spared: [], isHarmless: false };
+  const deletes = (bond) =>
+    switchCommands({ ...change, to: { ...layout, bond0: bond } }).some((it) => /delete/.test(it));
+  expect([deletes(bond0), deletes({ ...layout.bond0, upDelayMs: 5000 })]).toEqual([true, false]);
 });
 
 it('leaves the network of a machine alone whose service it is not', async () => {

@@ -72,6 +72,24 @@ async function started(options = {}) {
   };
 }
 
+it("keeps a bond's settings, after a trial that outlasts its up delay", async () => {
+  const { cluster, networks, at, begin, settled, untilTrial, fileWith } = await started();
+  const settings = { mode: 'active-backup', primary: 'eno2', upDelayMs: 60_000 };
+  const bond0 = { type: 'bond', ports: ['eno1', 'eno2'], ...settings };
+  const file = fileWith({ uplink: 'bond0' }, { bond0 });
+  await begin({ file, hosts: ['host-2'] });
+  await untilTrial();
+  await cluster.run(60_000);
+  expect(networks[1].isOnTrial).toBe(true);
+  expect(await settled()).toMatchObject({ state: 'done' });
+  expect((await cluster.wait(at().file())).hosts['host-2'].bond0).toEqual(bond0);
+  const { primary: _, ...others } = bond0;
+  const request = { file: fileWith({ uplink: 'bond0' }, { bond0: others }), hosts: ['host-2'] };
+  expect((await cluster.wait(at().plan(request))).hosts[0].changes).toEqual([
+    'bond0: change from bond of eno1, eno2 (active-backup, primary eno2, up delay 60000 ms) to bond of eno1, eno2 (active-backup, up delay 60000 ms)',
+  ]);
+});
+
 it('adds a VLAN to all hosts and moves no guest, and keeps the VLAN that a VM uses', async () => {
   const { cluster, networks, at, begin, settled, refusals, expectUnharmed, fileWith } =
     await started();

@@ -1,7 +1,7 @@
 // The ports, bonds, bridges and VLAN interfaces of all hosts, in one table with a search field.
 
 import { useMemo, useState } from 'preact/hooks';
-import { linkText } from '../../../../../src/model/network/network-words.ts';
+import { bondStateText, linkText } from '../../../../../src/model/network/network-words.ts';
 import { capitalised } from '../../../../../src/model/text/state-words.ts';
 import type { HostNetworkReply } from '../../../../../src/schema/network/host-network.ts';
 import { path } from '../../../api/client.ts';
@@ -30,11 +30,12 @@ const columns: Column<InterfaceRow>[] = [
   {
     header: 'Type',
     secondary: true,
-    cell: ({ type, lower, master }) =>
+    cell: ({ type, lower, master, bond }) =>
       [
         type === 'vlan' ? 'VLAN' : capitalised(type),
         lower && `on ${lower}`,
         master && `in ${master}`,
+        bond && `(${bondStateText(bond)})`,
       ]
         .filter(Boolean)
         .join(' '),
