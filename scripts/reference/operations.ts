@@ -80,6 +80,28 @@ function clusterSection(): string[] {
   ];
 }
 
+function importSection(): string[] {
+  return [
+    '## During the import from a move file',
+    'While a VM is [half imported](../operating/move.md#half-imported-vms), whether a command is copying it or not:',
+    table(
+      ['request', 'outcome'],
+      [
+        ['a start, and each operation of the first table', verbs.refuse],
+        ['`vm set`, `disk set-policy`, a backup schedule, and any other change', verbs.refuse],
+        ['`disk export`, `disk serve`', verbs.refuse],
+        ['a backup job, repair, balancing', 'leaves the VM out'],
+        ['another import of its source', 'waits, and takes over when the first command has ended'],
+        ['`vm remove`', 'is refused during a copy, and otherwise goes ahead'],
+        [
+          '`cluster update`, a restart of the daemon, the shutdown of a host',
+          'goes ahead, and the command continues the copy afterwards or through another host',
+        ],
+      ],
+    ),
+  ];
+}
+
 export function operationsPage(): string {
   const cancellable = requested.map((kind) => operationRules[kind]).filter((it) => !it.neverWaits);
   return page('Operations that exclude each other', 'src/model/operations/', [
@@ -123,6 +145,7 @@ export function operationsPage(): string {
         ['`backup repository remove`', verbs.refuse],
       ],
     ),
+    ...importSection(),
     '## With a PCI or USB device',
     'For a running VM with a [device of its host](../operating/passthrough.md#with-other-features), also an optional one:',
     table(

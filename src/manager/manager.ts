@@ -49,6 +49,7 @@ import { listSites, setHostSite } from './host/sites.ts';
 import { ImportTrials } from './import-trial/import-trials.ts';
 import { createVmRequests } from './life-cycle/life-cycle.ts';
 import { createVmRecoverer } from './life-cycle/recover.ts';
+import { assertNotHalfImported } from './life-cycle/resumable-import.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
 import { routedMetadata } from './metadata/routing.ts';
 import { createMigrations } from './migration/migrations.ts';
@@ -108,6 +109,7 @@ function diskRequests(context: ManagerContext) {
 function changeGuards({ storage }: ManagerContext) {
   return {
     assertNotTemporary: assertNotTemporary.bind(null, storage),
+    assertNotHalfImported: assertNotHalfImported.bind(null, storage),
     assertNotStandby: assertNotStandby.bind(null, storage),
   };
 }

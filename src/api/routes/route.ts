@@ -16,13 +16,15 @@ export interface RouteDefinition {
    * `checked`: each field that its schema marks must name something of theirs. `filtered`: the reply is also narrowed,
    * in reply-filters.ts. `open`: it concerns only the caller's own account, or what the API offers. */
   readonly members?: 'open' | 'checked' | 'filtered';
-  /** Any method but GET is refused if `:vm` is a standby VM or a temporary one. These are the exceptions. */
+  /** Any method but GET is refused if `:vm` is a standby VM, a temporary one or a half-imported one. These are the exceptions. */
   readonly checks?: {
     /** `skip`: its content and definition stay as they are, or the manager decides. `unlessSnapshot`: the body may name
      * a snapshot to read. `asBackup`: the refusal speaks of a backup. */
     readonly standby?: 'skip' | 'unlessSnapshot' | 'asBackup';
     /** The route inspects the guest, moves or ends it, or copies data out of it. */
     readonly temporary?: 'skip';
+    /** The route is part of the import, removes the VM, or changes nothing. */
+    readonly halfImported?: 'skip';
   };
   /** The feature level that it needs, and what the refusal calls it. Leave it out where the manager checks the level,
    * as it does for every task and for what depends on the body. */

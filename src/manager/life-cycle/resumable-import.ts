@@ -3,9 +3,10 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
+import type { VmId } from '../../model/ids.ts';
 import { hostSourcesOf } from '../../model/images/image.ts';
-import type { ImportMark } from '../../model/vm/import-mark.ts';
-import type { VmView } from '../../storage/api/storage.ts';
+import { assertImported, type ImportMark } from '../../model/vm/import-mark.ts';
+import type { Storage, VmView } from '../../storage/api/storage.ts';
 import { createVm, requested } from '../definition/create.ts';
 import type { VmRequest } from '../requests.ts';
 import type { ManagerContext } from '../shared-context.ts';
@@ -43,6 +44,14 @@ export async function importResumably(
     throw isError(error, 'name-in-use') && find() !== undefined ? busy() : error;
   });
   return imports.resume(vm).catch(asBusy);
+}
+
+/** An unknown VM passes, and so does a name that a complete VM has too. */
+export function assertNotHalfImported(storage: Storage, nameOrId: string): void {
+  const byId = storage.vm(nameOrId as VmId);
+  const views = byId === null ? storage.vmsNamed(nameOrId) : [byId];
+  if (views.some(({ lifecycle }) => lifecycle === 'ready')) return;
+  for (const view of views) assertImported(view);
 }
 
 /** The request has been authorised for its own project only. */

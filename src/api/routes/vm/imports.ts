@@ -57,14 +57,14 @@ export const importRoutes = {
   'POST /v1/imports/:vm/finish': {
     role: 'operator',
     members: 'checked',
-    checks: { standby: 'skip', temporary: 'skip' },
+    checks: { standby: 'skip', temporary: 'skip', halfImported: 'skip' },
     summary: 'Complete an import. `:vm` is its id.',
     query: ImportFinishSchema,
   },
   'PUT /v1/imports/:vm/progress': {
     role: 'operator',
     members: 'checked',
-    checks: { standby: 'skip', temporary: 'skip' },
+    checks: { standby: 'skip', temporary: 'skip', halfImported: 'skip' },
     summary: 'Save how far an import with a `source` has come.',
     details: 'Flush the disks first. The request that continues the import gets the text back.',
     query: ImportEpochSchema,
@@ -74,7 +74,7 @@ export const importRoutes = {
   'DELETE /v1/imports/:vm': {
     role: 'operator',
     members: 'checked',
-    checks: { standby: 'skip', temporary: 'skip' },
+    checks: { standby: 'skip', temporary: 'skip', halfImported: 'skip' },
     summary: 'Cancel an import and remove its VM.',
     query: ImportEpochSchema,
     auditAs: 'cancel an import',
@@ -92,7 +92,7 @@ export const importRoutes = {
   'PUT /v1/imports/:vm/disks/:disk': {
     role: 'operator',
     members: 'checked',
-    checks: { standby: 'skip', temporary: 'skip' },
+    checks: { standby: 'skip', temporary: 'skip', halfImported: 'skip' },
     needs: remoteWrites,
     summary: 'Write bytes to a disk of an import.',
     details: `The body is 1 byte to 8 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,

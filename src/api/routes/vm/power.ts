@@ -40,7 +40,7 @@ export const powerRoutes = {
     role: 'operator',
     members: 'checked',
     isPowerAction: true,
-    checks: { standby: 'skip', temporary: 'skip' },
+    checks: { standby: 'skip', temporary: 'skip', halfImported: 'skip' },
     summary: 'Shut a VM down.',
     details: 'With `force`, the saved memory of a suspended VM is discarded.',
     body: StopRequestSchema,

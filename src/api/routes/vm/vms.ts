@@ -42,7 +42,7 @@ export const vmRoutes = {
   'DELETE /v1/vms/:vm': {
     role: 'operator',
     members: 'checked',
-    checks: { temporary: 'skip' },
+    checks: { temporary: 'skip', halfImported: 'skip' },
     summary: 'Remove a VM that is powered off, and destroy its disk objects.',
     query: VmRemovalSchema,
     supports: ['if-match', 'task', 'respond-async'],
