@@ -59,13 +59,24 @@ class Filling {
   reason: HoldfastError | null = null;
   /** Even a VM that awaits its content is to be removed. */
   isDiscarded = false;
+  /** What becomes of the VM after `abort`, as the last clause of an error. */
+  readonly fate: string;
   io: OpenDisks['io'] = () => [];
   readonly finished = new Deferred();
   readonly aborted = new Deferred();
 
+  constructor(fate: string) {
+    this.fate = fate;
+  }
+
   abort(reason: HoldfastError): void {
     this.reason ??= reason;
     this.aborted.resolve();
+  }
+
+  /** Like `abort`, for a reason that does not yet say what becomes of the VM. */
+  fail(reason: HoldfastError): void {
+    this.abort(reworded(reason, (why) => `${why}; ${this.fate}`));
   }
 
   discard(reason: HoldfastError): void {
@@ -93,9 +104,10 @@ export function createVmImports(context: HostContext): VmImports {
     storage.onLease({
       // Writes wait in the disks until the lease is valid again.
       lapsed: (vm, quiesced) => void (fillings.has(vm) && quiesced()),
-      lost: (vm) => fillings.get(vm)?.abort(cutOff(self)),
+      lost: (vm) => fillings.get(vm)?.fail(cutOff(self)),
     });
-    // A guest's writes wait for free space, or continue with fewer replicas. Neither is what an import is for.
+    // A guest's writes wait for free space, or continue with fewer replicas. Neither is what an import is for. This device
+    // has refused a write, so running guests need the space even of a copy that could be continued.
     context.events.onEvent(({ type, vm, vmName }) => {
       if (type !== 'storage.full' || vm === undefined) return;
       const hint = advise`See ${action('GET /v1/hosts')}. Free space or add a device, and run the command again.`;
@@ -110,14 +122,15 @@ export function createVmImports(context: HostContext): VmImports {
     onOpen: (disks: OpenDisks['disks']) => void,
   ): Promise<void> {
     const onWritesLost = (): void =>
-      filling.abort(
-        new HoldfastError('disk-error', `A host failed and lost imported data; ${notCreated}`, {
+      filling.fail(
+        new HoldfastError('disk-error', 'A host failed and lost imported data', {
           hint: 'Run the command again.',
         }),
       );
     const objects = storage.objects(vm).map(({ object }) => object);
+    // The device still has the space that is kept for running guests.
     const releaseSpace = storage.space.reserve({ objects }, (error) =>
-      filling.discard(reworded(error, (why) => `The copy was stopped: ${why}; ${notCreated}`)),
+      filling.fail(reworded(error, (why) => `The copy was stopped: ${why}`)),
     );
     const ended = new Deferred();
     fillings.set(vm, filling);
@@ -126,13 +139,13 @@ export function createVmImports(context: HostContext): VmImports {
         epoch,
         guestRuns: false,
         onWritesLost,
-        onImageError: (error) => filling.abort(reworded(error, (why) => `${why}; ${notCreated}`)),
+        onImageError: (error) => filling.fail(error),
       });
       for (const { name, reason } of opened.missing) {
         filling.abort(new HoldfastError('inaccessible', `${name} cannot be opened: ${reason}`));
       }
       filling.io = () => opened.io();
-      watch(context, vm, ended.promise).catch((error) => filling.abort(asHoldfastError(error)));
+      watch(context, vm, ended.promise).catch((error) => filling.fail(asHoldfastError(error)));
       if (filling.reason === null) onOpen(opened.disks);
       await Promise.race([filling.finished.promise, filling.aborted.promise]);
       await opened.close(filling.reason === null ? filling.aborted.promise : undefined);
@@ -154,7 +167,7 @@ export function createVmImports(context: HostContext): VmImports {
     begin: (create) =>
       new Promise((resolve, reject) => {
         listen();
-        const filling = new Filling();
+        const filling = new Filling(notCreated);
         const done: Promise<void> = create((vm, epoch) =>
           fill({ vm, epoch }, filling, (disks) =>
             resolve({ vm, disks, done, ...filling.controls }),
@@ -178,7 +191,7 @@ type Fill = (
 function resume({ storage, emit }: HostContext, vm: VmId, fill: Fill): Promise<VmImport> {
   const { service, key } = importProgress;
   const name = storage.vm(vm)?.name ?? vm;
-  const filling = new Filling();
+  const filling = new Filling('what is copied is kept');
   let copied: string | undefined;
   const resumed = (epoch: Epoch): Resumed => ({
     epoch,
@@ -208,10 +221,7 @@ function resume({ storage, emit }: HostContext, vm: VmId, fill: Fill): Promise<V
 }
 
 function cutOff(self: HostId): HoldfastError {
-  return new HoldfastError(
-    'inaccessible',
-    `${self} lost contact with the other hosts; ${notCreated}`,
-  );
+  return new HoldfastError('inaccessible', `${self} lost contact with the other hosts`);
 }
 
 /** Returns why nothing can be written at present; null if it can. */
@@ -220,7 +230,7 @@ function blocker(context: HostContext, vm: VmId): HoldfastError | null {
   if (storage.leaseDeadline(vm) === null) return cutOff(self);
   for (const { accessible } of storage.objects(vm)) {
     if (accessible.accessible) continue;
-    return new HoldfastError('inaccessible', `${accessible.text}; ${notCreated}`);
+    return new HoldfastError('inaccessible', accessible.text);
   }
   return null;
 }

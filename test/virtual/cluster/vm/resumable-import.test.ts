@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { importCancelled, type VmImport } from '../../../../src/manager/vm/import.ts';
 import { stateWord } from '../../../../src/model/vm/vm-words.ts';
+import { connectOnce } from '../../../../src/simulator/world/copies/connection.ts';
 import type { Cluster } from '../../../support/cluster.ts';
 import { disks, MiB, threeHosts } from './support.ts';
 
@@ -137,25 +138,44 @@ it('does not show a VM as complete while it is being discarded', async () => {
   expect(on('host-1').vm('web').importing).toBe('discarded');
 });
 
-it('gives up the running copies of a wave at a full device, and keeps the other VMs', async () => {
+it('stops the running copies of a wave when space runs short, and keeps them', async () => {
   const other = (name: string) => ({ name, source: { ...source, id: name.repeat(32) } });
   const half = await interrupted();
   await finish(await begin('host-1', other('c')));
   const running = [await begin('host-1', other('d')), await begin('host-2', other('e'))];
+  for (const work of running) await save(work, 'warm');
   const ends = Promise.allSettled(running.map(({ done }) => done));
   const spies = cluster.machines.map(({ disk }) =>
     vi.spyOn(disk, 'usedBytes', 'get').mockReturnValue(disk.capacityBytes * 0.96),
   );
-  const full = { reason: { code: 'disk-full' } };
+  const full = { reason: { code: 'disk-full', message: expect.stringContaining('is kept') } };
   expect(await cluster.wait(ends)).toMatchObject([full, full]);
   await expect(begin('host-1', other('f'))).rejects.toMatchObject({ code: 'no-capacity' });
   await expect(begin('host-1')).rejects.toMatchObject({ code: 'no-capacity' });
   await cluster.run(1000);
-  expect(on('host-3').vms()).toMatchObject([{ name: 'c' }, { name: 'web' }]);
+  expect(on('host-3').vms()).toMatchObject(['c', 'd', 'e', 'web'].map((name) => ({ name })));
   for (const spy of spies) spy.mockRestore();
   await cluster.run(2000);
   expect(await begin('host-2')).toMatchObject({ vm: half.vm, resumed: { progress: 'half' } });
-  await finish(await begin('host-1', other('d')));
+  const again = await begin('host-3', other('d'));
+  expect(again.resumed?.progress).toBe('warm');
+  await finish(again);
+});
+
+it('removes only the copy whose write a full device has refused', async () => {
+  const idle = await begin('host-1', { name: 'warm', source: { ...source, id: 'c'.repeat(32) } });
+  const work = await begin('host-1');
+  const disk = await cluster.wait(
+    connectOnce(cluster.machine('host-1').virtual.streams, work.disks[0]?.socket ?? '', 'disk0'),
+  );
+  for (const machine of cluster.machines) machine.disk.isFull = true;
+  disk.write(0, new Uint8Array(4096).fill(1)).catch(() => undefined);
+  work.done.catch(() => undefined);
+  await cluster.run(50);
+  for (const machine of cluster.machines) machine.disk.isFull = false;
+  await expect(cluster.wait(work.done)).rejects.toThrow('became full');
+  await cluster.until(() => on('host-2').vms().length === 1, 30_000);
+  expect(on('host-2').vms()).toMatchObject([{ id: idle.vm }]);
 });
 
 it.each([1, 3, 5])('gets one whole VM if its host dies %i ms into the creation', async (ms) => {
