@@ -36,7 +36,8 @@ export function keptNames(
   }
   return nics.map(({ label, guestName }, index) => {
     if (os === 'windows') {
-      const reason = 'Windows sees a new card, without the static addresses of the old one';
+      const reason =
+        'Windows sees a new card, without the static addresses of the old one; a conversion can set one, with --static-ip';
       omissions.addEssential(`${label}: settings in the guest`, reason);
       return undefined;
     }

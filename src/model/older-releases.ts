@@ -149,6 +149,7 @@ export const features = {
   siteReserve: { level: 6, subject: 'A reserve for the loss of a site' },
   smallSegments: { level: 6, subject: 'A witness behind a tunnel that drops large packets' },
   resumableImport: { level: 6, subject: 'An import from a move file' },
+  staticIp: { level: 6, subject: 'A static address for a converted guest' },
   smallSectors: { level: 6, subject: 'A VM with small sectors' },
   cpuShare: { level: 6, subject: 'A CPU weight or limit' },
   bondOptions: { level: 6, subject: "Setting a bond's primary port, delays or LACP rate" },

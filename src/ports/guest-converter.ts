@@ -1,6 +1,7 @@
 // The program that prepares the guest of another hypervisor for KVM, by changing its disks in place.
 
 import type { GuestDrivers } from '../model/snapshots/guest-conversion.ts';
+import type { StaticAddress } from '../model/vm/cloud-init.ts';
 import type { DiskBus } from '../model/vm/disk-settings.ts';
 import type { UefiBuild } from '../model/vm/firmware.ts';
 import type { ServedObject } from './hypervisor/disk-layers.ts';
@@ -10,6 +11,8 @@ export interface ConverterJob {
   readonly disks: readonly (ServedObject & { readonly bus: DiskBus })[];
   /** Absent for BIOS. The variables are zeros until the VM's first start. */
   readonly uefi?: { readonly build: UefiBuild; readonly variables: Uint8Array } | undefined;
+  /** What a Windows guest is to set at its first boot. They have passed `addressProblem`. */
+  readonly addresses: readonly (StaticAddress & { readonly mac: string })[];
   readonly onStep: (text: string) => void;
   /** Polled. Once it returns an error, the job ends and rejects with that. */
   readonly obstacle: () => Error | null;

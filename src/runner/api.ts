@@ -16,6 +16,7 @@ import type { Control } from '../model/operations/control.ts';
 import type { PassedDevice } from '../model/passthrough/requests.ts';
 import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
+import type { StaticIp } from '../model/snapshots/guest-conversion.ts';
 import type { Demotion } from '../model/standby/demotion.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
@@ -182,6 +183,7 @@ export interface Snapshotter {
   /** Gives the guest of a stopped VM virtio drivers and devices, under a new snapshot: wholly or not at all. */
   convertGuest(
     vm: VmId,
+    staticIp: StaticIp,
     control: Control,
     onStep: (text: string) => void,
   ): Promise<GuestConversionResult>;

@@ -5,10 +5,11 @@ import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-
 import { ApiError } from '../../api/client/client.ts';
 import { isSpecialTarget, type Mapping } from '../../import/mappings.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
-import { features, hasFeature } from '../../model/older-releases.ts';
+import { type Feature, features, hasFeature } from '../../model/older-releases.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
 import { nicModels } from '../../model/vm/nic.ts';
 import { fingerprintDigits } from '../access/login-commands.ts';
+import { staticIpOption } from '../convert/convert-command.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
@@ -59,7 +60,16 @@ function importCommand(vm: Command) {
       new Option(
         '-f, --file <file>',
         'import the VMs of this move file; run it again to continue',
-      ).conflicts(['name', 'vm', 'filterIp', 'bootOrder', 'adopt', 'hold', 'privateNetwork']),
+      ).conflicts([
+        'name',
+        'vm',
+        'filterIp',
+        'staticIp',
+        'bootOrder',
+        'adopt',
+        'hold',
+        'privateNetwork',
+      ]),
     )
     .option(
       '--wave <wave>',
@@ -109,6 +119,7 @@ function importCommand(vm: Command) {
         'then give the guest virtio drivers and devices, as `vm convert` does',
       ).conflicts(['diskBus', 'nicModel']),
     )
+    .addOption(staticIpOption())
     .option(
       '--allow-backing <dir>',
       'let disks take data from backing files in this folder (repeatable)',
@@ -172,7 +183,9 @@ async function importAll(
   if (converts && !isDryRun && move === null) await session.call('GET /v1/guest-converter');
   const destination = isDryRun ? undefined : await destinationOf(session);
   const isRemote = !isDryRun && (await session.isRemote());
-  if (move !== null && destination !== undefined && !flags.try) assertResumable(destination.level);
+  if (move !== null && destination !== undefined && !flags.try)
+    assertLevel(destination.level, 'resumableImport');
+  if (flags.staticIp && destination !== undefined) assertLevel(destination.level, 'staticIp');
   if (isRemote && !flags.try) await tellEndOfLogin(session, move !== null);
   const only = files.length === 1 ? files[0] : undefined;
   const stop = interruption(
@@ -199,6 +212,7 @@ async function importAll(
     tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
     isWarm: flags.warm === true,
     converts,
+    staticIp: flags.staticIp,
     isDryRun,
   };
   try {
@@ -232,9 +246,9 @@ async function moveOf(
 }
 
 /** A host of an older release would not say what is missing. */
-function assertResumable(level: number): void {
-  if (hasFeature(level, 'resumableImport')) return;
-  const { subject, level: needed } = features.resumableImport;
+function assertLevel(level: number, feature: Feature): void {
+  if (hasFeature(level, feature)) return;
+  const { subject, level: needed } = features[feature];
   throw new ApiError({
     code: 'upgrade-required',
     message: `${subject} needs feature level ${needed}, and the cluster has ${level}.`,
@@ -253,7 +267,7 @@ async function tellEndOfLogin(session: Session, isResumable: boolean): Promise<v
 }
 
 function assertFitting(files: readonly string[], flags: ImportOptions): void {
-  const { name, vm, warm, adopt, filterIp } = flags;
+  const { name, vm, warm, adopt, filterIp, staticIp, convert } = flags;
   if (vm !== undefined && files.length > 1)
     throw new UsageError(`--vm chooses within one file, and there are ${files.length}.`, '');
   if (name !== undefined && files.length > 1)
@@ -262,6 +276,10 @@ function assertFitting(files: readonly string[], flags: ImportOptions): void {
     throw new UsageError('--uuid fits one VM. In a move file, give its entry a `uuid`.', '');
   if (filterIp !== undefined && files.length > 1)
     throw new UsageError(`--filter-ip fits one VM, and there are ${files.length}.`, '');
+  if (staticIp !== undefined && files.length > 1)
+    throw new UsageError(`--static-ip fits one VM, and there are ${files.length}.`, '');
+  if (staticIp !== undefined && convert !== true)
+    throw new UsageError('--static-ip needs --convert.', '');
   if (warm === true && files.some((file) => kindOf(file) !== 'vmx'))
     throw new UsageError('--warm works only with the .vmx files of VMware.', '');
   if (adopt === true && files.some((file) => kindOf(file) !== 'other'))

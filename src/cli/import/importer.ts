@@ -6,7 +6,7 @@ import { diskBytesFor } from '../../model/limits.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
 import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
-import { conversionLines } from '../convert/convert-command.ts';
+import { conversionLines, type StaticIpFlag } from '../convert/convert-command.ts';
 import { warnIfOneHost } from '../create/failover-warning.ts';
 import { createPlanned, planCreation } from '../create/vm-create.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
@@ -36,6 +36,8 @@ export interface ImportContext {
   readonly tempDir: string;
   readonly isWarm: boolean;
   readonly converts: boolean;
+  /** Only if it converts. */
+  readonly staticIp?: StaticIpFlag;
   readonly isDryRun: boolean;
 }
 
@@ -80,7 +82,7 @@ export async function examine(
   );
   assertStatedSizes(source, plan);
   await assertAcceptable(plan);
-  if (context.converts) assertConvertiblePlan(plan);
+  if (context.converts) assertConvertiblePlan(plan, context.staticIp);
   return { source, wanted, plan };
 }
 
@@ -124,7 +126,7 @@ async function assertAcceptable({ body }: ImportPlan): Promise<void> {
 
 export async function complete(
   { source, wanted, plan }: Examined,
-  { session, isDryRun, converts }: ImportContext,
+  { session, isDryRun, converts, staticIp }: ImportContext,
 ): Promise<Imported> {
   const { format, omissions, unusedMappings } = source;
   if (isDryRun) {
@@ -140,7 +142,7 @@ export async function complete(
   const vm = await createPlanned(session, plan).catch(explainClash(session, plan.body, 'command'));
   warnOfLag(session, vm);
   await warnIfOneHost(session, vm);
-  const conversion = converts ? await convertImported(session, vm) : undefined;
+  const conversion = converts ? await convertImported(session, vm, staticIp) : undefined;
   const converted = conversion && { conversion, vm: await (await session.client()).vm(vm.id) };
   const lines = [
     `Imported VM ${vm.name} (id ${vm.id}). It is powered off.`,

@@ -28,6 +28,8 @@ const maxJobs = 2;
 /** A program of the guest may never end. */
 const maxHours = 4;
 const pollMs = 200;
+const unusedAddressesNote =
+  'The static addresses were not set, because the guest is not Windows. It keeps its own network settings';
 
 interface Surroundings {
   readonly config: HostConfig;
@@ -94,7 +96,7 @@ export class V2vConverter implements GuestConverter {
   }
 
   async #run(
-    { disks, uefi, onStep }: ConverterJob,
+    { disks, uefi, addresses, onStep }: ConverterJob,
     signal: AbortSignal,
   ): Promise<ConverterOutcome> {
     const { config, log } = this.#surroundings;
@@ -111,11 +113,21 @@ export class V2vConverter implements GuestConverter {
     const firstUid = jailSettings(config).firstUid ?? defaultFirstUid;
     let hasSucceeded: boolean;
     try {
-      hasSucceeded = await runV2v({ program, helper, firstUid, folder, disks, output, signal });
+      hasSucceeded = await runV2v({
+        program,
+        helper,
+        firstUid,
+        folder,
+        disks,
+        addresses,
+        output,
+        signal,
+      });
     } finally {
       await rm(folder, { recursive: true, maxRetries: 3 }).catch(() => undefined);
     }
     const { drivers, complaint } = output;
+    if (addresses.length > 0 && !output.isWindows) output.notes.push(unusedAddressesNote);
     if (hasSucceeded && drivers !== null) return { ...drivers, ...(await bootPart(output, uefi)) };
     for (const line of output.tail) log.warn(`virt-v2v: ${line}`);
     const why = hasSucceeded ? 'it did not say which drivers the guest has' : 'it has ended early';

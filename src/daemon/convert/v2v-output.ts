@@ -22,10 +22,10 @@ export class V2vOutput {
   lacksFallbackLoader = false;
   /** The folder in `EFI` that has GRUB, such as `debian`. */
   loaderFolder: string | null = null;
+  isWindows = false;
   /** Gets the answer to virt-v2v's question which root file system to convert. Null: the guest has several systems. */
   onRootChoice: (number: number | null) => void = () => {};
   #hasFailed = false;
-  #isWindows = false;
   #isRefused = false;
   /** The numbers of the offered roots that are no snapshots. */
   readonly #systems = new Set<number>();
@@ -71,8 +71,8 @@ export class V2vOutput {
   }
 
   #readDebug(line: string): void {
-    this.#isWindows ||= /^i_type = windows$/.test(line);
-    if (this.#isWindows && line === 'gcaps_rtc_utc = true' && !this.notes.includes(utcNote))
+    this.isWindows ||= /^i_type = windows$/.test(line);
+    if (this.isWindows && line === 'gcaps_rtc_utc = true' && !this.notes.includes(utcNote))
       this.notes.push(utcNote);
     if (!this.#hasFailed && this.tail.push(sentence(line)) > tailLines) this.tail.shift();
     this.#hasFailed ||= line.startsWith('virt-v2v-in-place: error:');

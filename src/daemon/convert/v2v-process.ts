@@ -17,6 +17,7 @@ interface V2vRun {
   /** Empty and private. */
   readonly folder: string;
   readonly disks: ConverterJob['disks'];
+  readonly addresses: ConverterJob['addresses'];
   readonly output: V2vOutput;
   readonly signal: AbortSignal;
 }
@@ -45,6 +46,15 @@ function domainXml(disks: ConverterJob['disks']): string {
   return `<domain type="kvm"><name>guest</name><devices>${devices.join('')}</devices></domain>`;
 }
 
+/** The gateway's field stays empty without one, which virt-v2v 2.2 refuses. Leaving out the prefix length instead would
+ * give the guest another subnet. */
+export function addressOptions(addresses: ConverterJob['addresses']): string[] {
+  return addresses.flatMap(({ mac, address, gateway = '', dns = [] }) => {
+    const [ip, prefixLength] = address.split('/');
+    return ['--mac', `${mac}:ip:${[ip, gateway, prefixLength, ...dns].join(',')}`];
+  });
+}
+
 /** The modes must not depend on the daemon's umask. */
 async function writeInputs(folder: string, disks: ConverterJob['disks']): Promise<void> {
   await mkdir(folder);
@@ -70,6 +80,7 @@ export async function runV2v(run: V2vRun): Promise<boolean> {
     // The jail's uid follows from the pid, so the sockets can be handed over only after the start.
     ...['sh', '-c', 'read _ && exec "$@"', 'sh', 'prlimit', `--fsize=${maxFileBytes}`],
     ...[run.program, '--verbose', '--machine-readable', '--root', 'ask'],
+    ...addressOptions(run.addresses),
     ...['-i', 'libvirtxml', join(inputs, 'guest.xml')],
   ];
   signal.throwIfAborted();

@@ -120,7 +120,8 @@ export class ImportTrials {
       const hint = 'Leave the cards out to see its screen and its agent: `--map-network none`.';
       throw new HoldfastError('conflict', text, { hint, subjects: [] });
     }
-    const { beside } = options;
+    const { beside, staticIp, convert } = options;
+    if (staticIp && !convert) throw refused('trial.staticIp', 'it needs trial.convert');
     const network = beside ? this.#trials.get(views.find(beside).name)?.network : random.id();
     if (network === undefined) throw refused('trial.beside', `${self} runs no trial of ${beside}`);
     const copy = isolated(request, `try-${name.slice(0, 40)}-${random.id().slice(0, 6)}`, network);
@@ -171,9 +172,9 @@ export class ImportTrials {
   }
 
   /** Resolves with sentences without a full stop. */
-  async #convert(vm: VmId, task: TaskControl, client: Client): Promise<string[]> {
+  async #convert(vm: VmId, task: TaskControl, { client, staticIp }: Trial): Promise<string[]> {
     const { tasks } = this.#context;
-    const begun = await this.#conversions.start(vm, client.user);
+    const begun = await this.#conversions.start(vm, client.user, staticIp && { staticIp });
     task.control.onCancel(() => void tasks.cancel(begun.id).catch(() => undefined));
     let shown = '';
     const result = (await tasks.during(tasks.resultOf(begun), () => {
@@ -188,11 +189,12 @@ export class ImportTrials {
   }
 
   async #boot(
-    { signs, client, copy, convert, timeoutMs = defaultBootTimeoutMs }: Trial,
+    trial: Trial,
     vm: VmId,
     task: TaskControl,
   ): Promise<Pick<TrialOutcome, 'bootMs' | 'error' | 'notes'>> {
     const { tasks, clock } = this.#context;
+    const { signs, client, copy, convert, timeoutMs = defaultBootTimeoutMs } = trial;
     const temporaryVms = this.#temporaryVms;
     let converted: string[] = [];
     let hasStarted = false;
@@ -200,7 +202,7 @@ export class ImportTrials {
       hasStarted = true;
     };
     try {
-      if (convert) converted = await this.#convert(vm, task, client);
+      if (convert) converted = await this.#convert(vm, task, trial);
       client.onProgress(`Booting ${copy.request.name}, and waiting for ${signs.what}`);
       const bootMs = await temporaryVms.boot(vm, task, timeoutMs, onStarted, signs);
       for (const endMs = clock.now() + settleMs; clock.now() < endMs; await tasks.pause()) {

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../errors.ts';
 import { action, advise } from '../facts/action.ts';
+import { addressProblem, type StaticAddress } from '../vm/cloud-init.ts';
 import { withDiskSettings } from '../vm/disk-settings.ts';
 import { hardDisks, isScratch, rbdDisks, type VmSpec } from '../vm/vm.ts';
 import { assertNotReverting, coveredDisks } from './chain.ts';
@@ -11,6 +12,23 @@ export interface GuestDrivers {
   /** The guest can boot from virtio-blk. */
   readonly virtioDisks: boolean;
   readonly virtioCards: boolean;
+}
+
+/** The addresses that a Windows guest sets at its first boot, by the name of the card. */
+export type StaticIp = Readonly<Record<string, StaticAddress>>;
+
+/** `cards` are the names of the VM's cards. */
+export function assertStaticIp(
+  vm: string,
+  cards: readonly string[],
+  staticIp: StaticIp = {},
+): void {
+  for (const [card, address] of Object.entries(staticIp)) {
+    const problem = cards.includes(card) ? addressProblem(address) : 'it has no such card';
+    if (problem === null) continue;
+    const text = `VM ${vm} cannot get the static address of ${card}: ${problem}`;
+    throw new HoldfastError('bad-request', text, { hint: '' });
+  }
 }
 
 export function assertConvertible(spec: VmSpec): void {

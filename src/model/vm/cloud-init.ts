@@ -1,5 +1,7 @@
 // A VM's cloud-init settings. Each host generates the NoCloud seed from them.
 
+import { inSameSubnet, ipVersion } from '../network/ip.ts';
+
 export interface StaticAddress {
   /** IPv4 or IPv6, with the prefix length: `192.0.2.50/24`. */
   readonly address: string;
@@ -41,6 +43,21 @@ export function isPublicKey(line: string): boolean {
 /** The end of a key's base64 text, which identifies it whatever its options and comment are. */
 export function keySuffix(line: string): string {
   return keyPattern.exec(line)?.[1]?.slice(-96) ?? '';
+}
+
+/** Null if a guest could use the address. */
+export function addressProblem({ address, gateway, dns = [] }: StaticAddress): string | null {
+  const [, host = '', digits = ''] = /^([^/]+)\/(\d{1,3})$/.exec(address) ?? [];
+  const version = ipVersion(host);
+  const prefix = Number(digits);
+  if (version === null || prefix < 1 || prefix > (version === 4 ? 32 : 128))
+    return `expected ADDRESS/PREFIX, such as 192.0.2.50/24, found "${address}"`;
+  if (gateway !== undefined && ipVersion(gateway) !== version)
+    return `expected an IPv${version} address as gateway, found "${gateway}"`;
+  if (gateway !== undefined && version === 4 && !inSameSubnet(host, gateway, prefix))
+    return `the gateway ${gateway} is outside the subnet of ${address}`;
+  const wrong = dns.find((server) => ipVersion(server) === null);
+  return wrong === undefined ? null : `expected an IP address as dns, found "${wrong}"`;
 }
 
 /** In the syntax of `--ip`. */

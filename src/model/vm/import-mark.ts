@@ -15,6 +15,8 @@ export type ImportMark = {
   readonly notes?: readonly string[];
   /** The guest is to be converted. Its conversion makes this false. */
   readonly awaitsConversion?: boolean;
+  /** The VM was started while it awaited its conversion, so no later run of the import converts it. */
+  readonly ranUnconverted?: boolean;
   readonly traits?: ImportTraits;
 };
 

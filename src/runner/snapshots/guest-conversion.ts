@@ -7,11 +7,13 @@ import { chainOf, coveredDisks } from '../../model/snapshots/chain.ts';
 import { newSnapshot, withState } from '../../model/snapshots/edits.ts';
 import {
   assertConvertible,
+  assertStaticIp,
   conversionSnapshotName,
+  type StaticIp,
   withVirtio,
 } from '../../model/snapshots/guest-conversion.ts';
 import { efivarsName, uefiBuildOf } from '../../model/vm/firmware.ts';
-import { objectDisks } from '../../model/vm/vm.ts';
+import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type {
   ConverterJob,
   ConverterOutcome,
@@ -27,6 +29,7 @@ interface Parts {
   readonly steps: SnapshotSteps;
   readonly backendOf: BackendOf;
   readonly onStep: ConverterJob['onStep'];
+  readonly staticIp: StaticIp;
 }
 
 export function converterOf({ self, guestConverter }: RunnerContext): GuestConverter {
@@ -100,7 +103,8 @@ export class GuestConversion {
 
   /** Resolves when the new content is durable. The disks are closed when it settles. */
   async #convertDisks(held: SnapshotVm, uefi: ConverterJob['uefi']): Promise<ConverterOutcome> {
-    const { backendOf, onStep } = this.#parts;
+    const { backendOf, onStep, staticIp } = this.#parts;
+    const addresses = addressesByMac(held.objects.spec, staticIp);
     const failures: HoldfastError[] = [];
     const fail: OnError = (error) => void failures.push(error);
     const obstacle = () => failures[0] ?? held.objects.obstacle ?? lossOf(held);
@@ -115,7 +119,13 @@ export class GuestConversion {
       }
       const objects = targets.flatMap(({ object }) => object ?? []);
       releaseSpace = this.#context.storage.space.reserve({ objects }, fail);
-      const outcome = await converterOf(this.#context).convert({ disks, uefi, onStep, obstacle });
+      const outcome = await converterOf(this.#context).convert({
+        disks,
+        uefi,
+        addresses,
+        onStep,
+        obstacle,
+      });
       await held.objects.unlessOver(Promise.all(targets.map((one) => one.flush())), obstacle);
       const late = obstacle();
       if (late !== null) throw late;
@@ -125,6 +135,22 @@ export class GuestConversion {
       await Promise.allSettled(targets.map((one) => one.close()));
     }
   }
+}
+
+/** A card may have been removed while the conversion was waiting. */
+function addressesByMac(
+  { name, nics = [] }: VmSpec,
+  staticIp: StaticIp,
+): ConverterJob['addresses'] {
+  assertStaticIp(
+    name,
+    nics.map((nic) => nic.name),
+    staticIp,
+  );
+  return nics.flatMap((nic) => {
+    const address = staticIp[nic.name];
+    return address === undefined ? [] : { ...address, mac: nic.mac };
+  });
 }
 
 /** Optional disks count too: the guest's volumes may span them. */

@@ -38,6 +38,7 @@ import {
   withRevertBegun,
   withState,
 } from '../../model/snapshots/edits.ts';
+import type { StaticIp } from '../../model/snapshots/guest-conversion.ts';
 import { assertSameDemotion, type Demotion } from '../../model/standby/demotion.ts';
 import { snapshotFor, withPromotion } from '../../model/standby/recovery-points.ts';
 import { standbyOf } from '../../model/standby/standby.ts';
@@ -194,6 +195,7 @@ export class Snapshots implements Snapshotter {
 
   async convertGuest(
     vm: VmId,
+    staticIp: StaticIp,
     control: Control,
     onStep: (text: string) => void,
   ): Promise<GuestConversionResult> {
@@ -203,6 +205,7 @@ export class Snapshots implements Snapshotter {
       steps: this.#steps,
       backendOf,
       onStep,
+      staticIp,
     });
     const work = async (operation: Operation) => {
       try {

@@ -3,12 +3,14 @@
 import { holdMs, TestRequestSchema } from '../backup/boot-test.ts';
 import { closed, type ErrorReply, Flag, type Infer, optional, VmNameOrId } from '../common.ts';
 import type { Outcome } from '../standby/promotion.ts';
+import { GuestConversionRequestSchema } from '../vm/guest-conversion.ts';
 import { VmRequestSchema } from '../vm/vm-request.ts';
 
 const TrialOptionsSchema = closed({
   timeoutMs: TestRequestSchema.properties.timeoutMs,
   holdMs,
   convert: optional(Flag, 'Convert the guest of the copy to virtio before it boots.', '`false`'),
+  ...GuestConversionRequestSchema.properties,
   beside: optional(
     VmNameOrId,
     'The copy of another trial that this host runs. The two copies share their private networks.',

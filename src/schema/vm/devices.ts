@@ -118,17 +118,15 @@ export const NicReply = closed({
 
 const Address = Type.String({ maxLength: 64 });
 
-const IpConfig = Type.Union(
-  [
-    Type.Literal('dhcp'),
-    closed({
-      address: field(Address, 'IPv4 or IPv6 address with prefix length, such as `192.0.2.50/24`.'),
-      gateway: optional(Address, 'Default gateway.'),
-      dns: optional(Type.Array(Address, { maxItems: 3 }), 'Up to three name servers.'),
-    }),
-  ],
-  { description: '`dhcp`, or `address` and optionally `gateway` and a list of up to 3 `dns`' },
-);
+export const StaticAddressSchema = closed({
+  address: field(Address, 'IPv4 or IPv6 address with prefix length, such as `192.0.2.50/24`.'),
+  gateway: optional(Address, 'Default gateway.'),
+  dns: optional(Type.Array(Address, { maxItems: 3 }), 'Up to three name servers.'),
+});
+
+const IpConfig = Type.Union([Type.Literal('dhcp'), StaticAddressSchema], {
+  description: '`dhcp`, or `address` and optionally `gateway` and a list of up to 3 `dns`',
+});
 
 export const cloudInit = {
   sshKeys: optional(

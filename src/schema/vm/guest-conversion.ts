@@ -1,7 +1,19 @@
 // Schemas of the conversion of a guest to virtio.
 
 import { Type } from 'typebox';
-import { closed, field, type Infer, text } from '../common.ts';
+import { closed, field, type Infer, optional, text } from '../common.ts';
+import { StaticAddressSchema } from './devices.ts';
+
+export const GuestConversionRequestSchema = closed({
+  staticIp: optional(
+    Type.Record(Type.String(), StaticAddressSchema, {
+      description: 'an `address`, and optionally `gateway` and `dns`, for each network card',
+    }),
+    'The addresses that a Windows guest sets at its first boot, by card: `nic0`, `nic1` and so on.',
+  ),
+});
+
+export type GuestConversionRequest = Infer<typeof GuestConversionRequestSchema>;
 
 export const GuestConversionResultSchema = closed({
   snapshot: text('Name of the snapshot that has the VM as it was before.'),

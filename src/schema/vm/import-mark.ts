@@ -35,6 +35,7 @@ export const ImportMarkSchema = closed({
     'What a person has to do in the guest.',
   ),
   awaitsConversion: optional(Flag, 'The guest is to be converted, and has not been yet.'),
+  ranUnconverted: optional(Flag, 'The VM was started while it awaited its conversion.'),
   traits: optional(ImportTraitsSchema, 'By these, a client recognises the source and its changes.'),
 });
 

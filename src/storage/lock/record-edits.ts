@@ -9,7 +9,7 @@ import { epoch as asEpoch, type Epoch, type HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { ownerText } from '../../model/names.ts';
 import type { Lock, LockUse, NamespaceRecord, ObjectRecord } from '../../model/record.ts';
-import { specOf } from '../../model/vm/vm.ts';
+import { specOf, withSpec } from '../../model/vm/vm.ts';
 import type { LockStatus } from '../api/locks.ts';
 
 /** The record with its lock taken by `holder`, at the next epoch. */
@@ -20,7 +20,14 @@ export function withLockTaken(
 ): NamespaceRecord {
   const epoch = asEpoch(record.lock.epoch + 1);
   const lock = { ...withoutUse(record.lock), holder, epoch, ...(use === undefined ? {} : { use }) };
-  return { ...record, lock };
+  return { ...(use === undefined ? withRunNoted(record) : record), lock };
+}
+
+/** The note is part of the change that lets a guest run, so no failure can come between the two. */
+function withRunNoted(record: NamespaceRecord): NamespaceRecord {
+  const { imported } = specOf(record);
+  if (imported?.awaitsConversion !== true || record.lifecycle !== 'ready') return record;
+  return withSpec(record, { imported: { ...imported, ranUnconverted: true } });
 }
 
 /** The record with its lock free and, if given, a new protection state. */

@@ -108,6 +108,20 @@ it('does not find the root of that guest without a conversion', async () => {
   await ask('vm stop plain --force');
 });
 
+it('converts the guest of a wave once, and passes its static address on', async () => {
+  const source = vmx('waved', { 'ethernet0.present': 'TRUE', firmware: 'efi' });
+  const address = '{address: 192.0.2.5/24, gateway: 192.0.2.1, dns: [192.0.2.2]}';
+  const entry = `{source: ${source}, wave: 1, convert: true, staticIp: {nic0: ${address}}}`;
+  writeFileSync(file('move.yaml'), `networks: {"*": user}\nvms: [${entry}]\n`);
+  const { out, err } = await run(`vm import --file ${file('move.yaml')}`);
+  expect(out, err).toContain('Its disks and network cards are now virtio.');
+  // virt-v2v has accepted the option, and uses it only for Windows.
+  expect(out).toContain('The static addresses were not set, because the guest is not Windows.');
+  expect((await run(`vm import --file ${file('move.yaml')}`)).out).toContain('1 imported before.');
+  expect((await shown('waved')).spec.snapshots).toMatchObject([{ name: 'before-convert' }]);
+  await ask('vm remove waved --yes');
+});
+
 it('ends the jailed tool with the daemon, and reverts the VM', async () => {
   await ask('vm create killed --memory 96M --boot disk --disk size=8M,bus=sata');
   await cluster.api(host).call('POST /v1/vms/:vm/convert', { vm: 'killed' });

@@ -1,6 +1,7 @@
 // Routes for converting the guest of another hypervisor to virtio.
 
 import {
+  GuestConversionRequestSchema,
   GuestConversionResultSchema,
   GuestConverterSchema,
 } from '../../../schema/vm/guest-conversion.ts';
@@ -20,6 +21,7 @@ export const guestConversionRoutes = {
     summary: 'Give the guest of a powered-off VM virtio drivers, and switch its devices to virtio.',
     details:
       'The reply is the task that does it. It takes a snapshot, and runs virt-v2v on this host. If it fails or is cancelled, the VM is reverted.',
+    body: GuestConversionRequestSchema,
     taskResult: GuestConversionResultSchema,
     auditAs: 'convert the guest of a VM',
   },

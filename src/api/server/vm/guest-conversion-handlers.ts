@@ -7,7 +7,7 @@ import type { Handlers } from '../handlers.ts';
 export function guestConversionHandlers(manager: Manager): Handlers<typeof guestConversionRoutes> {
   return {
     'GET /v1/guest-converter': () => manager.guestConversions.check(),
-    'POST /v1/vms/:vm/convert': ({ params, user }) =>
-      manager.guestConversions.start(params.vm, user),
+    'POST /v1/vms/:vm/convert': ({ params, user, body }) =>
+      manager.guestConversions.start(params.vm, user, body),
   };
 }

@@ -105,7 +105,7 @@ export function traitsOf(
 /** Only the mappings of `names` count, so that one for another VM is no change. */
 function optionDigests(
   names: readonly string[],
-  { options, settings, converts }: ImportContext,
+  { options, settings, converts, staticIp }: ImportContext,
 ): Record<string, string> {
   const { name, storage, diskBus, nicModel } = options;
   const { policy, project, cpuModel, uuid } = settings;
@@ -114,6 +114,7 @@ function optionDigests(
     names.map((it) => (Object.hasOwn(mapping, it) ? mapping[it]?.replace(/^\/.*/s, '/') : null));
   const values = {
     ...{ name, uuid, policy, storage, project, cpuModel, diskBus, nicModel, convert: converts },
+    staticIp,
     networks: targets(options.networks),
     mapDisk: targets(options.disks),
     mapDevice: targets(options.devices),
@@ -138,7 +139,11 @@ export async function changesSince(
   const { disks: copied, names = [], options: earlier = {} } = spec.imported?.traits ?? {};
   const disks = copied && source ? await disksStampOf(source, context.options) : undefined;
   const present = optionDigests(names, context);
-  const options = Object.keys(earlier).filter((key) => earlier[key] !== present[key]);
+  // A conversion that is still to come gets the present addresses.
+  const isOpen = (key: string) => key === 'staticIp' && spec.imported?.awaitsConversion === true;
+  const options = Object.keys(earlier).filter(
+    (key) => earlier[key] !== present[key] && !isOpen(key),
+  );
   const hasNewData = disks !== undefined && disks !== copied;
   const again = `run \`holdfast vm remove ${name}\`, which deletes its disks here, and then this command again`;
   const notes = [

@@ -4,11 +4,13 @@ import { dirname, resolve } from 'node:path';
 import { Type } from 'typebox';
 import { isSpecialTarget, type Mapping } from '../../../import/mappings.ts';
 import { foldName } from '../../../model/names.ts';
+import { addressProblem } from '../../../model/vm/cloud-init.ts';
 import { diskBuses } from '../../../model/vm/disk-settings.ts';
-import { nicModels } from '../../../model/vm/nic.ts';
+import { nicModels, nicNames } from '../../../model/vm/nic.ts';
 import { parseCheck } from '../../../model/vm/service-checks.ts';
 import { bridgePlaceholder } from '../../../planning/move-file.ts';
 import { closed, Flag, type Infer, Name, VmName } from '../../../schema/common.ts';
+import { GuestConversionRequestSchema } from '../../../schema/vm/guest-conversion.ts';
 import { VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 import { YamlFile } from '../../../yaml/documents.ts';
 import type { Place } from '../../../yaml/place.ts';
@@ -59,6 +61,7 @@ const EntrySchema = closed({
   uuid: VmRequestSchema.properties.uuid,
   vm: Type.Optional(text('the name or position of a VM in the source')),
   networks: Type.Optional(Networks),
+  staticIp: GuestConversionRequestSchema.properties.staticIp,
   ...OptionsSchema.properties,
 });
 
@@ -155,6 +158,7 @@ function moveFileAt(root: Place, folder: string): Omit<MoveFile, 'locations'> {
       place.child('warm').report('works only with the .vmx files of VMware');
     checkNetworks(place.child('networks'), entry.networks ?? {});
     checkOptions(place, entry, defaults);
+    checkStaticIp(place.child('staticIp'), entry.staticIp, entry.convert ?? defaults.convert);
     return { ...withPaths(entry), source, line: place.line };
   });
   const references = [
@@ -201,6 +205,16 @@ function checkNetworks(place: Place, networks: Mapping): void {
       place.child(network).report(`replace ${bridgePlaceholder} by the name of a bridge, or none`);
     if (vlan !== 'none' && (Number(vlan) < 1 || Number(vlan) > 4094))
       place.child(network).report(`expected a VLAN from 1 to 4094, found ${vlan}`);
+  }
+}
+
+function checkStaticIp(place: Place, staticIp: MoveEntry['staticIp'], converts = false): void {
+  if (staticIp !== undefined && !converts) place.report('needs `convert: true`');
+  for (const [card, address] of Object.entries(staticIp ?? {})) {
+    const problem = nicNames.includes(card)
+      ? addressProblem(address)
+      : 'is no card of the new VM; expected nic0, nic1 and so on';
+    if (problem !== null) place.child(card).report(problem);
   }
 }
 

@@ -12,7 +12,7 @@ import { conversionLines } from '../../convert/convert-command.ts';
 import { ScratchFolder } from '../../images/scratch-folder.ts';
 import { describeError, UsageError } from '../../shell/failure.ts';
 import { defined } from '../../shell/settings.ts';
-import { convertImported } from '../conversion.ts';
+import { convertCommand, convertImported } from '../conversion.ts';
 import { locationOf } from '../datastores.ts';
 import {
   assertFreeIdentity,
@@ -75,9 +75,6 @@ function sharedDisk(label: string, path: string, others: string): UsageError {
   );
 }
 
-const isIdle = ({ power, suspended }: VmReply): boolean =>
-  power === 'off' && suspended === undefined;
-
 function nameTaken({ name, spec, importing }: VmReply, location: string): UsageError {
   const from = spec.imported?.location;
   const origin =
@@ -138,8 +135,7 @@ export class VmMove {
     this.claims.push({ value: this.#sourceId, refusal: (it) => listedTwice(it.#entry.line) });
     if (complete !== undefined) {
       this.#changes = await changesSince(complete, source, this.#context);
-      // A VM that is in use has done without its conversion.
-      if (this.#awaitsConversion(complete) && isIdle(complete)) this.#imported = complete;
+      if (this.#convertsNow(complete)) this.#imported = complete;
       else this.#endWith(complete, 'skipped');
     }
     if (complete !== undefined || source === null) return;
@@ -208,9 +204,9 @@ export class VmMove {
     { timeout, screenshots = '.' }: TrialFlags,
     session: ImportContext['session'],
   ): Promise<void> {
-    const { stop, converts } = this.#context;
+    const { stop, converts, staticIp } = this.#context;
     const socket = await (await session.client()).answeringSocket();
-    const options = defined({ timeoutMs: timeout, holdMs: 0, convert: converts });
+    const options = defined({ timeoutMs: timeout, holdMs: 0, convert: converts, staticIp });
     const order = { socket, options, screenshots, signal: stop.signal };
     const { record, ended } = await tryOne(this.#entry.source, order, {
       ...this.#context,
@@ -226,15 +222,18 @@ export class VmMove {
   async import(attempts: Turn, session: ImportContext['session']): Promise<void> {
     const context = { ...this.#context, session };
     const made = this.#imported
-      ? { vm: this.#imported, isOwn: true }
+      ? // It may have been used while it was waiting for its turn.
+        { vm: await (await session.client()).vm(this.#imported.id), isOwn: true }
       : await this.#examined(context, (examined) => this.#copy(examined, attempts, context));
     if (made === null) return;
     const { vm, isOwn } = made;
-    const conversion = isOwn && this.#awaitsConversion(vm) && (await convertImported(session, vm));
+    const conversion =
+      isOwn && this.#convertsNow(vm) && (await convertImported(session, vm, context.staticIp));
     const notes = conversion
       ? [...conversionLines(vm.name, conversion), ...conversion.notes.map(sentence)]
       : [];
-    this.#endWith(vm, isOwn ? 'imported' : 'skipped', notes);
+    const hasWorked = this.#imported === null ? isOwn : conversion !== false;
+    this.#endWith(vm, hasWorked ? 'imported' : 'skipped', notes);
   }
 
   async #copy(examined: Examined, turn: Turn, context: ImportContext) {
@@ -289,23 +288,38 @@ export class VmMove {
     return converts && options.isTrial !== true && spec.imported?.awaitsConversion === true;
   }
 
+  /** A guest that has run has done without its conversion, and its owner may rely on it as it is. */
+  #convertsNow(vm: VmReply): boolean {
+    return this.#awaitsConversion(vm) && vm.spec.imported?.ranUnconverted !== true;
+  }
+
   #endWith(vm: VmReply, result: MoveOutcome['result'], further: readonly string[] = []): void {
     const { id, name, redundancy, spec } = vm;
-    const isSlow = further.length === 0 && spec.disks.some(({ bus }) => bus === 'sata');
-    const from = spec.imported?.location ?? this.#location;
+    const isLeft = this.#awaitsConversion(vm) && !this.#convertsNow(vm);
+    const isSlow = further.length === 0 && !isLeft && spec.disks.some(({ bus }) => bus === 'sata');
     const { changed, notes: changeNotes } = this.#changes;
     const notes = [
+      result === 'skipped' && this.#originNote(vm),
       ...changeNotes,
-      result === 'skipped' && from !== this.#location && `It was imported from ${from}.`,
       redundancy.state === 'degraded' &&
         'It lacks a replica. Keep the old VM until that is repaired.',
       ...(spec.imported?.notes ?? []),
+      isLeft &&
+        `It was started before its conversion, so it is left as it is. To convert it, shut it down and run \`${convertCommand(name, this.#context.staticIp)}\`.`,
       isSlow &&
         `It has SATA disks. For faster ones, install virtio drivers or run \`holdfast vm convert ${name}\`.`,
       ...further,
     ];
     this.name = name;
     this.end(result, { vm: id, changed, notes: notes.filter((it) => it !== false) });
+  }
+
+  /** No file tells a moved VM from a copy of its folder. Only an archive, whose id is its family, is known for certain. */
+  #originNote({ name, spec: { imported } }: VmReply): string | false {
+    if (imported === undefined || imported.location === this.#location) return false;
+    const origin = `It was imported from ${imported.location}`;
+    if (imported.id === imported.traits?.family) return `${origin}.`;
+    return `${origin}, and is taken to have moved here. If this is a copy of that VM instead, it is not imported: keep ${name}, and ${ownUuidHint.entry}.`;
   }
 
   async #examined<Result>(

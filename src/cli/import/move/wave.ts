@@ -121,6 +121,7 @@ function contextOf(
     },
     isWarm: isWarm && flags.try !== true && kindOf(entry.source) === 'vmx',
     converts: entry.convert ?? (given.converts || defaults.convert === true),
+    staticIp: entry.staticIp,
   };
 }
 

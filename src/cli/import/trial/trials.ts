@@ -33,7 +33,8 @@ export async function tryImports(
   async function tryNext(file: string, isLast: boolean): Promise<ShownOutcome> {
     const holdMs = isTogether && !isLast ? maxHoldMs : hold;
     const beside = [...held].at(-1)?.record.vm;
-    const options = defined({ timeoutMs, holdMs, beside, convert: context.converts });
+    const { converts: convert, staticIp } = context;
+    const options = defined({ timeoutMs, holdMs, beside, convert, staticIp });
     const trial = await tryOne(
       file,
       { socket, options, screenshots, signal: untilOver() },

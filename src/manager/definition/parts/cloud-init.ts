@@ -1,9 +1,9 @@
 // A VM's cloud-init settings. A mistake in them would show only as a guest that nobody can log in to.
 
 import { type JsonValue, sameJson, withoutNulls } from '../../../model/json.ts';
-import { inSameSubnet, ipVersion } from '../../../model/network/ip.ts';
 import { formatSize } from '../../../model/quantities.ts';
 import {
+  addressProblem,
   type CloudInit,
   isPublicKey,
   keySuffix,
@@ -118,21 +118,9 @@ function changedKeys(current: readonly string[], change: CloudInitChange): strin
   return [...new Set([...others, ...addSshKeys])];
 }
 
-function assertAddress(key: string, { address, gateway, dns = [] }: StaticAddress): void {
-  const [, host = '', digits = ''] = /^([^/]+)\/(\d{1,3})$/.exec(address) ?? [];
-  const version = ipVersion(host);
-  const prefix = Number(digits);
-  if (version === null || prefix < 1 || prefix > (version === 4 ? 32 : 128)) {
-    throw refused(key, `expected ADDRESS/PREFIX, such as 192.0.2.50/24, found "${address}"`);
-  }
-  if (gateway !== undefined && ipVersion(gateway) !== version) {
-    throw refused(key, `expected an IPv${version} address as gateway, found "${gateway}"`);
-  }
-  if (gateway !== undefined && version === 4 && !inSameSubnet(host, gateway, prefix)) {
-    throw refused(key, `the gateway ${gateway} is outside the subnet of ${address}`);
-  }
-  const wrong = dns.find((server) => ipVersion(server) === null);
-  if (wrong !== undefined) throw refused(key, `expected an IP address as dns, found "${wrong}"`);
+function assertAddress(key: string, address: StaticAddress): void {
+  const problem = addressProblem(address);
+  if (problem !== null) throw refused(key, problem);
 }
 
 function assertUserData(userData: string): void {

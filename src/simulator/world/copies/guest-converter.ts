@@ -20,9 +20,12 @@ export class VirtualConverter {
   lack: HoldfastError | null = null;
   outcome: ConverterOutcome | HoldfastError = { virtioDisks: true, virtioCards: true, notes: [] };
   durationMs = 1000;
+  /** Those of the latest job. */
+  addresses: ConverterJob['addresses'] = [];
 
   port(streams: LocalStreams, daemon: Process): GuestConverter {
-    const work = async ({ disks, onStep }: ConverterJob, open: Connection[]) => {
+    const work = async ({ disks, addresses, onStep }: ConverterJob, open: Connection[]) => {
+      this.addresses = addresses;
       const repairs: (() => Promise<unknown>)[] = [];
       for (const { name, socket } of disks) {
         const disk = await connectOnce(streams, socket, name, daemon);

@@ -69,7 +69,12 @@ it('knows a VM that was renamed and moved, and fails one that may be a copy', as
     /failed +\S+shop.vmx is either the old VM of web.*`uuid`/s,
   );
   mkdirSync(join(folder, 'a/other'));
-  expect(await move('1', moved)).toMatch(/imported before +The old VM's disks have changed/);
+  expect(await move('1', moved)).toMatch(
+    /imported before +It was imported from \S+, and is taken to have moved.*`uuid`.*disks have changed.*Changed since the import: web/s,
+  );
+  // The way out for a copy of the folder, which has vCenter's UUID too.
+  const asCopy = `${moved}, name: shop, uuid: 11111111-2222-3333-4444-555555555557`;
+  expect(await move('1', asCopy)).toContain('1 imported.');
 
   const clone = oldVm(join(folder, 'a'), { 'vc.uuid': '50 02' });
   utimesSync(clone.at('web-flat.vmdk'), 3000, 3000);

@@ -125,6 +125,9 @@ it.each([
   ['{source: b.ova, wave: 2, warm: true}', 'works only with the .vmx files'],
   ['{source: b.vmx, wave: 2, convert: true, diskBus: scsi}', 'exclude each other'],
   ['{source: b.vmx, wave: 2, networks: {lan: "br0,vlan=5000"}}', 'a VLAN from 1 to 4094'],
+  ['{source: b.vmx, wave: 2, staticIp: {nic0: {address: 192.0.2.5/24}}}', 'needs `convert: true`'],
+  ['{source: b.vmx, wave: 2, convert: true, staticIp: {nic0: {address: x}}}', 'ADDRESS/PREFIX'],
+  ['{source: b.vmx, wave: 2, convert: true, staticIp: {lan: {address: 192.0.2.5/24}}}', 'no card'],
   ['{source: b.vmx, wave: 2, check: [http]}', 'expected tcp:'],
   ['{source: b.vmx, wave: 2, polcy: mirror}', 'policy'],
 ])('refuses %s in another wave, with its line', async (entry, message) => {

@@ -1,5 +1,19 @@
 import { expect, it } from 'vitest';
 import { V2vOutput } from '../../../../src/daemon/convert/v2v-output.ts';
+import { addressOptions } from '../../../../src/daemon/convert/v2v-process.ts';
+
+it('passes addresses in the order of virt-v2v: address, gateway, prefix length, name servers', () => {
+  const mac = '00:50:56:80:00:07';
+  expect(
+    addressOptions([
+      { mac, address: '192.0.2.5/24', gateway: '192.0.2.1', dns: ['192.0.2.2', '192.0.2.3'] },
+      { mac, address: '2001:db8::5/64' },
+    ]),
+  ).toEqual([
+    ...['--mac', `${mac}:ip:192.0.2.5,192.0.2.1,24,192.0.2.2,192.0.2.3`],
+    ...['--mac', `${mac}:ip:2001:db8::5,,64`],
+  ]);
+});
 
 it('knows no drivers until virt-v2v has named both, and takes its last answer', () => {
   const output = new V2vOutput(() => {});

@@ -8,6 +8,7 @@ import { closed, Name, optional } from '../../../../src/schema/common.ts';
 
 const cloudInit = 'cloudInit.sshKeys cloudInit.userData cloudInit.ip.*';
 const addresses = 'cloudInit.ip.*.address cloudInit.ip.*.gateway cloudInit.ip.*.dns';
+const staticIp = (key: string) => `${key}.* ${key}.*.address ${key}.*.gateway ${key}.*.dns`;
 const rule = (key: string) => `${key}.ports ${key}.addresses ${key}.comment`;
 const security = (key: string) => `${key}.addresses ${key}.floating ${key}.firewall.groups`;
 const cards = (key: string) =>
@@ -31,7 +32,8 @@ const plain: Readonly<Record<string, string>> = {
   'POST /v1/imports/:vm/finish': '?epoch ?copied',
   'PUT /v1/imports/:vm/progress': '?epoch progress',
   'DELETE /v1/imports/:vm': '?epoch',
-  'POST /v1/import-trials': definition,
+  'POST /v1/import-trials': `${definition} ${staticIp('trial.staticIp')}`,
+  'POST /v1/vms/:vm/convert': staticIp('staticIp'),
   'POST /v1/plans': `imports firewallGroups.name ${rule('firewallGroups.rules')} ${definition.replace(/\S+/g, 'vms.$&')}`,
   'PATCH /v1/vms/:vm': change,
   'POST /v1/vms/:vm/check': `${change.replace(/\S+/g, 'change.$&')} ${definition.replace(/\S+/g, 'replacement.$&')}
