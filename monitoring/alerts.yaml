@@ -85,6 +85,28 @@ groups:
           runbook: >-
             `holdfast cluster status` names the bridge or VLAN. Check the power and the configuration of the switch.
 
+      - alert: HoldfastBondDegraded
+        expr: max by (job, host) (holdfast_host_bond_degraded) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A bond of {{ $labels.host }} is degraded
+          runbook: >-
+            `holdfast host why {{ $labels.host }}` names the bond and the port. Check its cable, and the switch's port
+            channel.
+
+      - alert: HoldfastRaidDegraded
+        expr: max by (job, host) (holdfast_host_raid_degraded) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: An md array of {{ $labels.host }} is degraded
+          runbook: >-
+            `holdfast host why {{ $labels.host }}` names the array, and says whether it is being rebuilt. If not,
+            replace the drive.
+
       - alert: HoldfastClockSkew
         expr: max by (job, host) (abs(holdfast_host_clock_offset_seconds)) > 1
         for: 10m
@@ -477,7 +499,7 @@ groups:
 
       - alert: HoldfastClusterWarning
         expr: |
-          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|directory-unwritable|out-of-descriptors|optional-work-skipped|store-failed|device-loses-writes|site-link-lost|path-black-hole|host-emulating|host-lacks-cpu|qemu-defect|storage-unavailable|storage-unreachable|vm-hung|vm-panicked|vm-frozen|vm-out-of-space|vm-lacks-device|vm-path-lost|vm-watchdog-off|vm-service-failing|vm-service-unknown|vm-not-redundant|vm-breaks-rule|site-empty|vm-duplicate-identity|ca-key|reserve-broken"}) == 1
+          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|directory-unwritable|out-of-descriptors|optional-work-skipped|boot-untested|store-failed|device-loses-writes|site-link-lost|path-black-hole|host-emulating|host-lacks-cpu|qemu-defect|storage-unavailable|storage-unreachable|vm-hung|vm-panicked|vm-frozen|vm-out-of-space|vm-lacks-device|vm-path-lost|vm-watchdog-off|vm-service-failing|vm-service-unknown|vm-not-redundant|vm-breaks-rule|site-empty|vm-duplicate-identity|ca-key|reserve-broken"}) == 1
         for: 10m
         labels:
           severity: warning

@@ -23,6 +23,8 @@ export interface HostSoftware {
   output(): Promise<string>;
   /** Why only a reboot puts the installed software into use; null if it is in use. */
   rebootReason(): Promise<string | null>;
+  /** The encrypted volumes that the boot should have opened, and has not. */
+  lockedVolumes(): Promise<readonly string[]>;
   /** The guests whose programs or libraries have been replaced since their start. */
   oldGuests(): Promise<readonly VmId[]>;
   /** Resolves when the operating system has accepted the request. */

@@ -132,7 +132,7 @@ const fileKinds: readonly FileKind[] = [
   },
   { path: 'STORE/\\.lock|RUN/\\.spare', protection: 'Only its lock or its space is used.' },
   {
-    path: 'RUN/(accelerator\\.json|\\.qemu-features|\\.taken-devices/.+)',
+    path: 'RUN/(accelerator\\.json|\\.boot-chain|\\.qemu-features|\\.taken-devices/.+)',
     protection: 'A note about this boot of the machine, which is ignored unless it names the boot.',
   },
   {

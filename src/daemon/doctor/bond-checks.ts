@@ -4,8 +4,10 @@
 import { lookup } from 'node:dns/promises';
 import { type Address, parseAddress } from '../../model/address.ts';
 import { timings as defaultTimings } from '../../model/limits.ts';
+import { bondDiagnosis } from '../../model/monitoring/redundancy.ts';
 import { fastTimings } from '../../model/settings/timing-profile.ts';
 import { findOwnAddress, type MachineNetwork, machineLocal } from '../setup/machine-network.ts';
+import { bondFault } from '../upkeep/redundancy.ts';
 import { type Finding, findingsOf, type Subject } from './finding.ts';
 import type { SystemFiles } from './system-files.ts';
 
@@ -39,7 +41,7 @@ export async function checkBonds(
     const limitMs = carried.some((it) => it.isForCluster) ? failoverLimitMs(subject) : null;
     findings.push(
       files.has(`${net}/${uplink}/bonding`)
-        ? judgeBond(files, uplink, what, limitMs)
+        ? await judgeBond(files, uplink, what, limitMs)
         : warning(
             `${uplink} is the only port for ${what}`,
             'Bond two ports on different switches. See "Operating system" in the manual.',
@@ -88,24 +90,22 @@ function failoverLimitMs({ config, status }: Subject): number {
 }
 
 /** `limitMs`: null if no lease depends on the bond. */
-function judgeBond(
+async function judgeBond(
   files: SystemFiles,
   name: string,
   what: string,
   limitMs: number | null,
-): Finding {
+): Promise<Finding> {
   const option = (key: string) => files.text(`${net}/${name}/bonding/${key}`) ?? '';
   const word = (key: string) => option(key).split(' ')[0];
   const ports = option('slaves').split(' ').filter(Boolean);
   const bond = `${name}, for ${what},`;
   const inStanza = 'in /etc/network/interfaces';
-  const isUp = (port: string) => files.text(`${net}/${port}/bonding_slave/mii_status`) === 'up';
-  const down = ports.filter((port) => !isUp(port));
-  if (down.length > 0)
-    return warning(
-      `${bond} has no link on ${down.join(', ')}`,
-      'Check the cable and the switch port.',
-    );
+  const fault = await bondFault(files, name);
+  if (fault !== null) {
+    const { state, fix } = bondDiagnosis(fault);
+    return warning(`${bond} ${state}`, `${fix}.`);
+  }
   if (ports.length < 2)
     return warning(
       `${bond} has fewer than two ports`,

@@ -1,6 +1,8 @@
 // Checks that the machine returns by itself from a hang or a crash, and reacts to a failing drive. The cluster is safe
 // without these, so nothing here fails. See docs/operating/host-os.md.
 
+import { arrayDiagnosis } from '../../model/monitoring/redundancy.ts';
+import { isDegraded, redundantArrays } from '../upkeep/redundancy.ts';
 import { type Finding, findingsOf } from './finding.ts';
 import type { SystemFiles } from './system-files.ts';
 
@@ -72,22 +74,14 @@ export function checkSmartd(files: SystemFiles): Finding[] {
 }
 
 /** Says nothing on a machine that has no redundant md array. */
-export function checkRaid(files: SystemFiles): Finding[] {
+export async function checkRaid(files: SystemFiles): Promise<Finding[]> {
   const { ok, warning } = findingsOf('raid');
-  const arrays = files.names('/sys/block').flatMap((name) => {
-    const read = (file: string) => files.text(`/sys/block/${name}/md/${file}`);
-    const lacking = read('degraded');
-    return lacking === null ? [] : { device: `/dev/${name}`, lacking, read };
-  });
-  const degraded = arrays.filter(({ lacking }) => lacking !== '0');
+  const arrays = await redundantArrays(files);
+  const degraded = arrays.filter(isDegraded);
   if (degraded.length === 0)
     return arrays.length === 0 ? [] : [ok('Each software RAID array has all its drives')];
-  return degraded.map(({ device, lacking, read }) =>
-    warning(
-      `The array ${device} lacks ${lacking} of its ${read('raid_disks')} drives`,
-      read('sync_action') === 'recover'
-        ? 'It is being rebuilt; `cat /proc/mdstat` shows the progress.'
-        : `\`mdadm --detail ${device}\` shows which are left. Replace the drive, or add it again with \`mdadm ${device} --add PARTITION\`.`,
-    ),
-  );
+  return degraded.map((array) => {
+    const { state, fix } = arrayDiagnosis(array);
+    return warning(`The array /dev/${array.name} ${state}`, `${fix}.`);
+  });
 }

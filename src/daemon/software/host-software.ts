@@ -10,6 +10,7 @@ import type { HostSoftware, UpdateMeans } from '../../ports/host-software.ts';
 import type { HostConfig } from '../config.ts';
 import { isSystemdService } from '../setup/service.ts';
 import { distributionUpgrade } from './distribution-upgrade.ts';
+import { lockedVolumes } from './encrypted-volumes.ts';
 import { oldGuests, rebootReason } from './old-code.ts';
 import { UpdateScript } from './update-script.ts';
 
@@ -28,7 +29,8 @@ export function hostSoftware(
         return means.script === null ? ['/bin/sh', '-c', distributionUpgrade] : [means.script];
       }),
     output: () => script.output(),
-    rebootReason,
+    rebootReason: () => rebootReason(config.runDir),
+    lockedVolumes: () => lockedVolumes(),
     oldGuests: () => oldGuests(config.runDir),
     async reboot() {
       await promisify(execFile)('systemctl', ['reboot', '--no-block'], { timeout: 60_000 });

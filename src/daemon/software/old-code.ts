@@ -1,15 +1,16 @@
-// Finds what runs code that an update has replaced on the disk: the kernel, the daemon, and guests.
+// Finds what runs code that an update has replaced on the disk: the boot loader, the kernel, the daemon, and guests.
 
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { uptime } from 'node:os';
 import { type VmId, vmId } from '../../model/ids.ts';
-
-/** USER_HZ, which is the same on every Linux. */
-const ticksPerSecond = 100;
+import { bootChangeText } from '../../model/monitoring/boot-parts.ts';
+import { changedBootParts } from './boot-chain.ts';
+import { bootedAtMs } from './boot-time.ts';
 
 const read = (path: string): Promise<string> => readFile(path, 'latin1').catch(() => '');
 
-export async function rebootReason(): Promise<string | null> {
+export async function rebootReason(runDir: string): Promise<string | null> {
+  const parts = await changedBootParts(runDir);
+  if (parts.length > 0) return bootChangeText(parts);
   if (await stat('/run/reboot-required').catch(() => null)) return 'a package asks for it';
   if (await hasNewKernel()) return 'its kernel or initramfs has changed';
   const file = await replacedFile('self');
@@ -18,10 +19,7 @@ export async function rebootReason(): Promise<string | null> {
 
 /** Debian does not create /run/reboot-required by itself, and an update may keep the kernel's version. */
 async function hasNewKernel(): Promise<boolean> {
-  // The start of process 1, because a container's uptime is that of the machine around it.
-  const init = await read('/proc/1/stat');
-  const startTicks = Number(init.slice(init.lastIndexOf(')') + 2).split(' ')[19] ?? 0);
-  const bootedAt = Date.now() - 1000 * (uptime() - startTicks / ticksPerSecond);
+  const bootedAt = await bootedAtMs();
   for (const name of await readdir('/boot').catch(() => [])) {
     if (!/^(vmlinuz|initrd\.img)-/.test(name)) continue;
     const file = await stat(`/boot/${name}`).catch(() => null);

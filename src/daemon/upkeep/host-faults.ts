@@ -1,9 +1,11 @@
-// Finds out whether the host's directory takes writes, and whether the daemon has file descriptors left.
+// Finds out whether the host's directory takes writes, whether the daemon has file descriptors left, and whether the
+// machine has a degraded bond or array, or a change that its next boot may not survive.
 
 import { randomBytes } from 'node:crypto';
 import { open, readdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isShortage } from '../../model/errors.ts';
+import type { BootPart } from '../../model/monitoring/boot-parts.ts';
 import {
   type DescriptorFault,
   type DirectoryFault,
@@ -14,8 +16,14 @@ import { withFile } from '../../platform/disk/open-file.ts';
 import { descriptorLimits } from '../../platform/linux/descriptors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { HostConfig } from '../config.ts';
+import { changedBootParts } from '../software/boot-chain.ts';
+import { unlocksByTpm } from '../software/encrypted-volumes.ts';
+import { BondWatch } from './bond-watch.ts';
+import { isDegraded, kernelFiles, redundantArrays } from './redundancy.ts';
 
 const checkIntervalMs = 5000;
+/** Each read of an EFI variable can stop all processors for a moment. */
+const bootIntervalMs = 300_000;
 /** The warning comes when this share of the descriptors is in use. */
 const nearLimit = 0.9;
 const descriptorsPerGuest = 50;
@@ -55,20 +63,35 @@ export async function descriptorFault(pid: number): Promise<DescriptorFault | nu
   }
 }
 
+/** Only a host whose TPM unlocks a volume has a fault. Every host takes the first look, because updates compare with it. */
+function bootWatch(runDir: string): () => Promise<BootPart[]> {
+  let hasLooked = false;
+  return async () => {
+    const isAtRisk = await unlocksByTpm();
+    const parts = isAtRisk || !hasLooked ? await changedBootParts(runDir) : [];
+    hasLooked = true;
+    return isAtRisk ? parts : [];
+  };
+}
+
+const unlessEmpty = <Item>(items: Item[]): Item[] | null => (items.length > 0 ? items : null);
+
 export function watchHostFaults(
-  { name, dataDir }: Pick<HostConfig, 'name' | 'dataDir'>,
+  { name, dataDir, runDir }: Pick<HostConfig, 'name' | 'dataDir' | 'runDir'>,
   log: Log,
 ): { readonly current: () => HostFaults | null; stop(): void } {
   let faults: HostFaults = {};
   const watch = <Key extends keyof HostFaults>(
     key: Key,
     find: () => Promise<HostFaults[Key] | null>,
+    intervalMs = checkIntervalMs,
   ) => {
     let isChecking = false;
     const check = async (): Promise<void> => {
       if (isChecking) return; // on a device that hangs, each check would block another thread
       isChecking = true;
-      const found = await find();
+      // A check that fails has found out nothing new.
+      const found = await find().catch(() => faults[key] ?? null);
       isChecking = false;
       const { [key]: before, ...others } = faults;
       faults = found === null ? others : { ...others, [key]: found };
@@ -76,11 +99,17 @@ export function watchHostFaults(
       for (const { text } of faultTexts(name, { [key]: found })) log.error(text);
     };
     void check();
-    return setInterval(() => void check(), checkIntervalMs).unref();
+    return setInterval(() => void check(), intervalMs).unref();
   };
+  const bonds = new BondWatch();
+  const bootChanges = bootWatch(runDir);
+  const arrays = async () => (await redundantArrays(kernelFiles())).filter(isDegraded);
   const timers = [
     watch('directory', () => directoryFault(dataDir)),
     watch('descriptors', () => descriptorFault(process.pid)),
+    watch('bonds', () => bonds.look().then(unlessEmpty)),
+    watch('arrays', () => arrays().then(unlessEmpty)),
+    watch('bootChanges', () => bootChanges().then(unlessEmpty), bootIntervalMs),
   ];
   return {
     current: () => (Object.keys(faults).length === 0 ? null : faults),

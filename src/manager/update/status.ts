@@ -104,7 +104,11 @@ export function nextStepOf(context: HostContext, status: UpdateStatus): Hint | n
       progress?.step === 'installing'
         ? advise`Read ${action('GET /v1/hosts/:host/update-log', { host: current })}. `
         : '';
-    return advise`${log}Remove the cause and run ${resume}, which can also leave a host out (--skip). ${action('POST /v1/cluster/update/cancel')} gives up.`;
+    const lock =
+      progress?.step === 'rebooting' && progress.problem === null
+        ? `If ${current} is encrypted, its TPM may have refused to unlock it: see "Encryption at rest" in the manual. `
+        : '';
+    return advise`${log}${lock}Remove the cause and run ${resume}, which can also leave a host out (--skip). ${action('POST /v1/cluster/update/cancel')} gives up.`;
   }
   return null;
 }

@@ -58,7 +58,7 @@ export class StepRun {
       case 'rebooting':
         return this.#reboot(order);
       case 'recovering':
-        return recoveryObstacle(this.#context, order) ?? 'returning';
+        return (await this.#lock(own)) ?? recoveryObstacle(this.#context, order) ?? 'returning';
       case 'returning':
         return (await this.#moves.bringBack(own.ownsMaintenance)) ?? 'done';
       case 'pending':
@@ -84,6 +84,12 @@ export class StepRun {
       order.reboot === 'always' ||
       (order.reboot === 'auto' && (await this.#software.rebootReason()) !== null);
     return reboots ? 'rebooting' : 'recovering';
+  }
+
+  /** The next host would stay locked too. A locked data device may have no replica whose absence would stop the update. */
+  async #lock({ hasRebooted }: UpdateProgress): Promise<Obstacle | null> {
+    const [volume] = hasRebooted ? await this.#software.lockedVolumes() : [];
+    return volume === undefined ? null : fault(`its encrypted volume ${volume} is locked`);
   }
 
   /** The step ends in the next boot. */

@@ -1,8 +1,11 @@
 // The faults of a host's daemon: crashes, stalls, failing jobs, and the lack of a writable directory or of descriptors.
+// Those of its machine too: degraded bonds and arrays, and a change that its next boot may not survive.
 // The host reports them with its heartbeats, because it may be unable to log them or to serve its own API.
 
 import { action, advise, type Hint } from '../facts/action.ts';
+import { type BootPart, bootChangeText } from './boot-parts.ts';
 import { type Crash, crashText } from './crashes.ts';
+import { type ArrayFault, arrayDiagnosis, type BondFault, bondDiagnosis } from './redundancy.ts';
 
 export interface DirectoryFault {
   readonly path: string;
@@ -37,6 +40,10 @@ export interface HostFaults {
   readonly crashes?: { readonly count: number; readonly last: Crash };
   /** Those of the last hour that were long enough to pause guests. */
   readonly stalls?: { readonly count: number; readonly longestMs: number };
+  readonly bonds?: readonly BondFault[];
+  readonly arrays?: readonly ArrayFault[];
+  /** What has changed since the boot, on a host whose TPM unlocks a volume. */
+  readonly bootChanges?: readonly BootPart[];
 }
 
 interface FaultText {
@@ -46,7 +53,10 @@ interface FaultText {
     | 'daemon-crashed'
     | 'daemon-stalled'
     | 'background-job-failing'
-    | 'optional-work-skipped';
+    | 'optional-work-skipped'
+    | 'bond-degraded'
+    | 'raid-degraded'
+    | 'boot-untested';
   readonly text: string;
   readonly effect: string;
   readonly fix: string;
@@ -128,6 +138,43 @@ function daemonTexts(host: string, faults: HostFaults): FaultText[] {
   return texts;
 }
 
+/** A host has one text of each code, because one cable or drive often serves several bonds or arrays. */
+function machineTexts(host: string, faults: HostFaults): FaultText[] {
+  const { bonds = [], arrays = [], bootChanges = [] } = faults;
+  const texts: FaultText[] = [];
+  if (bonds.length > 0) {
+    const found = bonds.map((bond) => ({ ...bond, ...bondDiagnosis(bond) }));
+    texts.push({
+      code: 'bond-degraded',
+      text: found.map(({ name, state }) => `The bond ${name} of ${host} ${state}`).join('. '),
+      effect: 'Until then the bond has less bandwidth, or may not survive the loss of a port.',
+      fix: [...new Set(found.map(({ fix }) => fix))].join('. '),
+    });
+  }
+  const found = arrays.map((array) => ({ ...array, ...arrayDiagnosis(array) }));
+  const first = found.find(({ rebuiltPercent }) => rebuiltPercent === null) ?? found[0];
+  if (first !== undefined) {
+    const isExposed = arrays.some(({ lacking }) => lacking > 0);
+    texts.push({
+      code: 'raid-degraded',
+      text: found.map(({ name, state }) => `The array /dev/${name} of ${host} ${state}`).join('. '),
+      effect: isExposed
+        ? `Until then ${host} may not survive the loss of another drive.`
+        : 'A spare drive has taken its place.',
+      fix: first.fix,
+    });
+  }
+  if (bootChanges.length > 0) {
+    texts.push({
+      code: 'boot-untested',
+      text: `The TPM of ${host} may not unlock its volumes at the next boot: ${bootChangeText(bootChanges)}`,
+      effect: 'Otherwise all such hosts could stay locked together after a power cut.',
+      fix: 'Have the recovery passphrase ready, and reboot one host at a time, as `holdfast cluster update` does',
+    });
+  }
+  return texts;
+}
+
 export function faultTexts(host: string, faults: HostFaults): FaultText[] {
   const { directory, descriptors } = faults;
   const texts: FaultText[] = [];
@@ -156,5 +203,5 @@ export function faultTexts(host: string, faults: HostFaults): FaultText[] {
         : 'End the program that holds them, or raise `fs.file-max`',
     });
   }
-  return [...texts, ...daemonTexts(host, faults)];
+  return [...texts, ...daemonTexts(host, faults), ...machineTexts(host, faults)];
 }

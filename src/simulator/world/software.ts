@@ -40,6 +40,7 @@ export function virtualSoftware(machine: Machine, time: VirtualTime): () => Host
     runScript: async (run) => runScript(run),
     output: async () => '',
     rebootReason: async () => (script?.boot === machine.boots ? 'a new kernel' : null),
+    lockedVolumes: async () => [],
     oldGuests: async () => [],
     reboot: async () => inThisBoot(shutdownMs, reboot),
   });

@@ -14,6 +14,7 @@ it('shows its plan, asks, reports a failure with the output, and resumes without
       runScript: async () => (ran.add(name), { status: name === 'host-4' ? 7 : 0 }),
       output: async () => 'E: \u001b[2Jbroken\r\n',
       rebootReason: async () => (ran.has(name) ? null : 'a package asks for it'),
+      lockedVolumes: async () => [],
       oldGuests: async () => [],
       reboot: () => Promise.reject(new Error('must not reboot')),
     });

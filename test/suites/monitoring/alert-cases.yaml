@@ -258,6 +258,28 @@ tests:
               value: 1,
             }
 
+  - name: a degraded bond and array, and a switch that reboots
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_host_bond_degraded{job="holdfast",instance="h1",host="h1"}',
+          values: "0x3 1x2 0x5",
+        }
+      - {
+          series: 'holdfast_host_bond_degraded{job="holdfast",instance="h1",host="h2"}',
+          values: "1x10",
+        }
+      - {
+          series: 'holdfast_host_raid_degraded{job="holdfast",instance="h1",host="h3"}',
+          values: "1x10",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="HoldfastBondDegraded",host="h2"}', value: 1 }
+          - { labels: '{alertname="HoldfastRaidDegraded",host="h3"}', value: 1 }
+
   - name: no master
     interval: 1m
     input_series:

@@ -525,6 +525,12 @@ const daemonMetrics: readonly StateMetric[] = [
     'Whether a background job of the host keeps failing.',
     'background-job-failing',
   ),
+  hostsWarned('host_bond_degraded', 'Whether a bond of the host is degraded.', 'bond-degraded'),
+  hostsWarned(
+    'host_raid_degraded',
+    'Whether an md array of the host is degraded.',
+    'raid-degraded',
+  ),
   {
     name: 'holdfast_background_job_failures_total',
     help: 'Failures of the background jobs of this host, by the kind of error.',

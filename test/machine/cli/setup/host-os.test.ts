@@ -74,6 +74,28 @@ describe('bonds', () => {
     expect(await bonds(bonding, more)).toMatch(new RegExp(`^warning: bond0.*${text}`));
   });
 
+  it.each([
+    ['1', '63', '63', /^ok/],
+    ['2', '71', '1', /^warning.* has no LACP partner on eno2 /],
+    ['1', '191', '55', /^warning.* has no LACP partner on eno2 /],
+    ['2', '7', '63', /^warning.* does not use eno2, .* another aggregator/],
+    ['1', '15', '5', /^warning.* does not use eno2, .* into service/],
+    ['N/A', 'N/A', 'N/A', /^warning.* does not use eno2, .* into service/],
+  ])(
+    'judge a port in aggregator %s with the LACP states %s and %s',
+    async (id, own, partner, text) => {
+      const port = (name: string, ...[aggregator, actor, other]: [string, string, string]) =>
+        below(`${name}/bonding_slave`, {
+          ad_aggregator_id: aggregator,
+          ad_actor_oper_port_state: actor,
+          ad_partner_oper_port_state: other,
+        });
+      const bonding = { mode: '802.3ad 4', lacp_rate: 'fast 1', ad_aggregator: '1' };
+      const ports = { ...port('eno1', '1', '63', '63'), ...port('eno2', id, own, partner) };
+      expect(await bonds(bonding, ports)).toMatch(text);
+    },
+  );
+
   it('are asked for on each network, but not for virtual ports', async () => {
     const more = { 'br1/bridge': '', 'br1/lower_eno4': '', 'eno4/device': '' };
     const text = await bonds({}, { ...more, 'br2/bridge': '', 'br2/lower_veth0': '' });
@@ -119,15 +141,26 @@ it('smartd needs drives, the hook, and a configuration that runs it', () => {
     expect(on(checkSmartd, Object.assign(files, { [path]: text }))).toMatch(verdict);
 });
 
-it('names each md array that lacks a drive', () => {
-  const array = (name: string, degraded: string, sync_action = 'idle') =>
-    below(`sys/block/${name}/md`, { degraded, sync_action, raid_disks: '2' });
-  expect(on(checkRaid, { 'sys/block/sda/size': '1', 'sys/block/md0/md/level': 'raid0' })).toBe('');
-  expect(on(checkRaid, array('md0', '0', 'check'))).toMatch(/^ok: /);
-  const arrays = { ...array('md0', '0'), ...array('md1', '1'), ...array('md2', '1', 'recover') };
-  expect(on(checkRaid, arrays).split('\n')).toEqual([
-    expect.stringMatching(/^warning: .*md1 lacks 1 of its 2 drives .*--add/),
-    expect.stringMatching(/^warning: .*md2 lacks 1 .*being rebuilt/),
+it('names each md array that lacks a drive', async () => {
+  const array = (name: string, degraded: string, sync_action = 'idle', more = {}) =>
+    below(`sys/block/${name}/md`, { degraded, sync_action, raid_disks: '2', ...more });
+  const raid = async (files) => said(await checkRaid(new SystemFiles(rootWith(files))));
+  expect(await raid({ 'sys/block/sda/size': '1', 'sys/block/md0/md/level': 'raid0' })).toBe('');
+  expect(await raid({ ...array('md0', '0', 'check'), ...array('md1', '0', 'resync') })).toMatch(
+    /^ok: /,
+  );
+  const arrays = {
+    ...array('md0', '0', 'idle', { 'dev-sda1/state': 'in_sync,write_mostly' }),
+    ...array('md1', '1', 'idle', { 'dev-sdb2/state': 'faulty,write_error' }),
+    ...array('md2', '1', 'recover', { sync_completed: '439 / 1000' }),
+    ...array('md3', '1', 'recover', { sync_completed: 'delayed' }),
+    ...array('md4', '0', 'idle', { 'dev-sdb5/state': 'faulty' }),
+  };
+  expect((await raid(arrays)).split('\n')).toEqual([
+    expect.stringMatching(/^warning: .*md1 lacks 1 of its 2 drives \(.dev.sdb2 failed\).*--add/),
+    expect.stringMatching(/^warning: .*md2 lacks 1 .*being rebuilt \(43% done/),
+    expect.stringMatching(/^warning: .*md3 lacks 1 .*being rebuilt \(0% done/),
+    expect.stringMatching(/^warning: .*md4 has the failed member .dev.sdb5 .*--remove failed/),
   ]);
 });
 

@@ -16,6 +16,7 @@ class System {
   exitStatus = 0;
   needsReboot = false;
   comesBack = true;
+  lockedAfterReboot: string[] = [];
   /** The guests that the machine had at each script and reboot. */
   guestsSeen: string[] = [];
   readonly #cluster: QuietCluster;
@@ -30,6 +31,7 @@ class System {
       runScript: async (run) => this.#run(run),
       output: async () => '',
       rebootReason: async () => (this.needsReboot ? 'a new kernel' : null),
+      lockedVolumes: async () => (this.boots > 0 ? this.lockedAfterReboot : []),
       oldGuests: async () => [],
       reboot: async () => this.#after(500, () => this.reboot()),
     });
@@ -257,6 +259,24 @@ it('fails when a host stays away, and does not go on by itself when it returns',
   await cluster.wait(cluster.at(1).update.resume({}));
   expect(await settled()).toMatchObject({ state: 'done' });
   expect(systems.map(({ runs }) => runs.length)).toEqual([0, 1, 1]);
+});
+
+it('stops before the next host if a volume stays locked, even one without replicas', async () => {
+  const { cluster, systems, settled, untilStep } = await started({ timings: slowHeartbeats });
+  await cluster.wait(cluster.at(1).stopVm('web', { force: true }));
+  await cluster.wait(cluster.at(1).stopVm('db', { force: true }));
+  systems[2].lockedAfterReboot = ['data'];
+  await cluster.wait(cluster.at(1).update.begin({ hosts: ['host-3', 'host-2'] }));
+  await untilStep(3, 'recovering');
+  await cluster.run(updateLimits.faultMs);
+  expect(await settled()).toMatchObject({
+    state: 'failed',
+    problem: expect.stringContaining('its encrypted volume data is locked'),
+  });
+  expect(systems[1].runs).toEqual([]);
+  systems[2].lockedAfterReboot = [];
+  await cluster.wait(cluster.at(1).update.resume({}));
+  expect(await settled()).toMatchObject({ state: 'done' });
 });
 
 it('stays stopped when the host that has failed is removed', async () => {
