@@ -16,6 +16,7 @@ const needs = {
   rbd: 'has a disk on Ceph',
   'guest-devices': 'has optional hardware or I/O limits',
   hugepages: 'has huge pages',
+  'numa-nodes': 'has NUMA nodes of its own',
   'small-sectors': 'has small sectors',
   firmware: 'has UEFI firmware or a TPM',
   template: 'is a template',

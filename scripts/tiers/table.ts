@@ -424,6 +424,7 @@ export const suites: readonly Suite[] = [
         ...under('src', 'qemu/passthrough/', 'model/passthrough/', 'manager/pools/'),
         'native/',
       ]),
+      fileOf('kvm', 'numa', 15, ['src/qemu/numa/']),
       fileOf('kvm', 'qualify', 85, [
         ...under('src', 'manager/qualification/', 'model/qualification/'),
         ...under('src/daemon', 'qualification/', 'doctor/'),

@@ -170,6 +170,11 @@ const hypervisor = group({
     '`auto` uses KVM, and emulates (TCG) if KVM does not work.',
     '`auto`',
   ),
+  numa: optional(
+    Type.Boolean({ description: 'true or false' }),
+    'Whether guests prefer one NUMA node of this host. Otherwise Linux places them.',
+    '`true`',
+  ),
   jail: optional(
     Type.Boolean({ description: 'true or false' }),
     "Whether a daemon that is root runs each QEMU as an unprivileged user, with access only to its own VM's files.",

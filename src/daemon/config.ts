@@ -93,6 +93,7 @@ export interface HostConfig {
     /** `process` is for labs: guests are processes that do what the built-in guest does. */
     readonly driver: 'qemu' | 'process';
     readonly accelerator: 'auto' | 'kvm' | 'tcg';
+    readonly numa: boolean;
     readonly jail: boolean;
     readonly networkProbes: boolean;
     readonly firstUid: number;
@@ -245,6 +246,7 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
     hypervisor: {
       driver: settings.hypervisor?.driver ?? 'qemu',
       accelerator: settings.hypervisor?.accelerator ?? 'auto',
+      numa: settings.hypervisor?.numa ?? true,
       jail: settings.hypervisor?.jail ?? true,
       networkProbes: settings.hypervisor?.networkProbes ?? true,
       firstUid,

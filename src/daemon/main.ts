@@ -391,6 +391,7 @@ async function openGuests(
     await createQemuDriver({
       ...options,
       jail,
+      numa: config.hypervisor.numa,
       ...(accelerator === 'auto' ? {} : { accelerator }),
     }),
   );

@@ -150,6 +150,7 @@ export const features = {
   smallSegments: { level: 6, subject: 'A witness behind a tunnel that drops large packets' },
   resumableImport: { level: 6, subject: 'An import from a move file' },
   staticIp: { level: 6, subject: 'A static address for a converted guest' },
+  numaNodes: { level: 6, subject: 'A VM with NUMA nodes of its own' },
   smallSectors: { level: 6, subject: 'A VM with small sectors' },
   cpuShare: { level: 6, subject: 'A CPU weight or limit' },
   bondOptions: { level: 6, subject: "Setting a bond's primary port, delays or LACP rate" },

@@ -305,6 +305,10 @@ export interface GuestDriver {
   /** Returns the guests that an earlier daemon left under their guards. Those that were never activated or begun are
    * killed instead, and an outgoing migration is ended as by `abort`. */
   recover(): Promise<Guest[]>;
+  /** Absent: the host has one NUMA node. Returns the work for each guest that has to be bound to other CPUs. */
+  readonly reviewNodes?: () => Promise<
+    readonly { readonly guest: Guest; readonly bind: () => Promise<void> }[]
+  >;
   /** Returns at once, and returns the same object until something has changed. */
   capabilities(): HostCapabilities;
   capacity(): { readonly cpus: number; readonly memoryBytes: number };

@@ -35,6 +35,7 @@ import {
   type MachineLaunch,
   waitsAtStart,
 } from './machine-launch.ts';
+import { numaArguments } from './numa/guest-arguments.ts';
 import { passthroughArguments } from './passthrough/guest-arguments.ts';
 import type { PathKind } from './path-kind.ts';
 import { portId, reportPorts } from './qmp/report-ports.ts';
@@ -74,13 +75,14 @@ function acceleratorOption(
 
 /** Under TCG the guest gets 8 KiB more. If the size is a multiple of 256 KiB, QEMU 7.2 collects dirty pages by a fast
  * path that does not reset TCG's TLBs. It then misses later writes, and a migration corrupts the guest's memory.
- * Huge pages cannot have that size, and Debian 12's firmware for secure boot crashes with it: see `missesWrites`. */
+ * Huge pages and NUMA nodes cannot have that size, and Debian 12's firmware for secure boot crashes with it: see `missesWrites`. */
 function memoryOption(
   { memoryBytes, incoming, settings, uefi }: MachineLaunch,
   accelerator: Accelerator,
 ): string {
   const wholeBytes = Math.ceil(memoryBytes / mebibyte) * mebibyte;
-  const mayBeOdd = settings?.hugepages !== true && uefi !== 'uefi-secure-boot';
+  const mayBeOdd =
+    (settings?.hugepages ?? settings?.numaNodes) === undefined && uefi !== 'uefi-secure-boot';
   const oddBytes = accelerator === 'tcg' && mayBeOdd ? 8192 : 0;
   const bytes = incoming?.ramBytes ?? wholeBytes + oddBytes;
   const size = bytes % mebibyte === 0 ? `${bytes / mebibyte}M` : `${bytes / 1024}K`;
@@ -113,8 +115,13 @@ function machineArguments(launch: MachineLaunch, accelerator: Accelerator): stri
   const { machineType } = hardwareOf(launch);
   const cpu = cpuOption(hardwareOf(launch), accelerator, launch.hiddenCpuFeatures);
   const uuid = launch.settings?.uuid ?? uuidOf(launch.vm);
+  // The threads of the vCPUs are found by their names, to bind them to the host's NUMA nodes.
+  const threads = launch.settings?.numaNodes === undefined ? '' : ',debug-threads=on';
   return [
-    ...['-name', `guest=${escaped(launch.name)},process=holdfast:${escaped(launch.name)}`],
+    ...[
+      '-name',
+      `guest=${escaped(launch.name)},process=holdfast:${escaped(launch.name)}${threads}`,
+    ],
     ...(uuid === null ? [] : ['-uuid', uuid]),
     ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch)],
     ...(hasPinnedDefaults(launch) ? pinnedDefaults(machineType, launch.qemuVersion) : []),
@@ -175,6 +182,7 @@ export function commandLine(
   return [
     ...machineArguments(launch, accelerator),
     ...hugepageArguments(launch),
+    ...numaArguments(launch),
     ...addedArguments(launch),
     ...firmwareArguments(launch),
     ...['-chardev', qmpChardev(files), '-qmp', 'chardev:qmp'],

@@ -77,11 +77,12 @@ class QemuDriver implements GuestDriver {
   readonly targetFiles = targetFiles;
   readonly layerFormat?: LayerFormat;
   readonly passthrough?: Passthrough;
+  readonly reviewNodes?: NonNullable<GuestDriver['reviewNodes']>;
   readonly #options: GuestDriverOptions;
   readonly #machine: GuestMachine;
   readonly #clock: Clock;
   readonly #table: GuestTable;
-  readonly #starting = new Map<VmId, GuestLaunch>();
+  readonly #starting = new Map<VmId, MachineLaunch>();
   readonly #paths: PathProbes;
   #capabilities: HostCapabilities | null = null;
   #capacity = { cpus: 0, memoryBytes: 0 };
@@ -96,6 +97,9 @@ class QemuDriver implements GuestDriver {
     this.#paths = new PathProbes(options.clock);
     if (machine.layerFormat !== undefined) this.layerFormat = machine.layerFormat;
     if (machine.hasAgentPort) this.passthrough = this.#table.passthrough;
+    const { nodes } = this.#table;
+    if (machine.hasAgentPort && nodes.hasSeveralNodes)
+      this.reviewNodes = () => nodes.review(this.#running());
     machine.watchNetworks?.(() => this.#running());
   }
 
@@ -216,7 +220,8 @@ class QemuDriver implements GuestDriver {
     try {
       const image = await this.#bootImage(wanted);
       const kinds = await this.#pathKinds(wanted);
-      return await withDevices(this.#table.passthrough, wanted, async (launch) => {
+      return await withDevices(this.#table.passthrough, wanted, async (passed) => {
+        const launch = this.#withHomeNodes(passed);
         const jailed = (await this.#machine.jailedCommand?.(launch, files, image, kinds)) ?? null;
         const command = jailed ?? {
           jailOptions: [],
@@ -240,6 +245,17 @@ class QemuDriver implements GuestDriver {
     this.#table.passthrough.adopted();
     this.#countedAtMs = Number.NEGATIVE_INFINITY; // their huge pages were taken for another program's
     return guests;
+  }
+
+  #withHomeNodes(launch: MachineLaunch): MachineLaunch {
+    if (this.reviewNodes === undefined) return launch;
+    const others = [...this.#running(), ...this.#starting.values()].filter(
+      // A start that has not come this far will find this guest among the others.
+      (it) => it.vm !== launch.vm && (it instanceof QemuGuest || 'homeNodes' in it),
+    );
+    const homed = { ...launch, homeNodes: this.#table.nodes.homesFor(launch, others) };
+    this.#starting.set(launch.vm, homed);
+    return homed;
   }
 
   /** Throws if the guest cannot be started, before anything is created. */

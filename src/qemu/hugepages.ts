@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hugepageBytes } from '../model/vm/settings/hugepages.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
-import { optionValue } from './devices/options.ts';
+import { optionValue, type Properties } from './devices/options.ts';
 
 export interface HugepagePools {
   /** The pools of all page sizes, which no ordinary guest can use. */
@@ -40,13 +40,16 @@ export function readHugepagePools(
 }
 
 /** Linux reserves all pages when QEMU maps them, so a start fails at once or the guest is sure of its memory. They are
- * not preallocated, which would delay a failover until they are all cleared. A memfd needs no mount in the jail. The id
- * names the RAM block in a migration, and is the one that QEMU gives to ordinary memory. */
+ * not preallocated, which would delay a failover until they are all cleared. A memfd needs no mount in the jail. */
+export function hugepageBackend(memory: Properties): string {
+  const pages = { hugetlb: true, hugetlbsize: hugepageBytes };
+  return optionValue('memory-backend-memfd', { ...memory, ...pages });
+}
+
+/** For a guest with one NUMA node. The id names the RAM block in a migration, and is the one that QEMU gives to ordinary
+ * memory. */
 export function hugepageArguments({ settings, memoryBytes: size }: GuestLaunch): string[] {
-  if (settings?.hugepages !== true) return [];
-  const backend = { id: 'pc.ram', size, hugetlb: true, hugetlbsize: hugepageBytes };
-  return [
-    ...['-object', optionValue('memory-backend-memfd', backend)],
-    ...['-machine', `memory-backend=${backend.id}`],
-  ];
+  if (settings?.hugepages !== true || settings.numaNodes !== undefined) return [];
+  const id = 'pc.ram';
+  return ['-object', hugepageBackend({ id, size }), '-machine', `memory-backend=${id}`];
 }

@@ -72,6 +72,9 @@ export interface PassedHardware {
   readonly tree: { path(path: string): string };
 }
 
+/** By the guest's NUMA node: the host's node that it prefers, or null. */
+export type HomeNodes = readonly (number | null)[];
+
 export interface MachineLaunch extends GuestLaunch {
   /** What it got while it ran. `cpus` and `memoryBytes` stay as it booted: queues and the memory map depend on them. */
   readonly added?: AddedDevices;
@@ -81,6 +84,8 @@ export interface MachineLaunch extends GuestLaunch {
   readonly diskLayout?: DiskLayout;
   /** The devices of the host that the driver has allocated. */
   readonly passed?: PassedHardware;
+  /** Absent: it prefers no NUMA node of this host. */
+  readonly homeNodes?: HomeNodes | undefined;
   /** How many ports its USB controller has; absent: QEMU's default. */
   readonly usbPorts?: number;
   /** The machine has the defaults of release 0.6.0: no sleep states, no UDP segmentation, a 32-bit SMBIOS entry point. Only a

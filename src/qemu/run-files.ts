@@ -120,6 +120,7 @@ export interface LaunchRecord {
   readonly portRules?: Readonly<Record<string, PortRules>> | undefined;
   /** Its requests for PCI and USB devices, and what it has for them. Absent if an older release started the guest. */
   readonly passed?: readonly Assignment[];
+  readonly homeNodes?: MachineLaunch['homeNodes'];
   /** `RunFiles.jail`; absent if the guest is not jailed. */
   readonly jail?: string;
   /** The state that the CD-ROM drive should have; absent if there is no drive. */
@@ -243,6 +244,7 @@ async function prepareFolder(
     taps,
     passed: launch.passed?.assignments ?? [],
     portRules: mergedRules(launch.portRules),
+    ...(launch.homeNodes && { homeNodes: launch.homeNodes }),
     ...(isJailed ? { jail: files.jail } : {}),
     cdrom: launch.cdrom,
     cdrom2: launch.cdrom2,

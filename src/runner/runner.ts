@@ -48,6 +48,7 @@ import { RepositoryProbes } from './live-restore/repository-probes.ts';
 import { isSuperseded, LocalVms } from './local-vms.ts';
 import { IncomingMigrations } from './migration/incoming.ts';
 import { OutgoingMigrations } from './migration/outgoing.ts';
+import { watchNodes } from './node-watch.ts';
 import { Operations } from './operations/operations.ts';
 import { watchPaths } from './path-watch.ts';
 import { PowerOff } from './power-off.ts';
@@ -177,6 +178,7 @@ function follow(context: RunnerContext, { vms, fencing }: ReturnType<typeof crea
   context.cephPools.onChange(() => vms.notify());
   watchPaths(context, vms);
   watchSpace(context, vms);
+  watchNodes(context);
 }
 
 export function createRunner(context: RunnerContext): Runner {

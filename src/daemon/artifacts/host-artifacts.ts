@@ -60,6 +60,7 @@ export async function openHostArtifacts(
       ...(driver.targetFiles && { targetFiles: driver.targetFiles }),
       ...(driver.layerFormat && { layerFormat: driver.layerFormat }),
       ...(driver.passthrough && { passthrough: driver.passthrough }),
+      ...(driver.reviewNodes && { reviewNodes: driver.reviewNodes }),
       bootProblem: (boot) => driver.bootProblem(boot),
       recover: () => driver.recover(),
       capabilities: () => driver.capabilities(),

@@ -36,7 +36,7 @@ export function possibleTopology({
   return { sockets: maxCpus / (cores * threads), cores, threads };
 }
 
-/** Desktop editions of Windows use only one or two sockets. */
+/** Each NUMA node is a socket, unless the VM has a topology. Desktop editions of Windows use only one or two sockets. */
 export function smpOption({ cpus, settings = {} }: GuestLaunch): string {
   if (settings.maxCpus !== undefined) {
     return optionValue(String(cpus), {
@@ -44,8 +44,9 @@ export function smpOption({ cpus, settings = {} }: GuestLaunch): string {
       ...possibleTopology({ cpus, settings }),
     });
   }
-  const oneSocket = settings.os === 'windows' ? { sockets: 1, cores: cpus, threads: 1 } : {};
-  return optionValue(String(cpus), settings.topology ?? oneSocket);
+  const sockets = settings.numaNodes ?? (settings.os === 'windows' ? 1 : null);
+  const even = sockets === null ? {} : { sockets, cores: cpus / sockets, threads: 1 };
+  return optionValue(String(cpus), settings.topology ?? even);
 }
 
 /** Windows expects local time, and counts the clock's interrupts, so lost ones are made up for. */

@@ -7,6 +7,7 @@ import type { Guest, GuestLaunch } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
+import { NodeBinding } from '../numa/binding.ts';
 import { HostPassthrough } from '../passthrough/host-passthrough.ts';
 import { type LaunchRecord, type RunFiles } from '../run-files.ts';
 import { createMemoryTransfers, type MemoryTransfers } from '../saved-memory/memory-transfers.ts';
@@ -30,8 +31,10 @@ export interface GuestTableOptions {
   readonly memory?: MemoryTransfers;
   /** Called for a damaged launch record of a guest that an earlier daemon has left running. */
   readonly onDamage?: (damage: FileDamage) => void;
-  /** Where /sys, /proc, /dev and /etc are, for the host's PCI and USB devices. Default: `/`. */
+  /** Where /sys, /proc, /dev and /etc are, for the host's devices and NUMA nodes. Default: `/`. */
   readonly systemRoot?: string;
+  /** Whether guests prefer one NUMA node of the host. Default: true. */
+  readonly numa?: boolean;
 }
 
 const guardTimeoutMs = 10_000;
@@ -42,6 +45,7 @@ export class GuestTable {
   readonly machine: GuestMachine;
   readonly passthrough: HostPassthrough;
   readonly memory: MemoryTransfers;
+  readonly nodes: NodeBinding;
   readonly guests = new Map<VmId, QemuGuest>();
   /** Work on the files of ended guests that has not finished yet. */
   readonly clearing = new Map<VmId, Promise<unknown>>();
@@ -50,6 +54,7 @@ export class GuestTable {
     this.options = options;
     this.machine = machine;
     this.memory = options.memory ?? createMemoryTransfers(options.clock);
+    this.nodes = new NodeBinding(options);
     this.passthrough = new HostPassthrough(options, () =>
       [...this.guests.values()].filter(
         ({ state, assignments }) => state !== 'exited' && assignments.length > 0,

@@ -211,6 +211,18 @@ export class QemuGuest implements Guest {
     return this.#launch.record?.machine?.settings;
   }
 
+  get bootCpus(): number {
+    return this.#launch.record?.machine?.cpus ?? 1;
+  }
+
+  get homeNodes(): LaunchRecord['homeNodes'] {
+    return this.#launch.record?.homeNodes;
+  }
+
+  get pid(): number | null {
+    return this.#process.pid;
+  }
+
   get disks(): readonly string[] | null {
     return this.#launch.record?.disks ?? null;
   }

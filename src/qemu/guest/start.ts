@@ -169,6 +169,7 @@ export async function launchGuest(
     if (nowMs >= status.nowMs + 1) {
       throw guestFailed(`this host's clock is ${nowMs - status.nowMs} ms ahead of the guard's`);
     }
+    table.nodes.bindAtStart(guest).catch(() => undefined); // the job repeats it, and reports a failure
     await guest.waitUntilUp();
     // The limit may end while the taps are attached. A guest that was killed reports no exit.
     if (tooLong !== null) throw tooLong;

@@ -10,7 +10,8 @@
 # /usr/local/sbin/switched-network makes, and h3 runs guests too. In `single` there is only h1, and udev announces drives.
 # `devices` is like `shared`, with the boot image `devices` that /usr/local/sbin/device-guest builds. In `managed`, h2 is
 # the container of /usr/local/sbin/managed-host. In `separate`, three machines boot copies of this root, and
-# /usr/local/sbin/separate-host makes each of them one full host, with the package's own service.
+# /usr/local/sbin/separate-host makes each of them one full host, with the package's own service. `two-nodes` is like
+# `shared`, on a machine with two NUMA nodes, of which h2 has one.
 #
 # Usage: install.sh ACCELERATOR LAYOUT
 set -euo pipefail
@@ -130,6 +131,10 @@ if [ "$layout" = separate ]; then
         install -D -m 644 /dev/stdin /etc/systemd/system/holdfast.service.d/bandwidth.conf
     set_apart h1 /var/lib/holdfast
     for name in h2 h3; do set_apart $name /var/lib/holdfast-$name; done
+fi
+
+if [ "$layout" = two-nodes ]; then
+    printf '[Service]\nCPUAffinity=0\n' | install -D -m 644 /dev/stdin /etc/systemd/system/holdfast-h2.service.d/node.conf
 fi
 
 # At their usual priority, three daemons on one slow CPU keep QEMU from starting in time.

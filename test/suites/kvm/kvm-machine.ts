@@ -36,6 +36,10 @@ const kernelLine =
 
 const iommu = '-machine kernel-irqchip=split -device intel-iommu,intremap=on,caching-mode=on';
 
+const twoNodes = [0, 1]
+  .map((n) => `-object memory-backend-ram,id=m${n},size=2G -numa node,cpus=${n},memdev=m${n}`)
+  .join(' ');
+
 const contentOf = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
 
 async function canNestKvm(): Promise<boolean> {
@@ -74,6 +78,7 @@ export class KvmMachine extends Machine {
   #qemu: ChildProcess | null = null;
   #swtpm: ChildProcess | null = null;
   #port = 0;
+  #hasTwoNodes = false;
   readonly #slot: Slot | undefined;
 
   constructor(slot?: Slot) {
@@ -93,8 +98,16 @@ export class KvmMachine extends Machine {
 
   /** install.sh describes the layouts. */
   async install(
-    layout: 'shared' | 'switched' | 'single' | 'devices' | 'managed' | 'separate' = 'shared',
+    layout:
+      | 'shared'
+      | 'switched'
+      | 'single'
+      | 'devices'
+      | 'managed'
+      | 'separate'
+      | 'two-nodes' = 'shared',
   ): Promise<void> {
+    this.#hasTwoNodes = layout === 'two-nodes';
     this.isEmulated = !(await canNestKvm());
     // The daemon's own test would reject a KVM as slow as the emulated one.
     const accelerator = this.isEmulated ? 'kvm' : 'auto';
@@ -147,10 +160,13 @@ export class KvmMachine extends Machine {
   async boot(): Promise<void> {
     rmSync(this.#file('console'), { force: true });
     this.#port = await freePort();
-    // With two emulated CPUs, QEMU 7.2 has hung or aborted while the machine's guests were booting.
+    // With two emulated CPUs on two threads, QEMU 7.2 has hung or aborted while the machine's guests were booting.
+    const [thread, cpus] = this.#hasTwoNodes
+      ? [',thread=single', `2,sockets=2 ${twoNodes}`]
+      : ['', this.isEmulated ? 1 : 2];
     const processor = this.isEmulated
-      ? '-accel tcg -cpu EPYC,check=off -smp 1'
-      : '-accel kvm -cpu host -smp 2';
+      ? `-accel tcg${thread} -cpu EPYC,check=off -smp ${cpus}`
+      : `-accel kvm -cpu host -smp ${cpus}`;
     const options = `-machine q35 ${processor} -m 4G -nodefaults -display none -no-reboot
       -serial file:console -drive file=disk,format=raw,if=virtio,cache=unsafe -device virtio-rng-pci
       -nic user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${this.#port}-10.0.2.15:22${await this.#extraHardware()}`;

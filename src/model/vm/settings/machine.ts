@@ -6,6 +6,7 @@ import { limits } from '../../limits.ts';
 import { maxDevicesPerBus, passthroughNeed, requestPattern } from '../../passthrough/requests.ts';
 import { cpusOf, guestDevicesNeed, guestSystems, type Topology } from '../machine-settings.ts';
 import { hugepagesProblem } from './hugepages.ts';
+import { maxNumaNodes, numaProblem } from './numa.ts';
 import { flag, type SettingTable, type VmShape } from './setting.ts';
 
 const hardware = { applies: 'start', copy: 'kept', isHardware: true } as const;
@@ -135,6 +136,25 @@ export const machineSettings = {
     option: '--topology <topology>',
     help: 'CPU topology, such as sockets=1,cores=4,threads=2; it sets the number of vCPUs',
     shownAs: 'topology',
+  },
+  numaNodes: {
+    type: { kind: 'count', min: 1, max: maxNumaNodes },
+    default: 1,
+    problem: numaProblem,
+    ...machine,
+    feature: 'numaNodes',
+    need: 'numa-nodes',
+    meaning:
+      'The guest sees this many NUMA nodes on every host, each with an equal part of its vCPUs and memory.',
+    option: '--numa-nodes <number>',
+    help: 'give a guest that is wider than one socket this many NUMA nodes of its own',
+    changeHelp: 'number of NUMA nodes that the guest sees',
+    shownAs: 'NUMA nodes',
+    form: {
+      part: 'devices',
+      label: 'NUMA nodes',
+      hint: 'For a guest that is wider than one socket of its hosts.',
+    },
   },
   maxCpus: {
     type: { kind: 'count', min: 1, max: limits.maxCpus },

@@ -79,6 +79,7 @@ export type AnyValue = ValueOf<SettingType>;
 export interface VmShape {
   readonly cpus: number;
   readonly memoryBytes: number;
+  readonly maxCpus?: number;
   readonly maxMemoryBytes?: number;
   readonly topology?: Topology;
 }

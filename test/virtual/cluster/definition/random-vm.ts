@@ -21,6 +21,7 @@ export const settingSamples = [
   { watchdog: true },
   { smallSectors: true },
   { hugepages: true, maxMemoryBytes: undefined },
+  { numaNodes: 2, cpus: 2, topology: undefined, maxCpus: undefined, maxMemoryBytes: undefined },
   { pci: ['gpu:optional'] },
   { usb: ['key'] },
   { cpuWeight: 200, cpuLimit: 0.5 },

@@ -1,0 +1,142 @@
+// Keeps the threads of guests on the CPUs of their home nodes. Linux takes memory from the node on which a thread runs, and
+// from the others when that is full, so the memory follows and never runs out early. The guests of a crowded node may use
+// all CPUs for a while: a CPU on another socket is better than none.
+
+import { readdir, readFile } from 'node:fs/promises';
+import { setAffinity } from '../../platform/linux/affinity.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { type HomeNodes, type MachineLaunch, presentSize } from '../machine-launch.ts';
+import { chooseHomeNodes, type Resident } from './home-nodes.ts';
+import {
+  allowedCpus,
+  busyShare,
+  type CpuTimes,
+  type HostNode,
+  nodeOfDevice,
+  readCpuTimes,
+  readHostNodes,
+} from './host-nodes.ts';
+
+export interface NodeBindingOptions {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly systemRoot?: string;
+  /** Whether guests get home nodes. Default: true. */
+  readonly numa?: boolean;
+}
+
+export interface BoundGuest extends Resident {
+  readonly pid: number | null;
+  /** The number of vCPUs at its start. */
+  readonly bootCpus: number;
+}
+
+/** A node is crowded if it is this busy, while another is at most this busy. */
+const busy = { crowded: 0.9, other: 0.75 };
+const releaseMs = 5 * 60_000;
+
+export class NodeBinding {
+  readonly #options: NodeBindingOptions;
+  readonly #root: string;
+  /** By node: until when its guests may use all CPUs. */
+  readonly #releasedUntilMs = new Map<number, number>();
+  /** The CPUs that a guest's threads were last given, as JSON. An administrator's own change lasts until they differ. */
+  readonly #given = new WeakMap<BoundGuest, string>();
+  #times: CpuTimes = new Map();
+
+  constructor(options: NodeBindingOptions) {
+    this.#options = options;
+    this.#root = options.systemRoot ?? '/';
+  }
+
+  get hasSeveralNodes(): boolean {
+    return readHostNodes(this.#root).length > 0;
+  }
+
+  homesFor(launch: MachineLaunch, residents: readonly Resident[]): HomeNodes | undefined {
+    if (this.#options.numa === false) return undefined;
+    const { assignments = [], tree } = launch.passed ?? {};
+    const [card] = assignments.flatMap(({ claim }) => (claim?.node ? [] : (claim?.paths ?? [])));
+    const nearId = card === undefined || tree === undefined ? null : nodeOfDevice(tree.path(card));
+    const guest = { ...launch, ...presentSize(launch) };
+    return chooseHomeNodes(readHostNodes(this.#root), residents, guest, nearId);
+  }
+
+  /** For a QEMU that has just been started, before it takes its memory. Its later threads inherit the CPUs. */
+  async bindAtStart(guest: BoundGuest): Promise<void> {
+    if (guest.homeNodes?.length === 1)
+      await this.#bind(guest, this.#cpusOf(guest, readHostNodes(this.#root)));
+  }
+
+  /** One round of the job. Returns the work for each guest whose CPUs have to change. */
+  async review<Guest extends BoundGuest>(
+    guests: readonly Guest[],
+  ): Promise<{ guest: Guest; bind: () => Promise<void> }[]> {
+    const homed = guests.filter(({ homeNodes }) => homeNodes !== undefined);
+    if (homed.length === 0) return [];
+    const nodes = readHostNodes(this.#root);
+    await this.#releaseCrowded(nodes);
+    return homed.flatMap((guest) => {
+      const cpus = this.#cpusOf(guest, nodes);
+      const given = JSON.stringify(cpus);
+      if (this.#given.get(guest) === given) return [];
+      const bind = async (): Promise<void> => {
+        await this.#bind(guest, cpus);
+        this.#given.set(guest, given);
+      };
+      return { guest, bind };
+    });
+  }
+
+  async #releaseCrowded(nodes: readonly HostNode[]): Promise<void> {
+    const { clock, log } = this.#options;
+    const [before, after] = [this.#times, await readCpuTimes(this.#root)];
+    this.#times = after;
+    const shares = nodes.map((node) => busyShare(node, before, after));
+    if (Math.min(...shares) > busy.other) return;
+    for (const [index, { id }] of nodes.entries()) {
+      if ((shares[index] ?? 0) < busy.crowded) continue;
+      if (!this.#isReleased(id))
+        log.info(`NUMA node ${id} is crowded, so its guests may use all processors for a while`);
+      this.#releasedUntilMs.set(id, clock.now() + releaseMs);
+    }
+  }
+
+  #isReleased(id: number): boolean {
+    const { clock, numa } = this.#options;
+    return numa === false || clock.now() < (this.#releasedUntilMs.get(id) ?? -Infinity);
+  }
+
+  /** By the guest's node; null: all. */
+  #cpusOf(
+    { homeNodes = [] }: BoundGuest,
+    nodes: readonly HostNode[],
+  ): (readonly number[] | null)[] {
+    return homeNodes.map((home) => {
+      const node = nodes.find(({ id }) => id === home);
+      return node === undefined || this.#isReleased(node.id) ? null : node.cpus;
+    });
+  }
+
+  /** Binds all threads of a guest with one node, and the vCPUs' threads of a guest with several. */
+  async #bind(
+    { pid, bootCpus }: BoundGuest,
+    cpus: readonly (readonly number[] | null)[],
+  ): Promise<void> {
+    if (pid === null) return;
+    const all = allowedCpus(this.#root);
+    const nodeOf = async (thread: string): Promise<number | null> => {
+      if (cpus.length === 1) return 0;
+      const name = await readFile(`/proc/${pid}/task/${thread}/comm`, 'latin1').catch(() => '');
+      const [, vcpu] = /^CPU (\d+)\//.exec(name) ?? [];
+      return vcpu === undefined ? null : Math.floor((Number(vcpu) * cpus.length) / bootCpus);
+    };
+    // The main thread is the first, so a thread that it creates meanwhile inherits from it.
+    if (cpus.length === 1) await setAffinity(pid, cpus[0] ?? all);
+    for (const thread of await readdir(`/proc/${pid}/task`).catch(() => [])) {
+      const node = await nodeOf(thread);
+      if (node !== null) await setAffinity(Number(thread), cpus[node] ?? all);
+    }
+  }
+}

@@ -1,0 +1,116 @@
+// Guests on a host with two NUMA nodes. h1 has both nodes of the machine; h2 may use only one CPU, and so is a host of
+// another shape. The steps build on each other.
+
+import { afterAll, afterEach, expect, it } from 'vitest';
+import { KvmMachine } from './kvm-machine.ts';
+
+const MiB = 2 ** 20;
+const machine = new KvmMachine();
+const { api } = machine;
+const vms = { narrow: {}, wide: { cpus: 2, numaNodes: 2 } };
+
+const pidOf = async (vm: string) => (await machine.sh(`pgrep -x holdfast:${vm}`)).trim();
+
+/** The CPUs of each thread, by its name. */
+async function threadsOf(vm: string): Promise<Record<string, string>> {
+  const text = await machine.sh(
+    `grep -hE '^(Name|Cpus_allowed_list):' /proc/${await pidOf(vm)}/task/*/status`,
+  );
+  return Object.fromEntries([...text.matchAll(/Name:\t(.*)\n.*\t(.*)/g)].map((it) => it.slice(1)));
+}
+
+/** Each mapping with over 8 MiB in use: its policy, and the node that has most of it. */
+async function memoryOf(vm: string) {
+  const lines = (await machine.sh(`cat /proc/${await pidOf(vm)}/numa_maps`)).split('\n');
+  return lines.flatMap((line) => {
+    const pages = [0, 1].map((node) => Number(new RegExp(` N${node}=(\\d+)`).exec(line)?.[1] ?? 0));
+    if (line.includes('file=') || pages[0] + pages[1] < 2048) return [];
+    return { policy: line.split(' ')[1], node: pages[0] > pages[1] ? 0 : 1 };
+  });
+}
+
+/** Waits until the guest runs there, and has flushed another write. */
+async function untilWritesOn(vm: string, host: string): Promise<void> {
+  const id = await machine.until(`${vm} is protected on ${host}`, async () => {
+    const now = await api.vm(vm);
+    return now.host === host && now.protection.status === 'protected' && now.id;
+  });
+  const folder = host === 'h1' ? 'holdfast' : `holdfast-${host}`;
+  const said = () => machine.sh(`cat /run/${folder}/${id}/serial.log`);
+  const writes = async () => (await said()).match(/wrote /g)?.length ?? 0;
+  const before = await writes();
+  await machine.until(`${vm} writes`, async () => (await writes()) > before);
+}
+
+async function migrate(vm: string, to: string): Promise<void> {
+  await machine.until(`${vm} has migrated`, async () => {
+    if ((await api.vm(vm)).host === to) return true;
+    await api.call('POST /v1/vms/:vm/migrate', { vm, body: { to } });
+    return false;
+  });
+}
+
+async function expectHomes(): Promise<void> {
+  const wide = await machine.until('the vCPUs are bound', async () => {
+    const threads = await threadsOf('wide');
+    const cpus = [threads['CPU 0/KVM'], threads['CPU 1/KVM']];
+    return !cpus.includes('0-1') && cpus;
+  });
+  expect(wide.toSorted((a, b) => a.localeCompare(b))).toEqual(['0', '1']);
+  const preferred = (await memoryOf('wide')).filter(({ policy }) => policy !== 'default');
+  expect(preferred).toHaveLength(2);
+  for (const { policy, node } of preferred) expect(policy).toBe(`prefer:${node}`);
+
+  const [home] = await machine.until('all threads are bound', async () => {
+    const lists = [...new Set(Object.values(await threadsOf('narrow')))];
+    return !lists.includes('0-1') && lists.length === 1 && lists;
+  });
+  expect(await memoryOf('narrow')).toContainEqual({ policy: 'default', node: Number(home) });
+}
+
+afterEach(async ({ task }) => {
+  if (task.result?.state !== 'fail') return;
+  const logs = await machine.run('journalctl -o cat | tail -n 60; tail /run/holdfast*/*/*.log');
+  console.error(`${machine.console().slice(-1500)}\n${logs.out}`);
+});
+afterAll(() => machine.remove());
+
+it('gives guests home nodes', async () => {
+  await machine.install('two-nodes');
+  await machine.boot();
+  await machine.until('the hosts are connected', async () => {
+    const hosts = (await api.hosts()).filter(({ name }) => name !== 'h3');
+    return hosts.every((it) => it.storage === 'reachable' && it.capabilities?.machineTypes.length);
+  });
+  for (const [name, more] of Object.entries(vms)) {
+    const body = { name, memoryBytes: 128 * MiB, disks: [{ sizeBytes: 8 * MiB }], ...more };
+    await machine.createVm({ body });
+    await machine.until(`${name} has started`, async () => {
+      if ((await api.vm(name)).power === 'running') return true;
+      await api.call('POST /v1/vms/:vm/start', { vm: name, body: { on: 'h1' } });
+      return false;
+    });
+    await untilWritesOn(name, 'h1');
+  }
+  await expectHomes();
+});
+
+it('migrates both to a host with one node', async () => {
+  for (const name of Object.keys(vms)) {
+    await migrate(name, 'h2');
+    await untilWritesOn(name, 'h2');
+    expect((await api.vm(name)).restart).toBeNull();
+    expect(new Set(Object.values(await threadsOf(name)))).toEqual(new Set(['0']));
+    expect(new Set((await memoryOf(name)).map((it) => it.policy))).toEqual(new Set(['default']));
+  }
+});
+
+it('fails both over to the host with two', async () => {
+  await machine.sh(`echo 1 >/sys/fs/cgroup/system.slice/holdfast-h2.service/cgroup.kill
+    systemctl stop holdfast-h2`);
+  for (const name of Object.keys(vms)) {
+    await untilWritesOn(name, 'h1');
+    expect(await api.vm(name)).toMatchObject({ restart: { host: 'h2' } });
+  }
+  await expectHomes();
+});
