@@ -82,7 +82,8 @@ export async function createVolumes(
     defer(() => whenSettled('mdadm', '--stop', array));
     return array;
   };
-  // With md's metadata at the end, the firmware sees a FAT on each drive, and GRUB's upgrades reach both.
+  // With md's metadata at the end, the firmware sees a FAT on each drive, and GRUB's upgrades reach both. The host's
+  // holdfast-sync-esp takes care of what the firmware writes to one of them.
   const esp = await volume(espPartition, 'esp', '--metadata=1.0', '--bitmap=none');
   const root = await volume(3, 'root', '--metadata=1.2', '--bitmap=internal');
   const last = await volume(4, 'holdfast', '--metadata=1.2', '--bitmap=internal');
