@@ -4,10 +4,11 @@ import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HoldfastError } from '../model/errors.ts';
-import { type Drive, driveText, readDrives, refusalsOf } from './drives/drives.ts';
+import { type Drive, driveText, erasedText, readDrives, refusalsOf } from './drives/drives.ts';
 import { createVolumes, erase, type Volumes } from './drives/volumes.ts';
 import type { Plan } from './plan.ts';
-import { installBootLoader, keepKernelArguments } from './system/boot-loader.ts';
+import { installBootLoader } from './system/boot-loader.ts';
+import { keepKernelArguments } from './system/kernel-arguments.ts';
 import { put, writeSettings } from './system/settings.ts';
 import { type Defer, run, withUndo } from './tools.ts';
 
@@ -40,7 +41,7 @@ export async function install(
   drives: readonly Drive[],
   tell: (line: string) => void,
 ): Promise<void> {
-  tell(`Installing ${plan.name}. Checking ${drives.map(driveText).join(' and ')}`);
+  tell(`Installing ${plan.name}. Checking ${drives.map(erasedText).join(' and ')}`);
   await assertInstallable(plan, drives);
   try {
     await withUndo(async (defer) => {

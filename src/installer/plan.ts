@@ -2,6 +2,7 @@
 
 import type { HostKind } from '../model/host.ts';
 import { parseInterfaceAddress } from '../model/network/address-range.ts';
+import type { BondSettings } from '../model/network/bond-settings.ts';
 import type { Addressing, HostInterface, HostLayout } from '../model/network/host-layout.ts';
 
 export type Membership =
@@ -20,8 +21,10 @@ export interface PlannedPort {
 }
 
 export interface PlannedNetwork {
-  /** Two or more become a bond. The storage network has none if it is a VLAN on the main ports. */
+  /** The storage network has none if it is a VLAN on the main ports. */
   readonly ports: readonly PlannedPort[];
+  /** Absent: active-backup. Its primary port has the name that it has in `ports`. */
+  readonly bond?: BondSettings | undefined;
   /** With its prefix length. */
   readonly address: string;
   readonly vlan?: number | undefined;
@@ -60,14 +63,22 @@ export const ipOf = ({ address }: { readonly address: string }): string =>
 export const mainInterface = ({ main }: NetworkPlan): string =>
   main.vlan === undefined ? bridge : `${bridge}.${main.vlan}`;
 
+/** The bond that the ports form; null if there is none. A port channel needs LACP even on a single port. */
+export function bondOf({ ports, bond }: PlannedNetwork): BondSettings | null {
+  const leastPorts = bond?.mode === '802.3ad' ? 1 : 2;
+  return ports.length < leastPorts ? null : (bond ?? { mode: 'active-backup' });
+}
+
 export function layoutOf(network: NetworkPlan): HostLayout {
   const { main, storage, gateway, dns } = network;
   const layout: Record<string, HostInterface> = {};
-  const addUplink = ({ ports }: PlannedNetwork, bond: string): string => {
+  const addUplink = (planned: PlannedNetwork, bond: string): string => {
+    const { ports } = planned;
     for (const { name, mac } of ports) layout[name] = { type: 'port', mac };
     const names = ports.map(({ name }) => name);
-    if (names.length < 2) return names[0] ?? bridge;
-    layout[bond] = { type: 'bond', ports: names, mode: 'active-backup' };
+    const settings = bondOf(planned);
+    if (settings === null) return names[0] ?? bridge;
+    layout[bond] = { type: 'bond', ports: names, ...settings };
     return bond;
   };
   const addAddress = (on: string, id: number | undefined, name: string, more: Addressing): void => {

@@ -1,10 +1,12 @@
 // `holdfast installer ...`: prepare answer files on any machine, and the hidden commands that the installer's image runs.
 
 import { Command } from '@commander-js/extra-typings';
+import type { AnswerFile } from '../../installer/answers/answer-file.ts';
+import type { Drive } from '../../installer/drives/drives.ts';
 import { Interrupted, UsageError } from '../shell/failure.ts';
 import { throwMistakes } from '../shell/input.ts';
 import type { Session } from '../shell/session.ts';
-import { pairs, tableOf } from '../shell/tables.ts';
+import { pairs, tableOf, withNotes } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 
 export function installerCommands(session: Session) {
@@ -45,27 +47,41 @@ async function readHardware() {
   return { drives: await readDrives(), ports: await readPorts() };
 }
 
+/** For a drive that its serial number does not name. */
+function namingNote({ path, id, serial, sameAs }: Drive): string[] {
+  if (sameAs.length > 0) return [`${path} may be the same drive as ${sameAs.join(', ')}.`];
+  if (id === null) return [`${path} has no name of its own; choose it at the console.`];
+  return id === serial ? [] : [`Name ${path} by its WWN: ${id}`];
+}
+
+function tellWarnings(session: Session, answers: AnswerFile): void {
+  for (const text of answers.warnings()) session.tell(`warning: ${text}`);
+}
+
 function addHardware(installer: Command, session: Session): void {
   installer
     .command('hardware')
-    .description("List the serial numbers of this machine's drives, and its MAC addresses")
-    .note("An answer file names drives and ports by these. The installer's menu shows them too.")
+    .description("List this machine's drives with what they hold, and its ports")
+    .note(
+      "An answer file names a drive by its serial number or its WWN, and a port by its MAC address. A drive whose serial number is missing or shared has its WWN below the table. The installer's menu shows this list too.",
+    )
     .examples('holdfast installer hardware')
     .action(async () => {
       const { roundSize } = await import('../../model/quantities.ts');
       session.print(await readHardware(), ({ drives, ports }) => {
-        const driveTable = tableOf(session.io, drives, ({ path, serial, sizeBytes, model }) => ({
-          DRIVE: path,
-          SERIAL: serial ?? '-',
-          SIZE: roundSize(sizeBytes),
-          MODEL: model ?? '-',
+        const driveTable = tableOf(session.io, drives, (drive) => ({
+          DRIVE: drive.path,
+          SERIAL: drive.serial ?? '-',
+          SIZE: roundSize(drive.sizeBytes),
+          MODEL: drive.model ?? '-',
+          HOLDS: drive.contents.join(', ') || '-',
         }));
         const portTable = tableOf(session.io, ports, ({ name, mac, link }) => ({
           PORT: name,
           MAC: mac ?? '-',
           LINK: link,
         }));
-        return `${driveTable}\n${portTable}`;
+        return `${withNotes(driveTable, drives.flatMap(namingNote))}\n${portTable}`;
       });
     });
 }
@@ -76,15 +92,16 @@ function addCheck(installer: Command, session: Session): void {
     .description('Check an answer file, and show what it would install')
     .argument('<file>', 'the answer file, or - for standard input')
     .note(
-      'This works on any machine, and changes nothing. Only the installer can check that a machine has the drives and ports.',
+      'This works on any machine, and changes nothing. It refuses what cannot work, and warns of what seldom does, such as hosts in different VLANs. Only the installer can check that a machine has the drives and ports.',
     )
     .examples('holdfast installer check answers.yaml')
     .action(async (file) => {
       const { readAnswerFile } = await import('../../installer/answers/answer-file.ts');
       const { summaryOf } = await import('../../installer/answers/summary.ts');
-      const hosts = (await readAnswerFile(file).catch(throwMistakes)).hosts();
+      const answers = await readAnswerFile(file).catch(throwMistakes);
+      const hosts = answers.hosts();
       const names = hosts.map(({ plan }) => plan.name);
-      session.print({ hosts: names }, () => {
+      session.print({ hosts: names, warnings: answers.warnings() }, () => {
         const texts = hosts.map(({ plan, serials }) =>
           pairs(
             session.io,
@@ -93,6 +110,7 @@ function addCheck(installer: Command, session: Session): void {
         );
         return `${texts.join('\n')}\nThe file is valid, and has ${counted(names.length, 'host')}.\n`;
       });
+      tellWarnings(session, answers);
     });
 }
 
@@ -105,7 +123,9 @@ async function start(session: Session, file: string | undefined): Promise<void> 
   const tell = (line: string): void => session.tell(line);
   if (file !== undefined) {
     const { readAnswerFile } = await import('../../installer/answers/answer-file.ts');
-    const { plan, drives } = (await readAnswerFile(file)).forMachine(await readHardware());
+    const answers = await readAnswerFile(file);
+    const { plan, drives } = answers.forMachine(await readHardware());
+    tellWarnings(session, answers);
     return install(plan, drives, tell);
   }
   const { interview } = await import('../../installer/answers/interview.ts');

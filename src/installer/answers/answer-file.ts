@@ -2,6 +2,7 @@
 
 import { readJoinCode } from '../../model/join-code.ts';
 import { parseInterfaceAddress } from '../../model/network/address-range.ts';
+import type { BondSettings } from '../../model/network/bond-settings.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { YamlFile } from '../../yaml/documents.ts';
 import type { Place } from '../../yaml/place.ts';
@@ -9,8 +10,10 @@ import { InvalidFile } from '../../yaml/problems.ts';
 import { readBySchema } from '../../yaml/schema.ts';
 import { readYamlText } from '../../yaml/text-file.ts';
 import type { Drive } from '../drives/drives.ts';
+import { driveKey, isNamed } from '../drives/identity.ts';
 import { ipOf, type Membership, type NetworkPlan, type Plan, type PlannedPort } from '../plan.ts';
-import { type Answers, answerSchema, type HostAnswers } from './schema.ts';
+import { mismatchOf, missingRoute } from './reach.ts';
+import { type Answers, answerSchema, type BondAnswers, type HostAnswers } from './schema.ts';
 import * as values from './values.ts';
 
 export interface Hardware {
@@ -22,8 +25,6 @@ type PortOf = (mac: string) => PlannedPort;
 
 /** Stands for a port until the machine is known. */
 const anyPort: PortOf = (mac) => ({ name: `p${mac.replaceAll(':', '')}`, mac });
-const isSameSerial = (a: string, b: string | null): boolean =>
-  a.trim().toUpperCase() === b?.toUpperCase();
 
 export async function readAnswerFile(file: string): Promise<AnswerFile> {
   const text = await readYamlText(file, { what: 'an answer file', maxBytes: 2 ** 20 });
@@ -44,8 +45,15 @@ export class AnswerFile {
     checkValues(this.#root, this.#answers);
     checkUniqueness(this.#root, this.#answers);
     checkMembership(this.#root, this.#answers);
+    checkBonds(this.#root, this.#answers);
     this.#checkNetworks();
+    checkReach(this.#root, this.#answers);
     this.#file.assertValid();
+  }
+
+  /** What is allowed but hardly meant, each with its line. */
+  warnings(): string[] {
+    return this.#file.notes();
   }
 
   /** What each machine would get, with made-up names for its ports. */
@@ -58,10 +66,10 @@ export class AnswerFile {
 
   /** Throws InvalidFile unless exactly one entry names drives of this machine, which has all that the entry names. */
   forMachine(hardware: Hardware): { readonly plan: Plan; readonly drives: readonly Drive[] } {
-    const drivesOf = (serial: string) =>
-      hardware.drives.filter((drive) => isSameSerial(serial, drive.serial));
+    const drivesOf = (name: string) => hardware.drives.filter((drive) => isNamed(drive, name));
     const portOf = (mac: string) => hardware.ports.find((port) => port.mac === mac);
-    const serials = namesText(hardware.drives.flatMap(({ serial }) => serial ?? [])) || 'none';
+    const names = hardware.drives.flatMap(({ id, serial, wwn }) => id ?? serial ?? wwn ?? []);
+    const serials = namesText([...new Set(names)]) || 'none';
     const macs = namesText(hardware.ports.flatMap(({ mac }) => mac ?? [])) || 'none';
     const [own, ...others] = [...this.#answers.hosts.entries()].filter(([, { drives }]) =>
       drives.some((serial) => drivesOf(serial).length > 0),
@@ -78,23 +86,26 @@ export class AnswerFile {
       place.report(`names a drive of this machine, as the entry of ${host.name} does`);
     }
     const place = this.#root.at(['hosts', index]);
-    checkEach(place.child('drives'), host.drives, (serial) => {
-      const { length } = drivesOf(serial);
-      if (length > 1) return `${length} drives of this machine have this serial number`;
-      return length === 1 ? null : `this machine has no such drive; it has ${serials}`;
+    checkEach(place.child('drives'), host.drives, (name) => {
+      const named = drivesOf(name);
+      if (named.length > 1) return ambiguityText(named);
+      return named.length === 1 ? null : `this machine has no such drive; it has ${serials}`;
     });
+    const drives = host.drives.flatMap(drivesOf);
+    if (!place.isFaulty && new Set(drives).size < drives.length)
+      place.at(['drives', 1]).report('names the same drive as the entry before it');
     const portProblem: values.Rule = (text) =>
       portOf(macOf(text)) ? null : `this machine has no such port; it has ${macs}`;
     checkEach(place.child('ports'), host.ports, portProblem);
     checkEach(place.at(['storage', 'ports']), host.storage?.ports, portProblem);
     this.#file.assertValid();
     const plan = planOf(this.#answers, host, (mac) => portOf(mac) as PlannedPort);
-    return { plan, drives: host.drives.flatMap(drivesOf) };
+    return { plan, drives };
   }
 
   #checkNetworks(): void {
     const root = this.#root;
-    if (['gateway', 'vlan', 'dns'].some((key) => root.child(key).isFaulty)) return;
+    if (['gateway', 'vlan', 'dns', 'bond'].some((key) => root.child(key).isFaulty)) return;
     const problems = this.#answers.hosts.flatMap((host, index) => {
       const place = root.at(['hosts', index]);
       if (place.isFaulty) return [];
@@ -108,6 +119,14 @@ export class AnswerFile {
     });
     for (const { place, text } of problems) place.report(text);
   }
+}
+
+function ambiguityText(drives: readonly Drive[]): string {
+  const found = `${drives.length} drives of this machine have this name`;
+  const ids = drives.flatMap(({ id }) => id ?? []);
+  if (ids.length > 0) return `${found}; use one of ${ids.join(', ')}`;
+  const paths = namesText(drives.map(({ path }) => path));
+  return `${found}, and ${paths} may be paths to one drive; disconnect all but one, or choose one at the console`;
 }
 
 /** YAML would silently drop a part of such a secret, or repeat it in an error. */
@@ -151,8 +170,12 @@ function checkValues(root: Place, answers: Answers): void {
   checkEach(root.child('timeServers'), answers.timeServers, values.serverProblem);
   if (rootPassword !== undefined && rootPasswordHash !== undefined)
     root.child('rootPasswordHash').report('give either this or rootPassword');
-  if (!root.has('rootPassword') && !root.has('rootPasswordHash') && sshKeys.length === 0)
-    root.report('nobody could log in; give sshKeys, rootPassword or rootPasswordHash');
+  if (!root.has('rootPassword') && !root.has('rootPasswordHash')) {
+    const locked =
+      'root has no password, so nobody can log in at the console to repair a host that has lost its network, as after a change of its card or mainboard; add rootPasswordHash';
+    if (sshKeys.length > 0) root.child('sshKeys').note(locked);
+    else root.report('nobody could log in; give sshKeys, rootPassword or rootPasswordHash');
+  }
   const macProblem: values.Rule = (text) =>
     values.readMac(text) === null ? 'expected a MAC address, such as 52:54:00:12:34:56' : null;
   for (const [index, host] of answers.hosts.entries()) {
@@ -181,7 +204,7 @@ function checkUniqueness(root: Place, { hosts }: Answers): void {
     claim(place.child('name'), 'name', host.name);
     claim(place.child('token'), 'token', host.token);
     for (const [at, serial] of host.drives.entries())
-      claim(place.at(['drives', at]), 'drive', serial.trim().toUpperCase());
+      claim(place.at(['drives', at]), 'drive', driveKey(serial));
     for (const [inner, network] of [
       [place, host],
       [place.child('storage'), host.storage],
@@ -222,11 +245,82 @@ function checkMembership(root: Place, { cluster, join, hosts }: Answers): void {
   }
 }
 
+function checkBonds(root: Place, { bond, hosts }: Answers): void {
+  const checkSettings = (place: Place, given: BondAnswers | undefined): void => {
+    if (given === undefined || place.isFaulty) return;
+    for (const { key, text } of values.bondProblems(settingsOf(given, anyPort)))
+      place.child(key).report(text);
+  };
+  checkSettings(root.child('bond'), bond);
+  for (const [index, host] of hosts.entries()) {
+    const place = root.at(['hosts', index]);
+    for (const [inner, { ports = [], bond: own } = {}] of [
+      [place, host],
+      [place.child('storage'), host.storage],
+    ] as const) {
+      if (own === undefined || inner.child('ports').isFaulty) continue;
+      if (ports.length === 0) inner.child('bond').report('needs ports beside it');
+      else if (own.primary !== undefined && !ports.map(macOf).includes(macOf(own.primary)))
+        inner.at(['bond', 'primary']).report(`expected one of the ports: ${ports.join(', ')}`);
+      checkSettings(inner.child('bond'), own);
+    }
+  }
+}
+
+/** Compares the hosts that have no mistake of their own with each other, and with the addresses that all of them need. */
+function checkReach(root: Place, answers: Answers): void {
+  if (['gateway', 'vlan', 'bond'].some((key) => root.child(key).isFaulty)) return;
+  const hosts = answers.hosts
+    .map((host, index) => ({ host, name: host.name, place: root.at(['hosts', index]) }))
+    .filter(({ place }) => !place.isFaulty)
+    .map((entry) => ({ ...entry, network: networkOf(answers, entry.host, anyPort) }));
+  // A script can add routes, and tokens can be those of different clusters.
+  const tell = (place: Place, text: string, isCertain: boolean, ...about: typeof hosts): void => {
+    const hasWayOut = root.has('script') || about.some(({ host }) => host.token !== undefined);
+    if (isCertain && !hasWayOut) place.report(text);
+    else place.note(text);
+  };
+  for (const [index, own] of hosts.entries()) {
+    for (const which of ['main', 'storage'] as const) {
+      const found = hosts.slice(0, index).flatMap((other) => {
+        const mismatch = mismatchOf(which, own, other);
+        return mismatch === null ? [] : { ...mismatch, other };
+      });
+      const worst = found.find(({ isCertain }) => isCertain) ?? found[0];
+      const place = which === 'main' ? own.place : own.place.child('storage');
+      if (worst) tell(place.child(worst.key), worst.text, worst.isCertain, own, worst.other);
+    }
+  }
+  const checkRoute = (place: Place, ip: string, isNeeded: boolean): void => {
+    const users = hosts.filter(({ host }) => !isNeeded || host.token === undefined);
+    const cutOff = users.find(({ network }) => missingRoute(network, ip) !== null);
+    if (cutOff) tell(place, `${cutOff.name} ${missingRoute(cutOff.network, ip)}`, isNeeded);
+  };
+  if (answers.join) checkRoute(root.at(['join', 'address']), answers.join.address, true);
+  for (const key of ['dns', 'timeServers'] as const)
+    for (const [at, ip] of (answers[key] ?? []).entries())
+      checkRoute(root.at([key, at]), ip, false);
+  const odd = hosts.find(({ network }) => values.gatewayEnd(network) === 'first');
+  if (odd === undefined) return;
+  const text = `${odd.network.gateway} is the network address of ${odd.host.address}, which few routers use`;
+  (odd.host.gateway === undefined ? root : odd.place).child('gateway').note(text);
+}
+
+function settingsOf(
+  { mode = 'active-backup', ...rest }: BondAnswers,
+  portOf: PortOf,
+): BondSettings {
+  return { mode, ...rest, ...(rest.primary && { primary: portOf(macOf(rest.primary)).name }) };
+}
+
 function networkOf(answers: Answers, host: HostAnswers, portOf: PortOf): NetworkPlan {
-  const portsOf = (macs: readonly string[] = []) => macs.map(macOf).map(portOf);
+  const uplinkOf = ({ ports = [], bond = answers.bond }: Partial<HostAnswers>) => ({
+    ports: ports.map(macOf).map(portOf),
+    bond: bond && settingsOf(bond, portOf),
+  });
   return {
-    main: { ports: portsOf(host.ports), address: host.address, vlan: host.vlan ?? answers.vlan },
-    storage: host.storage && { ...host.storage, ports: portsOf(host.storage.ports) },
+    main: { ...uplinkOf(host), address: host.address, vlan: host.vlan ?? answers.vlan },
+    storage: host.storage && { ...host.storage, ...uplinkOf(host.storage) },
     gateway: host.gateway ?? answers.gateway,
     dns: answers.dns ?? [],
   };

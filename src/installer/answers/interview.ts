@@ -2,7 +2,10 @@
 
 import type { Port } from '../../daemon/network/ports.ts';
 import { readJoinCode } from '../../model/join-code.ts';
-import { type Drive, driveText, refusalsOf } from '../drives/drives.ts';
+import { bondModes } from '../../model/network/bond-settings.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { printable } from '../../model/text/printable.ts';
+import { type Drive, erasedText, refusalsOf } from '../drives/drives.ts';
 import type { Membership, NetworkPlan, Plan, PlannedNetwork } from '../plan.ts';
 import {
   ask,
@@ -16,6 +19,7 @@ import {
   confirm,
   inform,
 } from './dialogs.ts';
+import { missingRoute } from './reach.ts';
 import { summaryOf } from './summary.ts';
 import * as values from './values.ts';
 
@@ -36,6 +40,38 @@ const eachWord =
     wordsOf(text).map(rule).find(Boolean) ?? null;
 const vlanProblem: values.Rule = (text) =>
   /^\d+$/.test(text) && +text >= 2 && +text <= 4094 ? null : 'expected a number from 2 to 4094';
+
+/** A row has room for neither a whole WWN nor all contents. WWNs differ at their ends. The summary shows everything. */
+function driveChoices(drives: readonly Drive[]): Choice[] {
+  const short = (path: string): string => path.replace('/dev/', '');
+  const rows = drives.map(({ path, sizeBytes, contents, id, sameAs, serial, model }) => {
+    const [twin] = sameAs;
+    const name = twin === undefined ? (id ?? serial ?? '-') : `same as ${short(twin)}`;
+    return [
+      short(path),
+      roundSize(sizeBytes),
+      `${contents[0] ?? '-'}${contents.length > 1 ? '+' : ''}`,
+      name.length > 20 ? `..${name.slice(-18)}` : name,
+      model ?? '',
+    ].map((cell) => printable(cell));
+  });
+  const widthOf = (at: number): number => Math.max(...rows.map((row) => row[at]?.length ?? 0));
+  return drives.map(({ path }, index) => [
+    path,
+    (rows[index] ?? []).map((cell, at) => cell.padEnd(widthOf(at))).join('  '),
+  ]);
+}
+
+async function askBond(title: string, given: PlannedNetwork): Promise<PlannedNetwork['bond']> {
+  const texts = {
+    'active-backup': given.ports.length > 1 ? 'No: an active-backup bond' : 'No: a single port',
+    '802.3ad': 'Yes: a bond with LACP (802.3ad)',
+  };
+  const names = given.ports.map(({ name }) => name).join(', ');
+  const text = `Does the switch have ${names} in a port channel (LAG) with LACP?`;
+  const choices = bondModes.map((mode) => [mode, texts[mode]] as const);
+  return { mode: await chooseOne(title, text, choices, given.bond?.mode ?? 'active-backup') };
+}
 
 function portChoice({ name, mac, link, speedMbps }: Port): Choice {
   const state = link === 'up' ? `link up${speedMbps ? `, ${speedMbps} Mbit/s` : ''}` : 'no link';
@@ -80,6 +116,7 @@ class Draft {
       ...(this.#machine.hasTpm ? [() => this.#askEncryption()] : []),
       () => this.#askName(),
       () => this.#askPorts(),
+      () => this.#askBond(),
       () => this.#askAddress(),
       () => this.#askGateway(),
       () => this.#askDns(),
@@ -111,8 +148,8 @@ class Draft {
       throw new Back();
     }
     const text =
-      'Choose the drive for the system and the VMs, or two drives for a mirror. They will be erased. No other drive is changed.';
-    const choices = offered.map((drive): Choice => [drive.path, driveText(drive)]);
+      'Choose the drive for the system and the VMs, or two drives for a mirror. They will be erased. No other drive is changed. The third column shows what a drive holds.';
+    const choices = driveChoices(offered);
     for (;;) {
       const given = this.drives.map(({ path }) => path);
       const paths = await chooseSome('Drives', text, choices, given);
@@ -161,6 +198,11 @@ class Draft {
       if (ports.length > 0) return;
       await complain('Ports', 'mark at least one port');
     }
+  }
+
+  async #askBond(): Promise<void> {
+    const { main } = this.#network;
+    this.#change({ main: { ...main, bond: await askBond('Ports', main) } });
   }
 
   #change(change: Partial<NetworkPlan>): void {
@@ -239,6 +281,7 @@ class Draft {
     const free = this.#machine.ports.filter(({ name }) => !main.ports.some((p) => p.name === name));
     const which = 'Choose its ports, or none for a VLAN on the main ports.';
     const ports = free.length === 0 ? [] : await this.#choosePorts(title, which, free, given);
+    const bond = ports.length === 0 ? undefined : await askBond(title, { ...given, ports });
     const tag = await (ports.length === 0
       ? ask(title, 'Its VLAN tag.', `${given.vlan ?? ''}`, vlanProblem)
       : ask(
@@ -247,7 +290,7 @@ class Draft {
           `${given.vlan ?? ''}`,
           optionally(vlanProblem),
         ));
-    const storage = { address, ports, vlan: tag === '' ? undefined : +tag };
+    const storage = { address, ports, bond, vlan: tag === '' ? undefined : +tag };
     const problem = this.#problemOf({ storage });
     return problem === null ? this.#change({ storage }) : complain(title, problem);
   }
@@ -279,7 +322,11 @@ class Draft {
       const text =
         'Run `holdfast host invite` on a host of the cluster, and leave it running. Type the address that it shows.';
       const old = given.by === by ? given : { address: '', code: '' };
-      const address = await ask('Cluster', text, old.address, values.ipProblem);
+      const rule: values.Rule = (ip) => {
+        const why = missingRoute(this.#network, ip);
+        return values.ipProblem(ip) ?? (why && `this host ${why}`);
+      };
+      const address = await ask('Cluster', text, old.address, rule);
       const code = await ask('Cluster', 'The join code.', old.code, values.codeProblem);
       this.#membership = { by, address, code: readJoinCode(code) as string };
     } else {
@@ -289,7 +336,7 @@ class Draft {
   }
 
   #confirm(): Promise<void> {
-    const rows = summaryOf(this.plan(), this.drives.map(driveText), ({ name }) => name);
+    const rows = summaryOf(this.plan(), this.drives.map(erasedText), ({ name }) => name);
     const lines = rows.map(([label, value]) => `${label.padEnd(9)}${value}`);
     const text = `${lines.join('\n')}\n\nAll data on the drives above will be lost.`;
     return confirm('Ready to install', text, 'Erase and install');

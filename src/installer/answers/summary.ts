@@ -1,6 +1,13 @@
 // A plan in a few lines, without its secrets, for the last question at the console and for `installer check`.
 
-import type { Membership, Plan, PlannedNetwork, PlannedPort } from '../plan.ts';
+import { bondText } from '../../model/network/bond-settings.ts';
+import {
+  bondOf,
+  type Membership,
+  type Plan,
+  type PlannedNetwork,
+  type PlannedPort,
+} from '../plan.ts';
 
 function membershipText(membership: Membership): string {
   if (membership.by === 'creating') return `creates ${membership.cluster}`;
@@ -13,8 +20,12 @@ export function summaryOf(
   portText: (port: PlannedPort) => string,
 ): [label: string, value: string][] {
   const { main, storage, gateway, dns } = plan.network;
-  const networkText = ({ address, ports, vlan }: PlannedNetwork): string => {
-    const uplink = `${ports.length > 1 ? 'a bond of ' : ''}${ports.map(portText).join(', ')}`;
+  const networkText = (network: PlannedNetwork): string => {
+    const { address, ports, vlan } = network;
+    const [bond, names] = [bondOf(network), ports.map(portText).join(', ')];
+    const primary = ports.find(({ name }) => name === bond?.primary);
+    const shown = bond && bondText({ ...bond, ...(primary && { primary: portText(primary) }) });
+    const uplink = shown === null ? names : `a bond of ${names} (${shown})`;
     return `${address} on ${uplink || 'br0'}${vlan === undefined ? '' : `, VLAN ${vlan}`}`;
   };
   const isEncrypted = plan.passphrase !== null;

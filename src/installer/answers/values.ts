@@ -4,7 +4,8 @@
 import { parseAddress } from '../../model/address.ts';
 import { readJoinCode } from '../../model/join-code.ts';
 import { labelRule } from '../../model/names.ts';
-import { parseInterfaceAddress } from '../../model/network/address-range.ts';
+import { parseInterfaceAddress, parseRange } from '../../model/network/address-range.ts';
+import type { BondSettings } from '../../model/network/bond-settings.ts';
 import { ipVersion } from '../../model/network/ip.ts';
 import { layoutProblems } from '../../model/network/layout-problems.ts';
 import { readJoinToken } from '../../platform/net/pki.ts';
@@ -24,9 +25,13 @@ export const nameProblem = expecting(
 
 export const ipProblem = expecting('an IP address', (text) => ipVersion(text) !== null);
 
+/** Loopback, unspecified and multicast addresses. */
+const isOfNoMachine = (text: string): boolean =>
+  /^(127\.|0\.|22[4-9]\.|23\d\.|255\.|::1?(\/|$)|ff[\da-f]{2}:)/i.test(text);
+
 export const addressProblem = expecting(
   'an IP address with the prefix length of its subnet, such as 192.0.2.11/24',
-  (text) => parseInterfaceAddress(text) !== null && !/^(127\.|0\.|::1\/|fe80:)/i.test(text),
+  (text) => parseInterfaceAddress(text) !== null && !isOfNoMachine(text) && !/^fe80:/i.test(text),
 );
 
 export const serverProblem = expecting(
@@ -35,7 +40,7 @@ export const serverProblem = expecting(
 );
 
 export const serialProblem = expecting(
-  "the drive's serial number, because its name may change; `holdfast installer hardware` lists them",
+  "the drive's serial number or WWN, because its name may change; `holdfast installer hardware` lists them",
   (text) => !/^(\/dev\/|([shv]d[a-z]|nvme\d+n\d+)$)/.test(text),
 );
 
@@ -85,6 +90,22 @@ export function readMac(text: string): string | null {
     .replace(/..(?!$)/g, '$&:');
 }
 
+/** What is wrong with the settings of a bond, whatever its ports are. */
+export function bondProblems(bond: BondSettings): { key: string; text: string }[] {
+  const port = bond.primary === undefined ? {} : { primary: 'port' };
+  return layoutProblems({
+    port: { type: 'port', mac: null },
+    this: { type: 'bond', ports: ['port'], ...bond, ...port },
+  }).map(({ path: [, key = 'mode'], text }) => ({ key, text }));
+}
+
+/** Which end of the main IPv4 subnet the gateway is; null if neither. */
+export function gatewayEnd({ main, gateway = '' }: NetworkPlan): 'first' | 'last' | null {
+  const [subnet, range] = [parseInterfaceAddress(main.address)?.subnet, parseRange(gateway)];
+  if (subnet?.version !== 4 || range?.version !== 4 || subnet.prefixLength > 30) return null;
+  return (['first', 'last'] as const).find((end) => subnet[end] === range.first) ?? null;
+}
+
 export interface NetworkProblem {
   readonly about: 'address' | 'gateway' | 'storage';
   readonly text: string;
@@ -92,7 +113,9 @@ export interface NetworkProblem {
 
 /** What is wrong with values that are each valid. */
 export function networkProblems(network: NetworkPlan): NetworkProblem[] {
-  const { storage } = network;
+  const { main, storage, gateway } = network;
+  if (gatewayEnd(network) === 'last')
+    return [{ about: 'gateway', text: `${gateway} is the broadcast address of ${main.address}` }];
   if (storage?.ports.length === 0) {
     if (storage.vlan === undefined)
       return [{ about: 'storage', text: 'needs ports of its own, or a VLAN' }];

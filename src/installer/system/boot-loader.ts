@@ -2,34 +2,21 @@
 // firmware, with the answers that make its later upgrades reach the same drives.
 
 import { existsSync } from 'node:fs';
-import { copyFile, readdir, readFile, realpath, rm } from 'node:fs/promises';
+import { copyFile, readdir, realpath, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Drive } from '../drives/drives.ts';
 import { espPartition } from '../drives/volumes.ts';
 import { feed, run } from '../tools.ts';
-import { put } from './settings.ts';
 
 /** The two packages exclude each other, so the root has neither. */
 const packageFolder = '/usr/lib/holdfast-installer';
 
-/** As with Debian's installer, the host keeps what follows `---`. A serial port that the machine lacks is left out. */
-export async function keepKernelArguments(root: string): Promise<void> {
-  const [, line = ''] = (await readFile('/proc/cmdline', 'utf8')).split(' --- ');
-  const kept: string[] = [];
-  // The file is a shell script.
-  for (const word of line.split(/\s+/).filter((one) => /^[\w.,:=/@+-]+$/.test(one))) {
-    const [, port] = /^console=(ttyS\d+)/.exec(word) ?? [];
-    const type = port && (await readFile(`/sys/class/tty/${port}/type`, 'utf8').catch(() => '0'));
-    if (type?.trim() !== '0') kept.push(word);
-  }
-  await put(root, '/etc/default/grub.d/installer.cfg', [
-    `GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX ${kept.join(' ')}"`,
-  ]);
-}
-
-async function lastingName({ path }: Drive): Promise<string> {
+/** A link from a serial number that several drives share may lead to another of them after the next boot. */
+async function lastingName({ path, serial, wwn, id }: Drive): Promise<string> {
   const folder = '/dev/disk/by-id';
-  for (const name of await readdir(folder).catch(() => []))
+  const names = await readdir(folder).catch(() => []);
+  const ofWwn = names.filter((name) => wwn !== null && id !== serial && name.endsWith(wwn));
+  for (const name of [...ofWwn, ...names])
     if (!name.includes(',') && (await realpath(join(folder, name))) === path)
       return join(folder, name);
   return path;

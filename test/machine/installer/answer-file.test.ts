@@ -24,11 +24,12 @@ hosts:
 `;
 
 function machine(serials: readonly string[], macs: readonly string[]): Hardware {
-  const plain = { model: null, sizeBytes: 2 ** 40, sectorBytes: 512 };
+  const plain = { model: null, sizeBytes: 2 ** 40, sectorBytes: 512, wwn: null };
   return {
     drives: serials.map((serial, index) => ({
-      ...{ ...plain, isMedium: false, isInUse: false },
+      ...{ ...plain, isMedium: false, isInUse: false, contents: [], sameAs: [] },
       ...{ path: `/dev/nvme${index}n1`, serial },
+      id: serials.filter((other) => other === serial).length === 1 ? serial : null,
     })),
     ports: macs.map((mac, index) => ({ name: `eno${index}`, mac })),
   };
@@ -90,6 +91,25 @@ describe('a machine', () => {
     });
   });
 
+  it("gets the file's bond, even on one port with LACP, unless it has its own", () => {
+    const text = `bond: {mode: 802.3ad, lacpRate: slow}\n${sample}`.replace(
+      '.11/24',
+      '$&\n    bond: {primary: 5254.0000.010a, upDelayMs: 35000}',
+    );
+    const bond0 = (hardware: Hardware) =>
+      layoutOf(read(text).forMachine(hardware).plan.network)['bond0'];
+    expect(bond0(first)).toEqual({
+      ...{ type: 'bond', ports: ['eno0', 'eno1'], mode: 'active-backup' },
+      ...{ primary: 'eno1', upDelayMs: 35000 },
+    });
+    expect(bond0(second)).toEqual({
+      type: 'bond',
+      ports: ['eno0'],
+      mode: '802.3ad',
+      lacpRate: 'slow',
+    });
+  });
+
   it.each([
     [['X'], 'a.yaml:4: hosts: no entry names a drive of this machine, which has X'],
     [['A1'], 'a.yaml:6: hosts[0].drives[1]: this machine has no such drive; it has A1'],
@@ -137,6 +157,16 @@ it.each([
     `join: {address: 192.0.2.12, code: ${code}}`,
     ':12: hosts[1].address: join.address',
   ],
+  ['192.0.2.12/24', '224.0.0.12/24', ':12: hosts[1].address: expected an IP address'],
+  ['.12/24', '$&\n    gateway: 192.0.2.255', ':13: hosts[1].gateway: 192.0.2.255 is the broadcast'],
+  ['gateway:', 'bond: {mode: lacp}\n$&', ':3: bond.mode: expected one of active-backup, 802.3ad'],
+  ['gateway:', 'bond: {lacpRate: slow}\n$&', ':3: bond.lacpRate: only a bond with `mode: 802.3ad`'],
+  ['gateway:', 'bond: {upDelayMs: 35}\n$&', ':3: bond.upDelayMs: expected milliseconds in steps'],
+  [
+    '.11/24',
+    '$&\n    bond: {primary: eno1}',
+    ':9: hosts[0].bond.primary: expected one of the ports',
+  ],
   ['rootPassword:', 'rootPasswordHash:', ':2: rootPasswordHash: expected a hash'],
   ['gateway:', `sshKeys: ${key.replace('AAAA you', ' you')}\n$&`, ':3: sshKeys: expected a public'],
   ['gateway:', 'timeServers: ["a\\nallow all"]\n$&', ':3: timeServers[0]: expected an IP address'],
@@ -156,6 +186,78 @@ it.each([
   expect(plan.rootPassword).toEqual({ text, isHash: false });
 });
 
+describe('hosts that do not fit together', () => {
+  const twoHosts = (top: string, h1: string, h2: string): string =>
+    `${top}
+rootPassword: correct horse
+hosts:
+  - {name: h1, drives: A, ports: 525400000101, ${h1}}
+  - {name: h2, drives: B, ports: 525400000201, ${h2}}`;
+  const cluster = `cluster: {firstHost: h1, code: ${code}}`;
+  const [one, two] = ['address: 192.0.2.11/24', 'address: 192.0.2.12/24'];
+  const stored = (own: string, address: string, more = 'vlan: 20') =>
+    `${own}, storage: {address: ${address}, ${more}}`;
+  const routed = ', gateway: 192.0.2.1';
+
+  it.each([
+    [cluster, one, 'address: 2001:db8::12/64', 'hosts[1].address: h2 has no IPv4 address'],
+    [cluster, one + routed, 'address: 198.51.100.12/24', 'hosts[1].address: h2 has no gateway'],
+    [
+      cluster,
+      stored(one, '10.0.0.1/24'),
+      stored(two, '10.0.1.2/24'),
+      'storage.address: h2 has no gateway',
+    ],
+    [
+      cluster,
+      stored(one, '10.0.0.1/24'),
+      stored(two, 'fd00::2/64'),
+      'storage.address: h2 has no gateway',
+    ],
+    [
+      `join: {address: 2001:db8::9, code: ${code}}`,
+      one,
+      two,
+      'join.address: h1 has no IPv6 address',
+    ],
+  ])('are refused if no router could help, unless a script may: %#', (top, h1, h2, expected) => {
+    const text = twoHosts(top, h1, h2);
+    expect(mistakes(() => read(text))).toEqual([expect.stringContaining(expected)]);
+    expect(read(`${text}\nscript: ./add-routes`).warnings()).toEqual([
+      expect.stringContaining(expected),
+    ]);
+  });
+
+  it.each([
+    [one, `${two}, vlan: 10`, 'hosts[1].vlan: this subnet is in VLAN 10 here and untagged on h1'],
+    [
+      stored(one, '10.0.0.1/24'),
+      stored(two, '10.0.0.2/24', 'vlan: 21'),
+      'storage.vlan: this subnet',
+    ],
+    [stored(one + routed, '10.0.0.1/24'), stored(two + routed, '10.0.1.2/24'), 'in another subnet'],
+    [
+      stored(one, '10.0.0.1/24', 'ports: 525400000102, mtu: 9000'),
+      stored(two, '10.0.0.2/24', 'ports: 525400000202'),
+      'storage.mtu: the MTU is 1500 here and 9000 on h1',
+    ],
+    [one, `${two}, gateway: 192.0.2.0`, 'hosts[1].gateway: 192.0.2.0 is the network address'],
+    [one + routed, 'address: 198.51.100.12/24, gateway: 198.51.100.1, vlan: 7', null],
+  ])('get a warning if switches and routers can make it work: %#', (h1, h2, expected) => {
+    expect(read(twoHosts(cluster, h1, h2)).warnings()).toEqual(
+      expected === null ? [] : [expect.stringContaining(expected)],
+    );
+  });
+
+  it('get a warning if they cannot reach a name server', () => {
+    expect(
+      read(twoHosts(`${cluster}\ndns: [192.0.2.1, 198.51.100.1]`, one, two)).warnings(),
+    ).toEqual([
+      'a.yaml:2: dns[1]: h1 has no gateway for IPv4, and 198.51.100.1 is outside its subnets',
+    ]);
+  });
+});
+
 it('prints a template that is valid once it has a key, with a new code each time', async () => {
   const file = join(testFolder(), 'answers.yaml');
   const { out } = await runCaptured(['installer', 'template']);
@@ -166,7 +268,10 @@ it('prints a template that is valid once it has a key, with a new code each time
     err: expect.stringContaining('nobody could log in'),
   });
   writeFileSync(file, out.replace(/# - ssh.*/, `- ${key}`));
-  expect((await runCaptured(['installer', 'check', file])).out).toContain('valid, and has 3 hosts');
+  expect(await runCaptured(['installer', 'check', file])).toMatchObject({
+    out: expect.stringContaining('valid, and has 3 hosts'),
+    err: expect.stringMatching(/^warning: .*sshKeys: root has no password.*\n$/),
+  });
 });
 
 it('installs nothing on a machine that has not booted the installer', async () => {

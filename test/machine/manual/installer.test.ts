@@ -13,6 +13,7 @@ it('operating/installer.md', async () => {
     file,
     (/```yaml\n([^`]+)/.exec(text)?.[1] ?? '')
       .replace('CODE', createJoinCode())
+      .replace('HASH', () => `$6$salt$${'a'.repeat(86)}`)
       .replace('KEY', `AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`),
   );
   const runner = async (args: readonly string[]) => {

@@ -23,6 +23,10 @@ export interface Hardware {
   readonly firmware: 'bios' | 'secure-boot';
   readonly bus: 'ide-hd' | 'nvme' | 'virtio-blk-pci';
   readonly serials: readonly string[];
+  /** These drives are on a SCSI controller instead, and report this serial number and WWN. */
+  readonly scsi?: Readonly<Record<string, { readonly serial: string; readonly wwn: string }>>;
+  /** Its serial console is the second port, as with many BMCs. */
+  readonly isOnCom2?: boolean;
   readonly ports: number;
   readonly hasTpm: boolean;
 }
@@ -49,23 +53,24 @@ export class BlankMachine extends Machine {
     copyFileSync('/usr/share/OVMF/OVMF_VARS_4M.ms.fd', this.file('variables'));
   }
 
-  /** A drive's file has its serial number as its name. */
+  /** A drive's file is named as in `serials`. */
   file(name: string): string {
     return join(this.#folder, name);
   }
 
   async powerOn({ stick, without }: { stick?: string; without?: string } = {}): Promise<void> {
-    const { firmware, bus, serials, hasTpm } = this.#hardware;
+    const { firmware, bus, serials, scsi, isOnCom2, hasTpm } = this.#hardware;
     const present = serials.filter((serial) => serial !== without);
     for (const file of present.map((serial) => this.file(serial)))
       if (!existsSync(file)) await here.sh(`truncate --size 17G ${file}`);
-    const drives = present.map(
-      (
-        serial,
-        index,
-      ) => `-drive if=none,id=d${index},file=${serial},format=raw,cache=unsafe,discard=unmap
-        -device ${bus},drive=d${index},serial=${serial},bootindex=${index + 1}${bus === 'ide-hd' ? `,bus=ide.${index}` : ''}`,
-    );
+    const drives = present.map((serial, index) => {
+      const volume = scsi?.[serial];
+      const device = volume
+        ? `scsi-hd,serial=${volume.serial},wwn=${volume.wwn}`
+        : `${bus},serial=${serial}${bus === 'ide-hd' ? `,bus=ide.${index}` : ''}`;
+      return `-drive if=none,id=d${index},file=${serial},format=raw,cache=unsafe,discard=unmap
+        -device ${device},drive=d${index},bootindex=${index + 1}`;
+    });
     const usb = `-device qemu-xhci -drive if=none,id=stick,file=${stick},format=raw,snapshot=on
       -device usb-storage,id=usb,drive=stick,serial=STICK,bootindex=0`;
     const uefi = `-machine smm=on -global driver=cfi.pflash01,property=secure,value=on
@@ -73,8 +78,9 @@ export class BlankMachine extends Machine {
       -drive if=pflash,format=raw,file=variables,cache=unsafe`;
     const options = [
       `-machine q35 -accel tcg -cpu ${processor} -m 3G -nodefaults -display none -vga std -device virtio-rng-pci
-      -chardev socket,id=serial,path=serial,server=on,wait=off,logfile=console -serial chardev:serial
-      -qmp unix:qmp,server=on,wait=off`,
+      -chardev socket,id=serial,path=serial,server=on,wait=off,logfile=console
+      ${isOnCom2 ? '-serial null' : ''} -serial chardev:serial -qmp unix:qmp,server=on,wait=off`,
+      scsi === undefined ? '' : '-device virtio-scsi-pci',
       ...drives,
       ...(await this.#plugPorts(stick === undefined)),
       stick === undefined ? '' : usb,

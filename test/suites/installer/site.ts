@@ -56,15 +56,18 @@ export class Site {
   readonly folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'));
   readonly sshKey = join(this.folder, 'key');
   readonly #pxe = join(this.folder, 'pxe');
+  /** The files that machines have asked for by HTTP. */
+  readonly requested: string[] = [];
   #dnsmasq: ChildProcess | null = null;
   readonly #http = createServer((request, reply) => {
     const file = join(this.#pxe, basename(request.url ?? ''));
+    this.requested.push(basename(file));
     // GRUB knows this header only with capitals.
     reply.setHeader('Content-Length', statSync(file).size);
     createReadStream(file).pipe(reply);
   });
 
-  async open(): Promise<void> {
+  async open(moreKernelOptions = ''): Promise<void> {
     if (Object.keys(networkInterfaces()).some((name) => name !== 'lo'))
       throw new Error('this needs a network namespace of its own; run `make test-installer`');
     await here.sh(`ip link add lan address 52:54:00:00:00:01 type bridge
@@ -72,7 +75,7 @@ export class Site {
       ip link set lan up
       ssh-keygen -q -t ed25519 -N '' -f ${this.sshKey}`);
     cpSync(join(built, 'pxe'), this.#pxe, { recursive: true });
-    this.#setInMenu('options', kernelOptions);
+    this.#setInMenu('options', `${kernelOptions} ${moreKernelOptions}`);
     const settings = join(this.folder, 'dnsmasq.conf');
     writeFileSync(settings, `${pxeSettings}tftp-root=${this.#pxe}\n`);
     const options = '--no-daemon --port=0 --interface=lan --leasefile-ro --no-ping'.split(' ');
