@@ -96,11 +96,15 @@ export function remainingTable(io: Io, vms: MaintenanceReply['vms']): string {
 export async function warnOfLateShutdown(
   session: Session,
   host: string,
-  timeoutMs = shutdownMigrateMs,
+  timeoutMs?: number,
 ): Promise<void> {
   const status = await session.call('GET /v1/hosts/:host/maintenance', { host }).catch(() => null);
   for (const vm of status?.restarts ?? []) session.io.err(`Warning: ${restartText(host, vm)}\n`);
-  if (status?.estimate === undefined || status.estimate.durationMs <= timeoutMs) return;
+  if (
+    status?.estimate === undefined ||
+    status.estimate.durationMs <= (timeoutMs ?? shutdownMigrateMs)
+  )
+    return;
   session.io.err(
     `Warning: ${estimateText(host, status.estimate)} ${lateShutdownText(timeoutMs)}\n`,
   );

@@ -2,6 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from '@commander-js/extra-typings';
+import { ApiError } from '../../api/client/errors.ts';
+import { shutdownMigrateMs } from '../../model/ha/evacuation.ts';
 import {
   type ClusterShutdownReply,
   type HostShutdownReply,
@@ -21,12 +23,18 @@ export function addHostShutdown(host: Command, session: Session): void {
     .command('shutdown')
     .description('Empty this host before it is powered off; systemd runs this at shutdown')
     .addOption(timeoutOption('how long the guests may take to migrate (default: 5m)'))
+    .addOption(
+      timeoutOption(
+        'go on after --timeout, up to this time, while migrations make progress',
+        '--max-timeout <duration>',
+      ),
+    )
     .option('--cancel', 'let the host take VMs again without a reboot')
     .note(
       'Guests that cannot migrate are shut down, and stay protected. The host takes no VMs until its daemon starts again. The command does not power it off.',
     )
     .examples('holdfast host shutdown && poweroff')
-    .action(async ({ timeout, cancel }) => {
+    .action(async ({ timeout, maxTimeout, cancel }) => {
       const hint = 'Name the daemon of the host with --socket.';
       const client = await onlyHostClient(session, 'host shutdown', hint);
       if (cancel) {
@@ -34,8 +42,19 @@ export function addHostShutdown(host: Command, session: Session): void {
         return session.print(status, (it) => `${it.host} is not shutting down.\n`);
       }
       const { host: name } = await client.call('GET /v1/host/shutdown');
-      await warnOfLateShutdown(session, name, timeout);
-      const work = client.call('POST /v1/host/shutdown', { body: { timeoutMs: timeout } });
+      await warnOfLateShutdown(
+        session,
+        name,
+        Math.max(timeout ?? shutdownMigrateMs, maxTimeout ?? 0),
+      );
+      const begin = (maxTimeoutMs?: number) =>
+        client.call('POST /v1/host/shutdown', { body: { timeoutMs: timeout, maxTimeoutMs } });
+      // A daemon of an older release refuses the field, and the machine goes down whether it is empty or not.
+      const work = begin(maxTimeout).catch((error: unknown) => {
+        const isRefused = error instanceof ApiError && error.code === 'bad-request';
+        if (maxTimeout === undefined || !isRefused) throw error;
+        return begin();
+      });
       const status = await withProgress(session, work, async () =>
         hostProgress(session, await client.call('GET /v1/host/shutdown')),
       );
@@ -77,9 +96,12 @@ export function addClusterShutdown(cluster: Command, session: Session): void {
     });
 }
 
-function timeoutOption(description: string) {
+function timeoutOption<Flags extends string = '--timeout <duration>'>(
+  description: string,
+  flags = '--timeout <duration>' as Flags,
+) {
   const { minMs, maxMs } = shutdownTimeoutRange;
-  return new Option('--timeout <duration>', description)
+  return new Option(flags, description)
     .conflicts('cancel')
     .argParser(durationBetween(minMs, maxMs));
 }

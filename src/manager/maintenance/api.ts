@@ -34,6 +34,8 @@ export interface Maintenance {
 export interface ShutdownRequest {
   /** Of a host: how long its guests may take to migrate. Of the cluster: how long all guests may take to stop. */
   readonly timeoutMs?: number;
+  /** Of a host: up to this time, migrations go on after `timeoutMs` while they make progress. */
+  readonly maxTimeoutMs?: number;
 }
 
 export interface Shutdown {

@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { shutdownMigrateMs } from '../../model/ha/evacuation.ts';
+import type { Migration } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
 import { passedDevicesText } from '../../model/passthrough/immobility.ts';
 import type { HostShutdownReply } from '../../schema/cluster/maintenance.ts';
@@ -16,18 +17,28 @@ import { awaitsPartialReplica } from './second-copies.ts';
 import { stopBlockers } from './stop-check.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
 
-/** Together with `shutdownMigrateMs` they must stay below `TimeoutStopSec` of holdfast-shutdown.service. */
+/** Together with the time for migrations, they must stay below `TimeoutStopSec` of holdfast-shutdown.service. */
 const stopMs = 120_000;
 const waitMs = 120_000;
 /** How long a killed guest may take to leave the list. */
 const teardownMs = 15_000;
 /** How long all remaining guests must be blocked before they are shut down: a target may be about to return. */
 const blockedMs = 10_000;
+/** Past its first time limit, the migration of the guests ends after this long without progress. */
+const patienceMs = 60_000;
+/** A migration that has sent its guest's memory this often is unlikely to converge soon. */
+const maxUsefulPasses = 3;
 /** The check of all objects is too costly for every step. */
 const resyncCheckMs = 2000;
 
 type Phase =
-  | { readonly name: 'migrating'; readonly untilMs: number; blockedSinceMs: number | null }
+  | {
+      readonly name: 'migrating';
+      /** Progress moves it, up to `latestMs`. */
+      untilMs: number;
+      readonly latestMs: number;
+      blockedSinceMs: number | null;
+    }
   | { readonly name: 'stopping'; readonly untilMs: number; readonly stop: OrderedStop }
   | { readonly name: 'waiting'; readonly untilMs: number; checkAtMs: number; awaitsVotes: boolean }
   | { readonly name: 'done' };
@@ -47,6 +58,12 @@ interface Run {
   }[];
 }
 
+/** The source aborts a migration that sends nothing, so one that is copying moves data. */
+function makesProgress({ phase, progress }: Migration): boolean {
+  if (phase !== 'copying' && phase !== 'switching') return false;
+  return progress !== null && progress.sentBytes < maxUsefulPasses * progress.totalBytes;
+}
+
 export class HostShutdown {
   readonly #context: HostContext;
   readonly #drainer: Drainer;
@@ -64,13 +81,19 @@ export class HostShutdown {
   }
 
   /** Begins the shutdown or joins it. `advance` does the work. */
-  async begin({ timeoutMs = shutdownMigrateMs }: ShutdownRequest): Promise<HostShutdownReply> {
+  async begin(request: ShutdownRequest): Promise<HostShutdownReply> {
+    const { timeoutMs = shutdownMigrateMs, maxTimeoutMs = timeoutMs } = request;
     const { self, upgrade, runner, clock, emit } = this.#context;
     upgrade.require('cleanShutdown');
     if (this.phase === 'done') return this.status();
     if (this.#run === null) emit('host.shuttingDown', `${self} is shutting down`);
     this.#run ??= {
-      phase: { name: 'migrating', untilMs: clock.now() + timeoutMs, blockedSinceMs: null },
+      phase: {
+        name: 'migrating',
+        untilMs: clock.now() + timeoutMs,
+        latestMs: clock.now() + maxTimeoutMs,
+        blockedSinceMs: null,
+      },
       hastenAtMs: clock.now() + timeoutMs / 2,
       guests: new Map(runner.running().map(({ vm, name }) => [vm, name])),
       problems: new Map(),
@@ -89,7 +112,9 @@ export class HostShutdown {
 
   /** A guest has left this host alive. */
   migrated(vm: VmId): void {
-    if (this.#run?.guests.has(vm) === true) this.#run.migrated.add(vm);
+    if (this.#run?.guests.has(vm) !== true) return;
+    this.#run.migrated.add(vm);
+    this.#extend(this.#run.phase);
   }
 
   status(): HostShutdownReply {
@@ -120,6 +145,7 @@ export class HostShutdown {
       const devices = passedDevicesText(storage.vm(vm)?.activeSpec ?? {});
       if (devices !== null) run.problems.set(vm, devices);
     }
+    if (runner.migrations.list().some(makesProgress)) this.#extend(run.phase);
     run.phase = this.#next(run, run.phase);
     if (run.phase.name !== 'done') return true;
     const status = this.status();
@@ -130,6 +156,12 @@ export class HostShutdown {
     emit('host.drained', `${self} ${state}; its guests: ${guests}`);
     for (const { resolve } of run.callers.splice(0)) resolve(status);
     return false;
+  }
+
+  #extend(phase: Phase): void {
+    if (phase.name !== 'migrating') return;
+    const wantedMs = Math.min(phase.latestMs, this.#context.clock.now() + patienceMs);
+    phase.untilMs = Math.max(phase.untilMs, wantedMs);
   }
 
   #next(run: Run, phase: Exclude<Phase, { name: 'done' }>): Phase {

@@ -4,6 +4,8 @@ import { roundSize } from '../quantities.ts';
 
 /** How long the shutdown of a host migrates its guests by default. */
 export const shutdownMigrateMs = 300_000;
+/** How long a reboot does so while they make progress. holdfast-shutdown.service passes it as `--max-timeout`. */
+const rebootMigrateMs = 1_200_000;
 
 interface Estimate {
   readonly bytes: number;
@@ -39,6 +41,8 @@ export function restartText(host: string, { name, reason, to, without }: Restart
   return `VM ${name} cannot migrate: ${reason}. It is shut down, and ${then}.`;
 }
 
-export function lateShutdownText(timeoutMs = shutdownMigrateMs): string {
-  return `A shutdown migrates for only ${roundTime(timeoutMs)}, and then shuts the remaining guests down.`;
+/** Without `timeoutMs`, it describes holdfast-shutdown.service. */
+export function lateShutdownText(timeoutMs?: number): string {
+  const ofReboot = timeoutMs === undefined ? ` A reboot allows ${roundTime(rebootMigrateMs)}.` : '';
+  return `A shutdown migrates for only ${roundTime(timeoutMs ?? shutdownMigrateMs)}, and then shuts the remaining guests down.${ofReboot}`;
 }

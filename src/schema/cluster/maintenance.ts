@@ -122,6 +122,11 @@ const Timeout = between(
 
 export const HostShutdownRequestSchema = closed({
   timeoutMs: optional(Timeout, 'How long the guests may take to migrate.', '300000'),
+  maxTimeoutMs: optional(
+    Timeout,
+    'Up to this time, migrations go on after `timeoutMs` while they make progress.',
+    '`timeoutMs`',
+  ),
 });
 
 export const HostShutdownSchema = closed({

@@ -9,15 +9,20 @@ import { testFolder } from '../run-cli.ts';
 
 const packaged = new URL('../../../../packaging/debian/holdfast-shutdown.service', import.meta.url);
 
+const stop = '--context /var/lib/holdfast/context.yaml host shutdown';
+
 it.each([
-  ['stopping', '--context /var/lib/holdfast/context.yaml host shutdown\n'],
-  ['running', ''],
-  ['degraded', ''],
-])('empties the host only if the system is stopping: %s', (state, called) => {
+  ['stopping', 'poweroff', `${stop}\n`],
+  ['stopping', 'reboot', `${stop} --max-timeout 20m\n`],
+  ['stopping', 'kexec', `${stop} --max-timeout 20m\n`],
+  ['running', 'timers', ''],
+  ['degraded', 'timers', ''],
+])('empties the host only if the system is stopping: %s for %s', (state, target, called) => {
   const folder = testFolder();
   const program = join(folder, 'my holdfast');
   writeFileSync(program, '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
-  writeFileSync(join(folder, 'systemctl'), `#!/bin/sh\necho ${state}; exit 1\n`, { mode: 0o755 });
+  const systemctl = `[ $1 = list-jobs ] && echo 7 ${target}.target start waiting || echo ${state}`;
+  writeFileSync(join(folder, 'systemctl'), `#!/bin/sh\n${systemctl}; exit 1\n`, { mode: 0o755 });
   const unit = unitFor(readFileSync(packaged, 'utf8'), program, process.execPath);
   const [, line = ''] = /^ExecStop=(.*)$/m.exec(unit) ?? [];
   const command = line.replaceAll('$$', () => '$'); // as systemd does
