@@ -18,6 +18,8 @@ export interface DoctorFinding {
   readonly status: 'ok' | 'warning' | 'failed' | 'skipped';
   readonly text: string;
   readonly fix: string | null;
+  /** Absent in older releases. */
+  readonly cause?: string;
 }
 
 export interface DeviceSpeed {

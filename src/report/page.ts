@@ -41,22 +41,26 @@ export function* pageParts(report: Report): Generator<string> {
 `;
 }
 
-export const reportMarkup = (report: Report): Markup =>
-  element('div', { class: 'report' }, [...sectionsOf(report)]);
+/** `detailsOf` gives the exact words for a finding, by its number. They may have names, so no file gets them. */
+export const reportMarkup = (report: Report, detailsOf?: DetailsOf): Markup =>
+  element('div', { class: 'report' }, [...sectionsOf(report, detailsOf)]);
 
-function* sectionsOf(report: Report): Generator<Markup> {
+type DetailsOf = (finding: number) => readonly string[];
+
+function* sectionsOf(report: Report, detailsOf: DetailsOf = () => []): Generator<Markup> {
   const {
     verdict: [verdict, tone],
     summary,
     findings,
     sections,
   } = viewOf(report);
-  const found = findings.map(({ title, text, next }) =>
+  const found = findings.map(({ title, text, next }, index) =>
     element(
       'div',
       { class: `found tone-${title[1]}` },
       element('p', {}, prose(title), ' ', prose(text)),
       paragraph(next),
+      detailsMarkup(detailsOf(index + 1)),
     ),
   );
   yield element(
@@ -67,6 +71,11 @@ function* sectionsOf(report: Report): Generator<Markup> {
   );
   if (found.length > 0) yield element('section', {}, element('h2', {}, 'Findings'), found);
   for (const section of sections) yield sectionMarkup(section);
+}
+
+function detailsMarkup(texts: readonly string[]): Markup[] {
+  const summary = element('summary', {}, 'Exact words (not part of the report)');
+  return texts.length === 0 ? [] : [element('details', {}, summary, texts.map(paragraph))];
 }
 
 function prose(cell: Cell): Markup[] {

@@ -9,6 +9,8 @@ export const reportStyles = `
 .report .verdict { border-color: var(--tone-fill); background: var(--tone-soft) }
 .report .verdict h2 { color: var(--tone); font-size: 22px }
 .report .found { margin-top: 12px; padding-left: 12px; border-left: 3px solid var(--tone-fill) }
+.report details { margin-top: 6px; color: var(--text-muted) }
+.report summary { cursor: pointer }
 .report .plots { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(300px, 100%), 1fr)); gap: 0 32px }
 .report figure { margin: 12px 0 0; max-width: 640px }
 .report figcaption { font-weight: 600; font-size: 13px }

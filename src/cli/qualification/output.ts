@@ -2,19 +2,20 @@
 
 import { accessSync, constants, statSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { legendLines, legendTitle } from '../../report/legend.ts';
+import { briefLegendLines, legendLines, legendTitle } from '../../report/legend.ts';
 import { reportFiles } from '../../report/page.ts';
 import { plugOrder } from '../../report/words.ts';
 import type { Qualification } from '../../schema/cluster/qualification.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { textLines } from '../shell/tables.ts';
-import { reportText } from './report-text.ts';
+import { reportText, verdictLine } from './report-text.ts';
 
 export interface OutputOptions {
   readonly html?: string;
   readonly json?: string;
   readonly strict?: true;
+  readonly details?: true;
 }
 
 /** Changes no file, because the run may yet be refused. */
@@ -48,10 +49,14 @@ export function deliver(session: Session, run: Qualification, options: OutputOpt
   const { io } = session;
   const { id, report, legend, pullPower, waitsFor } = run;
   session.print(report, () => reportText(io, report));
-  const lines = [`The id of this run is ${id}`, ...legendLines(legend)].map((line) => `  ${line}`);
-  io.err(
-    textLines(['', `${legendTitle}:`, ...lines, plugOrder(pullPower ?? '', waitsFor) ?? false]),
-  );
+  const shown = options.details ? legendLines(legend) : briefLegendLines(run);
+  const more = options.details
+    ? `The id of this run is ${id}`
+    : `All names, and the exact words of \`doctor\`: \`holdfast cluster qualify show ${id} --details\``;
+  io.err(textLines(['', `${legendTitle}:`, ...[...shown, more].map((line) => `  ${line}`)]));
+  // On a terminal, the tables have pushed the report's first line out of sight.
+  const verdict = io.errIsTerminal && !session.json ? ['', verdictLine(io, report)] : [];
+  io.err(textLines([...verdict, plugOrder(pullPower ?? '', waitsFor) ?? false]));
   for (const format of ['json', 'html'] as const) {
     const file = options[format];
     if (file === undefined) continue;

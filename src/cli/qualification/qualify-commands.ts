@@ -29,6 +29,7 @@ const withOutputs = (command: Command) =>
   command
     .option('--html <file>', 'also write the report as a page with plots')
     .option('--json <file>', 'also write the report as JSON')
+    .option('--details', 'also print all names, and the exact words of doctor and of errors')
     .option('--strict', 'exit with status 1 also if there is a warning');
 
 export function addQualify(cluster: Command, session: Session): void {
@@ -57,6 +58,7 @@ export function addQualify(cluster: Command, session: Session): void {
         'html',
         'json',
         'strict',
+        'details',
         'pullPower',
       ]),
     )

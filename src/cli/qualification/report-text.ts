@@ -20,10 +20,12 @@ const colours = {
 const styled = (io: Io, cell: Cell): string =>
   typeof cell === 'string' ? cell : io.style(colours[cell[1]], cell[0]);
 
-/** The verdict and the findings come last, where a terminal leaves them in sight. */
+export const verdictLine = (io: Io, report: QualificationReport): string =>
+  `${reportTitle}: ${styled(io, viewOf(report).verdict)}`;
+
 export function reportText(io: Io, report: QualificationReport): string {
-  const { verdict, summary, findings, sections } = viewOf(report);
-  const [steps, ...measured] = sections.map((section) => {
+  const { summary, findings, sections } = viewOf(report);
+  const tables = sections.map((section) => {
     const { head, cells } = tableOf(section);
     const rows = cells.map((row) => row.map((cell) => styled(io, cell)));
     const table = columns(
@@ -38,10 +40,9 @@ export function reportText(io: Io, report: QualificationReport): string {
     `   ${next}`,
   ]);
   return [
-    ...measured,
-    steps,
+    textLines([verdictLine(io, report), ...summary]),
     ...(found.length === 0 ? [] : [textLines(['Findings:', ...found])]),
-    textLines([`${reportTitle}: ${styled(io, verdict)}`, ...summary]),
+    ...tables,
   ].join('\n');
 }
 

@@ -45,7 +45,9 @@ export async function findSubject(
     if (host.kind === 'found') config = await readConfig(host.configFile);
   } catch (error) {
     const fix = 'Correct the file; the daemon cannot start with it.';
-    findings.push(...(error as Error).message.split('\n').map((line) => failed(line, fix)));
+    findings.push(
+      ...(error as Error).message.split('\n').map((line) => failed(line, fix, 'config-invalid')),
+    );
   }
   const client = createClient(config === null ? sockets : [config.api.socket]);
   const answer = await client.cluster().catch((error: Error) => error);
@@ -55,7 +57,9 @@ export async function findSubject(
   else if (silent !== null) findings.push(silent);
   else if (config !== null) {
     const fix = `Start it with \`${startCommand(config.file)}\`. If it exits, its log says why.`;
-    findings.push(failed(`${config.name} does not answer at ${config.api.socket}`, fix));
+    findings.push(
+      failed(`${config.name} does not answer at ${config.api.socket}`, fix, 'daemon-silent'),
+    );
   } else if (host.kind === 'hidden') {
     findings.push(
       failed(`This user cannot read ${dir}`, 'Run the command as root, for example with sudo.'),
@@ -128,10 +132,10 @@ function judgeDaemon(status: ClusterReply): Finding {
   const fix = 'Run `holdfast cluster status`.';
   if (own?.problem != null) {
     const caution = own.vms > 0 ? ` ${emptyFirst(answeredBy).hint}` : '';
-    return warning(`${text}, but has a problem: ${own.problem}`, fix + caution);
+    return warning(`${text}, but has a problem: ${own.problem}`, fix + caution, 'host-problem');
   }
   if (own?.state !== 'master' && own?.state !== 'connectedToMaster') {
-    return warning(`${text}, but is not connected to a master`, fix);
+    return warning(`${text}, but is not connected to a master`, fix, 'no-master');
   }
   return ok(text, warnings.length > 0 ? `The cluster has warnings. ${fix}` : null);
 }
@@ -141,6 +145,10 @@ async function checkService({ file }: HostConfig): Promise<Finding[]> {
   const state = await serviceState().catch(() => null);
   if (state === null || state.isEnabled) return [];
   return [
-    warning('holdfast.service does not start at boot', 'Run `holdfast host install-service`.'),
+    warning(
+      'holdfast.service does not start at boot',
+      'Run `holdfast host install-service`.',
+      'service-disabled',
+    ),
   ];
 }

@@ -4,7 +4,8 @@
 import { lookup } from 'node:dns/promises';
 import { type Address, parseAddress } from '../../model/address.ts';
 import { timings as defaultTimings } from '../../model/limits.ts';
-import { bondDiagnosis } from '../../model/monitoring/redundancy.ts';
+import { type BondFault, bondDiagnosis } from '../../model/monitoring/redundancy.ts';
+import type { DoctorCause } from '../../model/qualification/doctor-causes.ts';
 import { fastTimings } from '../../model/settings/timing-profile.ts';
 import { findOwnAddress, type MachineNetwork, machineLocal } from '../setup/machine-network.ts';
 import { bondFault } from '../upkeep/redundancy.ts';
@@ -45,6 +46,7 @@ export async function checkBonds(
         : warning(
             `${uplink} is the only port for ${what}`,
             'Bond two ports on different switches. See "Operating system" in the manual.',
+            'single-port',
           ),
     );
   }
@@ -104,18 +106,19 @@ async function judgeBond(
   const fault = await bondFault(files, name);
   if (fault !== null) {
     const { state, fix } = bondDiagnosis(fault);
-    return warning(`${bond} ${state}`, `${fix}.`);
+    return warning(`${bond} ${state}`, `${fix}.`, causeOf(fault));
   }
   if (ports.length < 2)
     return warning(
       `${bond} has fewer than two ports`,
       `Add one to its \`ports\` in the network file, or to its \`bond-slaves\` ${inStanza}.`,
+      'single-port',
     );
   const [miiMs, arpMs] = [Number(option('miimon')), Number(option('arp_interval'))];
   const hasTarget = option('arp_ip_target') !== '' || option('ns_ip6_target') !== '';
   if (miiMs === 0 && (arpMs === 0 || !hasTarget)) {
     const text = `${bond} does not monitor its links, so it keeps using a dead port`;
-    return warning(text, `Set \`bond-miimon 100\` ${inStanza}.`);
+    return warning(text, `Set \`bond-miimon 100\` ${inStanza}.`, 'bond-unmonitored');
   }
   const misses = Number(option('arp_missed_max')) || defaultArpMisses;
   const failoverMs = miiMs > 0 ? miiMs + Number(option('downdelay')) : (misses + 1) * arpMs;
@@ -123,11 +126,16 @@ async function judgeBond(
     const text = `${bond} takes up to ${failoverMs} ms to leave a dead port; above ${limitMs} ms, guests may pause`;
     const fix =
       miiMs > 0 ? 'Set `bond-miimon 100` and `bond-downdelay 0`' : 'Lower `bond-arp-interval`';
-    return warning(text, `${fix} ${inStanza}.`);
+    return warning(text, `${fix} ${inStanza}.`, 'bond-slow');
   }
   if (word('mode') === '802.3ad' && word('lacp_rate') === 'slow') {
     const text = `${bond} takes 90 s to leave a switch that hangs with its links up`;
-    return warning(text, `Set \`bond-lacp-rate fast\` ${inStanza}.`);
+    return warning(text, `Set \`bond-lacp-rate fast\` ${inStanza}.`, 'slow-lacp');
   }
   return ok(`${bond} has ${ports.join(', ')}, and leaves a dead port within ${failoverMs} ms`);
+}
+
+function causeOf({ down, unanswered }: BondFault): DoctorCause {
+  if (down.length > 0) return 'bond-link-down';
+  return unanswered.length > 0 ? 'no-lacp-partner' : 'lacp-port-unused';
 }

@@ -56,7 +56,13 @@ function judgeChain(bridge: string, seen: readonly IpVersion[], chain: ForwardCh
   const where = `Chain ${chain.name} of table ${chain.table} in the host's firewall`;
   if (all.length > 0) {
     const fix = `Run \`${acceptCommand(bridge, chain)}\`, and make that permanent: see "Host firewalls" in the manual.`;
-    return [warning(`${where} drops the ${versions} traffic of guests on ${bridge}`, fix)];
+    return [
+      warning(
+        `${where} drops the ${versions} traffic of guests on ${bridge}`,
+        fix,
+        'firewall-drops',
+      ),
+    ];
   }
   if (some.length === 0) return [];
   const text = `${where} may drop some ${versions} traffic of guests on ${bridge}`;
@@ -82,7 +88,7 @@ export function judgeMtus(
   const reported = (own?.capabilities?.networkFaults ?? []).filter(({ cause }) => cause === 'mtu');
   const faults = new Map([...reported, ...ofLinks].map((fault) => [faultKey(fault), fault]));
   const losses = [...faults.values()].map((fault) =>
-    warning(capitalised(faultText(fault)), `${faultRemedy(fault, 'this host')}.`),
+    warning(capitalised(faultText(fault)), `${faultRemedy(fault, 'this host')}.`, 'bridge-mtu'),
   );
   const smaller = bridges.flatMap(({ name: bridge, mtu }) => {
     const mtuOn = (host: (typeof hosts)[number]): number =>
@@ -90,7 +96,7 @@ export function judgeMtus(
     const other = hosts.find((host) => host !== own && mtuOn(host) > mtu);
     if (other === undefined) return [];
     const text = `${bridge} has an MTU of ${mtu} here, and of ${mtuOn(other)} on ${other.name}`;
-    return warning(text, 'Give the bridge and its uplink the same MTU on all hosts.');
+    return warning(text, 'Give the bridge and its uplink the same MTU on all hosts.', 'bridge-mtu');
   });
   return [...losses, ...smaller];
 }

@@ -13,18 +13,19 @@ export async function checkCeph({ config, status, storages = [] }: Subject): Pro
   if (own.length === 0) return [skipped('No Ceph storage is known')];
   const findings: Finding[] = [];
   if (!isInstalled('librbd.so.1')) {
-    findings.push(failed('librbd is not installed', installFix('librbd.so.1')));
+    findings.push(failed('librbd is not installed', installFix('librbd.so.1'), 'no-librbd'));
   }
   if (config?.kind === 'full' && config.hypervisor.driver === 'qemu') {
     const { hasRbdDriver } = await qemuFeatures('qemu-system-x86_64', 'tcg', devNull);
-    if (!hasRbdDriver) findings.push(failed('QEMU has no rbd driver', installFix('block-rbd.so')));
+    if (!hasRbdDriver)
+      findings.push(failed('QEMU has no rbd driver', installFix('block-rbd.so'), 'no-rbd-driver'));
   }
   const access = ({ name, pool, hosts }: ListedStorage): Finding => {
     const here = hosts?.find(({ host }) => host === status?.answeredBy);
     if (here?.state === 'ok') return ok(`Storage ${name}: pool ${pool} answers`);
     if (here?.state !== 'failed') return skipped(`Storage ${name}: this host has not probed it`);
     const fix = `Run \`holdfast storage show ${name}\` to compare with the other hosts, and \`ceph health detail\`.`;
-    return failed(`Storage ${name}: ${here.problem}`, fix);
+    return failed(`Storage ${name}: ${here.problem}`, fix, 'ceph-unusable');
   };
   return [...findings, ...own.map(access)];
 }

@@ -20,6 +20,7 @@ function synchronisation(isSynchronised: boolean | null): Finding {
   return warning(
     'The clock is not synchronised',
     'Run `apt-get install chrony`. If a time daemon runs already, check that it reaches its servers.',
+    'clock-unsynchronised',
   );
 }
 
@@ -32,6 +33,7 @@ function agreement(hosts: NonNullable<Subject['status']>['hosts']): Finding[] {
     warning(
       `The clock of ${name} is ${offsetText(clockOffsetMs ?? 0)}, compared with the cluster's time`,
       `${synchroniseText}.`,
+      'clock-skew',
     ),
   );
 }

@@ -49,7 +49,7 @@ export async function checkEncryption(
     const backing = await ofOthers.ofPath(path);
     if (backing !== 'plain' && backing !== 'unknown') continue;
     const state = backing === 'plain' ? 'is not encrypted' : 'is not known to be encrypted';
-    findings.push(warning(`${path} ${state}, and can hold ${holds}`, fix));
+    findings.push(warning(`${path} ${state}, and can hold ${holds}`, fix, 'not-encrypted'));
   }
   if (findings.length === 0)
     findings.push(
@@ -60,6 +60,7 @@ export async function checkEncryption(
       warning(
         `dm-crypt drops the discards of /dev/mapper/${name}, so its drive never learns of freed space`,
         'Add `discard` to its options in /etc/crypttab, and reboot. The drive then shows which blocks are in use.',
+        'no-discards',
       ),
     );
   }

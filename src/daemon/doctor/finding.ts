@@ -1,6 +1,7 @@
 // What `holdfast doctor` reports, and what its checks know of the host.
 
 import { installCommand } from '../../model/debian-packages.ts';
+import type { DoctorCause } from '../../model/qualification/doctor-causes.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import type { HostDeviceReply } from '../../schema/cluster/device-pools.ts';
 import type { ListedStorage } from '../../schema/storage/ceph.ts';
@@ -33,6 +34,8 @@ export interface Finding {
   readonly text: string;
   /** What to do, with the command in backticks; null if there is nothing to do. */
   readonly fix: string | null;
+  /** Which problem it is, for scripts and for the report of a qualification. */
+  readonly cause?: DoctorCause;
 }
 
 export interface Subject {
@@ -61,14 +64,20 @@ export interface Subject {
 interface Findings {
   readonly ok: (text: string, fix?: string | null) => Finding;
   readonly skipped: (text: string, fix?: string) => Finding;
-  readonly warning: (text: string, fix: string) => Finding;
-  readonly failed: (text: string, fix: string) => Finding;
+  readonly warning: (text: string, fix: string, cause?: DoctorCause) => Finding;
+  readonly failed: (text: string, fix: string, cause?: DoctorCause) => Finding;
 }
 
 export function findingsOf(check: CheckName): Findings {
   const as =
     (status: Finding['status']) =>
-    (text: string, fix: string | null = null): Finding => ({ check, status, text, fix });
+    (text: string, fix: string | null = null, cause?: DoctorCause): Finding => ({
+      check,
+      status,
+      text,
+      fix,
+      ...(cause && { cause }),
+    });
   return { ok: as('ok'), skipped: as('skipped'), warning: as('warning'), failed: as('failed') };
 }
 

@@ -20,7 +20,11 @@ export async function checkFirmware(): Promise<Finding[]> {
   if (missing.length > 0) {
     const what = missingFiles('uefi').length > 0 ? 'UEFI' : 'secure boot';
     return [
-      warning(`There is no ${missing[0]}; VMs with ${what} cannot run here`, installFix('OVMF')),
+      warning(
+        `There is no ${missing[0]}; VMs with ${what} cannot run here`,
+        installFix('OVMF'),
+        'no-ovmf',
+      ),
     ];
   }
   const hasAll = uefiBuilds.every((build) => missingFiles(build).length === 0);
@@ -35,19 +39,32 @@ async function checkCertificates(): Promise<Finding> {
   return warning(
     `Secure boot in new VMs lacks ${missing.join(', ')}; recent boot loaders may be refused`,
     `Copy these certificates into ${certificateFolder}, or on Debian 13 run \`apt-get install python3-virt-firmware\`.`,
+    'no-2023-certificates',
   );
 }
 
 export async function checkTpm(subject: Subject): Promise<Finding[]> {
   if (!installedFirmware().hasTpm) {
-    return [warning('swtpm is not installed; VMs with a TPM cannot run here', installFix('swtpm'))];
+    return [
+      warning(
+        'swtpm is not installed; VMs with a TPM cannot run here',
+        installFix('swtpm'),
+        'no-swtpm',
+      ),
+    ];
   }
   const problem = await tpmProblem(await usableJail(subject).catch(() => null));
   if (problem === null) return [ok('swtpm starts, for TPMs')];
   const fix = existsSync(swtpmProfile)
     ? `If \`dmesg\` shows that AppArmor denies it, add Holdfast's rules to ${swtpmProfile}: run \`dpkg-reconfigure holdfast\`, or see "Installing" in the manual.`
     : 'Run `apt-get install --reinstall swtpm libtpms0`.';
-  return [warning(`swtpm does not start, so VMs with a TPM cannot run here: ${problem}`, fix)];
+  return [
+    warning(
+      `swtpm does not start, so VMs with a TPM cannot run here: ${problem}`,
+      fix,
+      'swtpm-fails',
+    ),
+  ];
 }
 
 /** Rejects if the guard is not built yet. */

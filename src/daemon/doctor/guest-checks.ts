@@ -20,11 +20,15 @@ import { type Finding, findingsOf, installFix, type Subject } from './finding.ts
 const qemu = 'qemu-system-x86_64';
 
 const helpers = [
-  { program: 'qemu-img', purpose: 'importing and exporting images' },
-  { program: 'qemu-storage-daemon', purpose: 'reading and removing snapshots' },
-  { program: 'xorriso', purpose: 'cloud-init' },
-  { program: 'libzstd.so.1', purpose: 'backups' },
-];
+  { program: 'qemu-img', purpose: 'importing and exporting images', cause: 'no-qemu-img' },
+  {
+    program: 'qemu-storage-daemon',
+    purpose: 'reading and removing snapshots',
+    cause: 'no-storage-daemon',
+  },
+  { program: 'xorriso', purpose: 'cloud-init', cause: 'no-xorriso' },
+  { program: 'libzstd.so.1', purpose: 'backups', cause: 'no-zstd' },
+] as const;
 
 /** Takes the daemon's verdict if it has one, and otherwise runs the daemon's test. */
 export async function checkKvm({ config, status, kernel }: Subject): Promise<Finding[]> {
@@ -32,7 +36,9 @@ export async function checkKvm({ config, status, kernel }: Subject): Promise<Fin
   const configured = config?.hypervisor.accelerator ?? 'auto';
   if (config !== null && configured === 'tcg') {
     const fix = `Remove \`hypervisor.accelerator\` from ${config.file} and restart the daemon.`;
-    return [warning('KVM is turned off; guests are emulated, and many times slower', fix)];
+    return [
+      warning('KVM is turned off; guests are emulated, and many times slower', fix, 'kvm-off'),
+    ];
   }
   const own = status?.hosts.find(({ name }) => name === status.answeredBy)?.capabilities;
   if (configured === 'auto' && own?.accelerator === 'kvm') return [ok('The daemon uses KVM')];
@@ -44,8 +50,14 @@ export async function checkKvm({ config, status, kernel }: Subject): Promise<Fin
     ({ reason, kvmDevice } = result);
   }
   return configured === 'kvm'
-    ? [failed(`The configuration requires KVM: ${reason}`, kvmFix(kvmDevice))]
-    : [warning(`Guests are emulated, and many times slower: ${reason}`, kvmFix(kvmDevice))];
+    ? [failed(`The configuration requires KVM: ${reason}`, kvmFix(kvmDevice), 'no-kvm')]
+    : [
+        warning(
+          `Guests are emulated, and many times slower: ${reason}`,
+          kvmFix(kvmDevice),
+          'no-kvm',
+        ),
+      ];
 }
 
 function kvmFix(device: ProbeResult['kvmDevice']): string {
@@ -61,7 +73,11 @@ export async function checkVhost({ status }: Subject): Promise<Finding[]> {
   if (own?.accelerator !== 'kvm' || (await canUseVhost('kvm'))) return [];
   const text = `${vhostDevice} cannot be opened; guests on a bridge have a slower network`;
   return [
-    findingsOf('qemu').warning(text, 'Run `modprobe vhost_net`, and run the daemon as root.'),
+    findingsOf('qemu').warning(
+      text,
+      'Run `modprobe vhost_net`, and run the daemon as root.',
+      'no-vhost',
+    ),
   ];
 }
 
@@ -73,16 +89,16 @@ export async function checkPacketFilter(): Promise<Finding[]> {
   const fix = isInstalled('nft')
     ? 'Boot a kernel with CONFIG_NF_TABLES_BRIDGE, and run the daemon outside a container.'
     : installFix('nft');
-  return [findingsOf('bridges').warning(text, fix)];
+  return [findingsOf('bridges').warning(text, fix, 'no-packet-filter')];
 }
 
 export async function checkQemu(): Promise<Finding[]> {
   const { warning } = findingsOf('qemu');
   const findings = [await checkEmulator()];
-  for (const { program, purpose } of helpers) {
+  for (const { program, purpose, cause } of helpers) {
     if (isInstalled(program)) continue;
     const text = `${program} is not installed; it is needed for ${purpose}`;
-    findings.push(warning(text, installFix(program)));
+    findings.push(warning(text, installFix(program), cause));
   }
   return [...findings, ...checkGuard()];
 }
@@ -93,7 +109,7 @@ export async function checkGuestsQemu({ status }: Subject): Promise<Finding[]> {
     .filter(
       ({ code, subjects }) => code === 'qemu-defect' && subjects?.[0]?.name === status?.answeredBy,
     )
-    .map(({ text, fix }) => findingsOf('qemu').warning(text, fix));
+    .map(({ text, fix }) => findingsOf('qemu').warning(text, fix, 'guest-qemu-defects'));
 }
 
 /** An installation that ships no guard must be able to build it. */
@@ -103,7 +119,7 @@ function checkGuard(): Finding[] {
     return [];
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    return [findingsOf('qemu').failed(error.message, error.hint)];
+    return [findingsOf('qemu').failed(error.message, error.hint, 'no-guard')];
   }
 }
 
@@ -112,7 +128,7 @@ export async function checkJail({ config }: Subject): Promise<Finding[]> {
   const { warning } = findingsOf('qemu');
   if (config?.hypervisor.jail === false) {
     const fix = `Remove \`hypervisor.jail\` from ${config.file} and restart the daemon.`;
-    return [warning("The jail is turned off; QEMU runs as the daemon's user", fix)];
+    return [warning("The jail is turned off; QEMU runs as the daemon's user", fix, 'no-jail')];
   }
   if (process.getuid?.() !== 0) return [];
   const check = async (): Promise<string | null> =>
@@ -121,26 +137,27 @@ export async function checkJail({ config }: Subject): Promise<Finding[]> {
   if (problem === null) return [];
   const fix =
     'Run the daemon outside a container, or give the container all capabilities and all uids.';
-  return [warning(`QEMU runs as root: ${problem}`, fix)];
+  return [warning(`QEMU runs as root: ${problem}`, fix, 'no-jail')];
 }
 
 async function checkEmulator(): Promise<Finding> {
   const { ok, warning, failed } = findingsOf('qemu');
   const fix = installFix(qemu);
-  if (!isInstalled(qemu)) return failed(`${qemu} is not installed`, fix);
+  if (!isInstalled(qemu)) return failed(`${qemu} is not installed`, fix, 'no-qemu');
   try {
     const version = /version (\S+)/.exec(await runTool(qemu, ['--version']))?.[1] ?? '';
     const { machineTypes, qemuVersion = '' } = await qemuFeatures(qemu, 'tcg', devNull);
     const [newest] = machineTypes;
-    if (newest === undefined) return failed(`QEMU ${version} is older than 6.1`, fix);
+    if (newest === undefined)
+      return failed(`QEMU ${version} is older than 6.1`, fix, 'qemu-unusable');
     const defects = warnedDefectsOf(qemuVersion);
     if (defects.length > 0) {
       const text = `QEMU ${version} has known defects, which endanger its guests: ${defects.join(', ')}`;
-      return warning(text, updateAdvice(qemuVersion));
+      return warning(text, updateAdvice(qemuVersion), 'qemu-defects');
     }
     return ok(`QEMU ${version}, machine types up to ${newest}`);
   } catch (error) {
-    return failed((error as Error).message, fix);
+    return failed((error as Error).message, fix, 'qemu-unusable');
   }
 }
 
@@ -161,10 +178,16 @@ export function checkBridges({ status }: Subject, interfaces: readonly IpInterfa
   const how = "with `holdfast network apply`, or in the host's own network configuration";
   for (const [bridge, hosts] of missing) {
     const text = `${bridge} is on ${hosts.join(', ')} but not here; VMs that use it cannot fail over to this host`;
-    findings.push(warning(text, `Create ${bridge} ${how}.`));
+    findings.push(warning(text, `Create ${bridge} ${how}.`, 'bridge-missing'));
   }
   if (findings.length > 0) return findings;
-  return [warning('There is no bridge; VMs can have only `--nic user`', `Create br0 ${how}.`)];
+  return [
+    warning(
+      'There is no bridge; VMs can have only `--nic user`',
+      `Create br0 ${how}.`,
+      'no-bridge',
+    ),
+  ];
 }
 
 function judgeBridge(bridge: IpInterface, interfaces: readonly IpInterface[]): Finding {
@@ -174,17 +197,26 @@ function judgeBridge(bridge: IpInterface, interfaces: readonly IpInterface[]): F
     (one) => one.master === name && one.linkinfo?.info_kind !== 'tun',
   );
   const names = uplinks.map(({ ifname }) => ifname).join(', ');
-  if (!flags.includes('UP')) return warning(`${name} is down`, `Run \`ip link set ${name} up\`.`);
+  if (!flags.includes('UP'))
+    return warning(`${name} is down`, `Run \`ip link set ${name} up\`.`, 'bridge-down');
   if (uplinks.length === 0) {
     const fix = 'Connect it to a network card, or use another bridge for VMs.';
-    return warning(`${name} has no uplink; its VMs cannot reach other machines`, fix);
+    return warning(`${name} has no uplink; its VMs cannot reach other machines`, fix, 'no-uplink');
   }
   if (!uplinks.some((one) => one.flags.includes('LOWER_UP'))) {
-    return warning(`${name} has no carrier on ${names}`, 'Check the cable and the switch port.');
+    return warning(
+      `${name} has no carrier on ${names}`,
+      'Check the cable and the switch port.',
+      'no-carrier',
+    );
   }
   if ((linkinfo?.info_data?.stp_state ?? 0) !== 0) {
     const fix = `Run \`ip link set ${name} type bridge stp_state 0\`, and set \`bridge_stp off\`.`;
-    return warning(`${name} runs STP, which blocks a restarted VM for up to 30 s`, fix);
+    return warning(
+      `${name} runs STP, which blocks a restarted VM for up to 30 s`,
+      fix,
+      'bridge-stp',
+    );
   }
   return ok(`${name} with uplink ${names}, MTU ${mtu}`);
 }

@@ -43,7 +43,9 @@ export async function checkPorts(subject: Subject, machine: MachineNetwork): Pro
       : networks.map((network) => parseAddress(config[network].address) as Address);
   if (wanted.length === 0) {
     const text = 'This machine has no address that other hosts could reach';
-    return [findingsOf('ports').failed(text, 'Give a network card a static address.')];
+    return [
+      findingsOf('ports').failed(text, 'Give a network card a static address.', 'no-address'),
+    ];
   }
   return Promise.all(wanted.map((address) => checkPort(address, subject, machine)));
 }
@@ -57,21 +59,25 @@ async function checkPort(
   const text = formatAddress(address);
   if (!(await isOwn(address.host))) {
     const fix = 'Bring up its interface, or correct the address in the configuration.';
-    return failed(`${text} is not an address of this machine`, fix);
+    return failed(`${text} is not an address of this machine`, fix, 'no-address');
   }
   // Binding the port to test it could make a daemon fail that is just starting.
   const isOpen = (await probeTcp(address)).outcome === 'accepted';
   if (isOpen && subject.status === null && !subject.isSilent) {
     const fix = `Find the program with \`ss -ltnp 'sport = ${address.port}'\`. Stop it, or choose another port.`;
-    return failed(`${text} is in use, but no daemon answers`, fix);
+    return failed(`${text} is in use, but no daemon answers`, fix, 'port-taken');
   }
   if (!isOpen && subject.status !== null) {
     const fix = 'Restart the daemon if you have changed its address; otherwise check the firewall.';
-    return failed(`The daemon cannot be reached at ${text}`, fix);
+    return failed(`The daemon cannot be reached at ${text}`, fix, 'port-closed');
   }
   if (findOwnAddress(machine, address.host)?.isDynamic === true) {
     const fix = 'Make the address static, or reserve it in the DHCP server.';
-    return warning(`${text} is a dynamic address; if it changes, the host is cut off`, fix);
+    return warning(
+      `${text} is a dynamic address; if it changes, the host is cut off`,
+      fix,
+      'dynamic-address',
+    );
   }
   return ok(isOpen ? `The daemon listens on ${text}` : `${text} is free`);
 }
@@ -123,12 +129,16 @@ export function judgeRoundTrip(
   const path = `${host}, ${networkTitles[network]} (${formatAddress(address)})`;
   const firewall = `that firewalls allow TCP port ${address.port}`;
   if (result.outcome === 'silent') {
-    return failed(`${path}: ${result.why}`, `Check that ${host} is up, and ${firewall}.`);
+    return failed(
+      `${path}: ${result.why}`,
+      `Check that ${host} is up, and ${firewall}.`,
+      'peer-unreachable',
+    );
   }
   const text = `${path}: ${formatMs(result.roundTripMs)}`;
   if (result.outcome === 'refused') {
     const fix = `Run \`holdfast doctor\` on ${host}, and check ${firewall}.`;
-    return failed(`${text}, but the connection is refused`, fix);
+    return failed(`${text}, but the connection is refused`, fix, 'peer-unreachable');
   }
   const fix = 'Look for a congested link, or use a network with a shorter path.';
   const maxMs = maxRoundTripMs[isFar ? 'witness' : 'full'];
@@ -136,11 +146,14 @@ export function judgeRoundTrip(
     return failed(
       `${text}; ${isFar ? 'a witness needs' : 'hosts need'} less than ${maxMs} ms`,
       fix,
+      'slow-round-trip',
     );
   }
   const isSlow =
     !isFar && network === 'storage' && result.roundTripMs > qualificationLimits.slowRoundTripMs;
-  return isSlow ? warning(`${text}; every write of a guest waits for this`, fix) : ok(text);
+  return isSlow
+    ? warning(`${text}; every write of a guest waits for this`, fix, 'slow-round-trip')
+    : ok(text);
 }
 
 /** Another CA keeps the daemons from a session just as a wrong MTU does. A daemon of an older release sends no warnings. */
@@ -170,11 +183,11 @@ export async function checkMtu(
       return skipped(`${path}; no daemon probes the path`, `Test it with ${ping}.`);
     }
     const ofCa = otherCaWarning(status, peer.name);
-    if (ofCa !== undefined) return findingsOf('daemon').failed(ofCa.text, ofCa.fix);
+    if (ofCa !== undefined) return findingsOf('daemon').failed(ofCa.text, ofCa.fix, 'other-ca');
     const other = info(peer.name);
     const fix = `Give both hosts and the switches between them the same MTU, and test it with ${ping}.`;
     if (own.blackHoles.includes(peer.name) || other?.blackHoles?.includes(own.name) === true) {
-      return failed(`${path}, but large frames are dropped`, fix);
+      return failed(`${path}, but large frames are dropped`, fix, 'large-frames-lost');
     }
     if (
       other === undefined ||
@@ -188,6 +201,7 @@ export async function checkMtu(
       return warning(
         text,
         `The logs of both daemons say if one refuses the other's certificate or release. If neither does, the MTU may be wrong. ${fix}`,
+        'no-session',
       );
     }
     if ([peer.kind, config?.kind].includes('witness'))
@@ -204,6 +218,7 @@ export async function checkNetworkFiles(root = '/'): Promise<Finding[]> {
     findingsOf('bridges').warning(
       text,
       'Write them again with `holdfast network apply FILE --take-over`.',
+      'network-files',
     ),
   ];
 }

@@ -48,7 +48,7 @@ function judge(device: HostDeviceReply): Finding {
   const fix = fixes[obstacle?.kind ?? ''] ?? 'Look for its address in `dmesg`.';
   const isBusyGpu = obstacle?.kind === 'in-use' && device.class === 'display';
   const early = ` To keep every GPU of this model from the host, add \`vfio-pci.ids=${vendor}:${product}\` to the kernel options.`;
-  return warning(printable(text), isBusyGpu ? fix + early : fix);
+  return warning(printable(text), isBusyGpu ? fix + early : fix, 'pool-device-blocked');
 }
 
 function missingIommu(files: SystemFiles): Finding {
@@ -60,7 +60,7 @@ function missingIommu(files: SystemFiles): Finding {
   if (!isIntel && !isAmd) {
     const fix =
       "Enable VT-d or AMD-Vi, often called IOMMU, in the machine's firmware. On Intel, the kernel also needs `intel_iommu=on`.";
-    return warning(text, fix);
+    return warning(text, fix, 'no-iommu');
   }
   const off = /(?<=^|\s)(intel_|amd_)?iommu=off\b/.exec(files.text('/proc/cmdline') ?? '')?.[0];
   const change =
@@ -70,5 +70,6 @@ function missingIommu(files: SystemFiles): Finding {
   return warning(
     text,
     `${change} GRUB_CMDLINE_LINUX in /etc/default/grub, run \`update-grub\`, and reboot.`,
+    'no-iommu',
   );
 }

@@ -19,7 +19,8 @@ export async function checkSilentDaemon({
   const text = `${name} runs as process ${pid}, but does not answer at ${api.socket}`;
   const descriptors = await descriptorFault(pid);
   const [shortage] = faultTexts(name, descriptors === null ? {} : { descriptors });
-  if (shortage !== undefined) return failed(`${text}. ${shortage.text}`, `${shortage.fix}.`);
+  if (shortage !== undefined)
+    return failed(`${text}. ${shortage.text}`, `${shortage.fix}.`, 'daemon-silent');
   const fix = `It may be starting, or waiting for a device. Read its log, and run \`holdfast host why ${name}\` on another host. Its guests pause if you stop it.`;
-  return failed(text, fix);
+  return failed(text, fix, 'daemon-silent');
 }

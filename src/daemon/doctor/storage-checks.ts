@@ -73,14 +73,17 @@ export function judgeFileSystem(path: string, space: Space, nearFullAtPercent: n
   };
   const where = `${path} is on ${name}`;
   const fix = 'Use a local disk with ext4 or XFS.';
-  if (support === 'unsupported') return failed(`${where}, which cannot hold replicas`, fix);
-  if (support === 'volatile') return failed(`${where}; a reboot loses everything`, fix);
+  if (support === 'unsupported')
+    return failed(`${where}, which cannot hold replicas`, fix, 'unfit-file-system');
+  if (support === 'volatile')
+    return failed(`${where}; a reboot loses everything`, fix, 'unfit-file-system');
   const free = `${roundSize(freeBytes)} of ${roundSize(totalBytes)} free`;
   if (100 * (totalBytes - freeBytes) >= nearFullAtPercent * totalBytes) {
     const more = 'Free some space, or add a disk with `holdfast host add-device`.';
-    return warning(`${where} and nearly full: ${free}`, more);
+    return warning(`${where} and nearly full: ${free}`, more, 'nearly-full');
   }
-  if (support === 'untested') return warning(`${where}, which is not tested; ${free}`, fix);
+  if (support === 'untested')
+    return warning(`${where}, which is not tested; ${free}`, fix, 'untested-file-system');
   return ok(`${where}, ${free}`);
 }
 
@@ -94,10 +97,14 @@ export function judgeSyncs(
   const text = `${path}: median ${formatMs(medianMs)}, longest ${formatMs(longestMs)}`;
   const fix = 'Look for other load with `iostat -x 1`, or use an SSD with power-loss protection.';
   if (longestMs >= timeoutMs) {
-    return failed(`${text}; a replica that takes ${formatMs(timeoutMs)} can be evicted`, fix);
+    return failed(
+      `${text}; a replica that takes ${formatMs(timeoutMs)} can be evicted`,
+      fix,
+      'slow-flushes',
+    );
   }
   if (medianMs > qualificationLimits.slowFlushMs)
-    return warning(`${text}; every flush of a guest waits for this`, fix);
+    return warning(`${text}; every flush of a guest waits for this`, fix, 'slow-flushes');
   return ok(text);
 }
 
@@ -110,15 +117,19 @@ export function cannotWrite(
   const { skipped, failed } = findingsOf('fsync');
   if (code === 'EACCES') return skipped(`This user cannot write to ${path}`, 'Run as root.');
   if (code === 'ENOSPC' || code === 'EDQUOT') {
-    return failed(`Cannot write to ${path}: it is full`, 'Free space on its file system.');
+    return failed(
+      `Cannot write to ${path}: it is full`,
+      'Free space on its file system.',
+      'device-unusable',
+    );
   }
   const caution = host === null ? '' : ` ${emptyFirst(host).hint}`;
   if (code === 'EROFS') {
     const repair = 'Look for disk errors in `dmesg`, repair the file system and mount it writable.';
-    return failed(`Cannot write to ${path}: it is read-only`, repair + caution);
+    return failed(`Cannot write to ${path}: it is read-only`, repair + caution, 'device-unusable');
   }
   const fix = 'Check that the file system is writable and has space, and `dmesg` for disk errors.';
-  return failed(`Cannot write to ${path}: ${message}`, fix + caution);
+  return failed(`Cannot write to ${path}: ${message}`, fix + caution, 'device-unusable');
 }
 
 /** Overwrites one block of a file that has no name, so nothing is left behind. */
@@ -154,6 +165,6 @@ async function withinLimit(path: string, work: Promise<Finding[]>): Promise<Find
   } catch (error) {
     const text = `Cannot use ${path}: ${(error as Error).message}`;
     const fix = 'Check that its disk is mounted, and `dmesg` for disk errors.';
-    return [findingsOf('file-system').failed(text, fix)];
+    return [findingsOf('file-system').failed(text, fix, 'device-unusable')];
   }
 }

@@ -26,12 +26,19 @@ export function checkWatchdog(files: SystemFiles): Finding[] {
   if (first === undefined) return [skipped('This machine has no watchdog', load)];
   if (first.state === null) return [skipped(`The kernel does not tell if ${first.name} is in use`)];
   if (!first.isHardware)
-    return [warning('There is only the software watchdog, which needs a working kernel', load)];
+    return [
+      warning(
+        'There is only the software watchdog, which needs a working kernel',
+        load,
+        'software-watchdog',
+      ),
+    ];
   const device = first.name === 'watchdog0' ? '' : ` and \`WatchdogDevice=/dev/${first.name}\``;
   return [
     warning(
       `${first.identity} is not in use; if this machine hangs, it stays down until somebody resets it`,
       `Set \`RuntimeWatchdogSec=60\`${device} in /etc/systemd/system.conf, and run \`systemctl daemon-reexec\`.`,
+      'watchdog-unused',
     ),
   ];
 }
@@ -51,6 +58,7 @@ export function checkPanic(files: SystemFiles): Finding[] {
     warning(
       `This machine ${problems.map(([what]) => what).join(', and ')}`,
       `Put ${lines} into /etc/sysctl.d/90-holdfast.conf, and run \`sysctl --system\`.`,
+      'no-reboot-on-panic',
     ),
   ];
 }
@@ -61,14 +69,22 @@ export function checkSmartd(files: SystemFiles): Finding[] {
     return [skipped('This machine has no SATA, SAS or NVMe drive')];
   const text = 'A drive that is about to fail is not drained';
   if (!files.has('/usr/sbin/smartd'))
-    return [warning(`${text}: smartd is not installed`, `Install smartmontools. ${manual}`)];
+    return [
+      warning(`${text}: smartd is not installed`, `Install smartmontools. ${manual}`, 'no-smartd'),
+    ];
   const isHook = (name: string) => files.text(`${hookFolder}/${name}`)?.includes('drain-device');
   const hook = files.names(hookFolder).find(isHook);
   if (hook === undefined)
-    return [warning(`${text}: smartd has no hook`, `Link it into ${hookFolder}. ${manual}`)];
+    return [
+      warning(
+        `${text}: smartd has no hook`,
+        `Link it into ${hookFolder}. ${manual}`,
+        'no-smartd-hook',
+      ),
+    ];
   if (!/^[^#\n]*smartd-runner/m.test(files.text('/etc/smartd.conf') ?? '')) {
     const fix = 'Add `-m root -M exec /usr/share/smartmontools/smartd-runner` to its lines.';
-    return [warning(`${text}: /etc/smartd.conf runs no hooks`, fix)];
+    return [warning(`${text}: /etc/smartd.conf runs no hooks`, fix, 'no-smartd-hook')];
   }
   return [ok(`${hookFolder}/${hook} drains a drive that smartd reports`)];
 }
@@ -82,6 +98,6 @@ export async function checkRaid(files: SystemFiles): Promise<Finding[]> {
     return arrays.length === 0 ? [] : [ok('Each software RAID array has all its drives')];
   return degraded.map((array) => {
     const { state, fix } = arrayDiagnosis(array);
-    return warning(`The array /dev/${array.name} ${state}`, `${fix}.`);
+    return warning(`The array /dev/${array.name} ${state}`, `${fix}.`, 'raid-degraded');
   });
 }

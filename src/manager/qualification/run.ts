@@ -150,7 +150,11 @@ export class Run {
   find(found: Found, ...details: unknown[]): void {
     const text = sentence(capitalised(found.text));
     const { code, severity = 'failed', step = this.#step, hosts, device = null, next } = found;
-    const finding = { code, severity, step, hosts, device, text, next };
+    const ofDoctor = {
+      ...(found.check && { check: found.check }),
+      ...(found.cause && { cause: found.cause }),
+    };
+    const finding = { code, severity, step, hosts, device, text, next, ...ofDoctor };
     this.findings.push(finding);
     this.explain(details, finding);
   }

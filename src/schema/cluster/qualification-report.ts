@@ -15,6 +15,7 @@ import {
   numberOrNull,
   objectOrNull,
   objects,
+  optional,
   text,
   textOrNull,
 } from '../common.ts';
@@ -60,6 +61,11 @@ const FindingSchema = closed({
   device: integerOrNull('Number of the device on that host.'),
   text: text('What is wrong, as sentences.'),
   next: text('What to do, with commands in backticks.'),
+  check: optional(Type.String(), 'With the code `doctor`: the name of its check.'),
+  cause: optional(
+    Type.String(),
+    'With the code `doctor`: what it has found, such as `no-swtpm`. Absent if the host does not say.',
+  ),
 });
 
 const hardware = {

@@ -62,9 +62,10 @@ it('keeps names out of each form of the report', async () => {
   );
   expect(status).toBe(1);
   expect(out).toMatch(
-    /1 +21 +1400 +2 hosts +host 3\n[^]*Power cut +not run[^]*1\. Failure: .*\n +Next: /,
+    /^Holdfast qualification: Failed[^]*1\. Failure: .*\n +Next: [^]*Power cut +not run[^]*1 +21 +1400 +2 hosts +host 3\n/,
   );
-  expect(err).toMatch(
+  expect(err).toMatch(/not part of the report.*\n.*host 3 is host-3\n +Bridge 1 is br0/);
+  expect((await run('cluster qualify show --details')).err).toMatch(
     /not part of the report[^]*Host 3 is host-3, device 1 is main\n +Bridge 1 is br0/,
   );
   expect(await run(`cluster qualify show --json ${folder}/b`)).toMatchObject({ status, out });
@@ -91,7 +92,8 @@ it('passes with a warning unless it is strict, and keeps a firmware from control
   expect([status, (await run('cluster qualify show x --strict')).status]).toEqual([0, 1]);
   expect(out).toContain('\\u001b[2J\\nPassed');
   expect(out).not.toMatch(/^Passed/m);
-  expect(err).toContain('Finding 1: a\\nb');
+  expect(err).not.toContain('Finding 1');
+  expect((await run('cluster qualify show x --details')).err).toContain('Finding 1: a\\nb');
 });
 
 it('leads through a power cut, and shows a drive that lies until it is accepted', async () => {

@@ -10,7 +10,10 @@ import type {
   Qualification,
   QualificationRequest,
 } from '../../../src/schema/cluster/qualification.ts';
-import type { QualificationReport } from '../../../src/schema/cluster/qualification-report.ts';
+import type {
+  QualificationFinding,
+  QualificationReport,
+} from '../../../src/schema/cluster/qualification-report.ts';
 import { Rack, serialPrefix, storageMtu } from './rack.ts';
 
 vi.setConfig({ testTimeout: 3_600_000 });
@@ -23,15 +26,18 @@ const all = [1, 2, 3];
 const withoutGuests: StepName[] = ['links', 'devices', 'processors', 'networks', 'doctor'];
 
 /** The machines lack OVMF and swtpm, a time daemon, bonds and smartd. */
-const baseline = [
-  'QEMU or one of its tools',
-  'the clock',
-  'the redundancy of the networks',
-  'the reports of failing drives',
-].map((subject) => ({
+const baseline = ['qemu', 'clock', 'bonds', 'smartd'].map((check) => ({
   ...{ code: 'doctor', severity: 'warning', hosts: all },
-  text: expect.stringContaining(subject),
+  check,
 }));
+
+/** Keeps one finding for each check of `doctor` and severity. The machines' packages decide how many causes it has. */
+function folded(report: QualificationReport): QualificationReport {
+  const isFirst = ({ check, severity }: QualificationFinding, index: number): boolean =>
+    check === undefined ||
+    report.findings.findIndex((it) => it.check === check && it.severity === severity) === index;
+  return { ...report, findings: report.findings.filter(isFirst) };
+}
 
 const privateWords = new RegExp(
   String.raw`\b(h[123]|br0|eth\d|sda|nvme\d\w*)\b|10\.9\.\d|10\.0\.2\.15|52:54:|/(mnt|var|run|dev)/|data-[ab]\b|${serialPrefix}`,
@@ -63,7 +69,7 @@ async function qualify(
     );
     writeFileSync(join(replies, `${name}.json`), `${JSON.stringify(reply, null, 2)}\n`);
     expect(JSON.stringify(reply.report)).not.toMatch(privateWords);
-    if (reply.report.outcome !== 'running') return reply.report;
+    if (reply.report.outcome !== 'running') return folded(reply.report);
     await attend?.(reply.waitsFor);
   }
 }
@@ -115,6 +121,7 @@ it('passes healthy hosts in all harmless steps, on KVM', async () => {
   );
   await expectNothingLeft();
   expect(report).toMatchObject({ outcome: 'passed', findings: baseline });
+  expect(report.findings[1]?.text).toContain('no time daemon keeps the clock synchronised');
 });
 
 it('names a slow drive', async () => {

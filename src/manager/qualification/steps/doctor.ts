@@ -1,13 +1,16 @@
-// The step `doctor`. Its own words name addresses and paths, so the report has one sentence of ours for each check.
+// The step `doctor`. Its own words name addresses and paths, so the report has one sentence of ours for each cause.
 
 import { append } from '../../../model/primitives/multimap.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
+import { isDoctorCause, wordsOfCause } from '../../../model/qualification/doctor-causes.ts';
 import { hostsText } from '../../../model/qualification/figures.ts';
 import { counted } from '../../../model/text/counted.ts';
+import { namesText } from '../../../model/text/names-text.ts';
 import type { DoctorFinding } from '../../../ports/machine-tests.ts';
 import type { QualificationFinding } from '../../../schema/cluster/qualification-report.ts';
 import type { Member, Run } from '../run.ts';
 
+/** By check, for a finding without a known cause. */
 const subjects: Readonly<Record<string, readonly [subject: string, advice: string]>> = {
   daemon: ['the daemon or its service', 'Check `holdfast cluster status`'],
   kvm: ['KVM', 'Turn KVM on, in the firmware and in the configuration'],
@@ -56,36 +59,52 @@ function isReportedElsewhere(run: Run, host: Member, { check, status }: DoctorFi
   }
 }
 
+type Seen = DoctorFinding & { readonly host: Member };
+
 export async function runDoctor(run: Run): Promise<void> {
   const hosts = run.answering();
-  const byCheck = new Map<string, (DoctorFinding & { host: number; said: string })[]>();
+  const byCause = new Map<string, Seen[]>();
+  const others: Seen[] = [];
   const counts = { ok: 0, skipped: 0, warning: 0, failed: 0 };
-  await mapInPool(hosts, Math.ceil(hosts.length / 4), async (host, index) => {
+  const replies = await mapInPool(hosts, Math.ceil(hosts.length / 4), async (host, index) => {
     run.progress(host.name, index / hosts.length);
     const checks = await run.ask(host, 'qualify.doctor', null).catch((error: unknown) => {
       run.failed(`\`doctor\` could not run on host ${host.number}`, [host.number], error);
       return [];
     });
-    for (const one of checks) {
-      counts[one.status] += 1;
-      if (one.status === 'ok') continue;
-      const said = `${host.name}, ${one.check}, ${one.status}: ${one.text}. ${one.fix ?? ''}`;
-      if (one.status === 'skipped' || isReportedElsewhere(run, host, one)) run.explain([said]);
-      else append(byCheck, one.check, { ...one, host: host.number, said });
-    }
+    return checks.map((one): Seen => ({ ...one, host }));
   });
-  for (const [check, all] of byCheck) {
-    const [subject, advice] = subjects[check] ?? [`the check \`${check}\``, 'Correct it'];
-    for (const severity of ['failed', 'warning'] as const) {
-      const own = all.filter(({ status }) => status === severity);
-      if (own.length === 0) continue;
-      const where = [...new Set(own.map(({ host }) => host))].sort((a, b) => a - b);
-      const verb = severity === 'failed' ? 'finds a fault in' : 'warns about';
-      const text = `On ${hostsText(where)}, \`doctor\` ${verb} ${subject}`;
-      const next = `${advice}. \`holdfast doctor\` on the host has the details.`;
-      run.find({ code: 'doctor', severity, hosts: where, text, next }, ...own.map((it) => it.said));
-    }
+  for (const one of replies.flat()) {
+    const { check, status, cause, host } = one;
+    counts[status] += 1;
+    if (status === 'ok') continue;
+    if (status === 'skipped' || isReportedElsewhere(run, host, one)) others.push(one);
+    else append(byCause, `${check} ${status} ${isDoctorCause(cause) ? cause : ''}`, one);
   }
+  for (const alike of byCause.values()) report(run, alike);
+  run.explain(exactWords(others));
   const skipped = counts.skipped > 0 ? `, and ${counts.skipped} could not be made` : '';
   run.note(`${counted(counts.ok, 'check')} found nothing${skipped}`);
+}
+
+function report(run: Run, alike: readonly Seen[]): void {
+  const { check, status, cause } = alike[0] as Seen;
+  const severity = status === 'failed' ? 'failed' : 'warning';
+  const hosts = [...new Set(alike.map(({ host }) => host.number))].sort((a, b) => a - b);
+  const [subject, general] = subjects[check] ?? [`the check \`${check}\``, 'Correct it'];
+  const verb = severity === 'failed' ? 'finds a fault in' : 'warns about';
+  const known = isDoctorCause(cause) ? cause : undefined;
+  const [found, advice] = known ? wordsOfCause(known) : [`\`doctor\` ${verb} ${subject}`, general];
+  const text = `On ${hostsText(hosts)}, ${found}`;
+  const next = `${advice}.${known ? '' : ' `holdfast doctor` on the host has the details.'}`;
+  const named = { check, ...(known && { cause: known }) };
+  run.find({ code: 'doctor', severity, hosts, text, next, ...named }, ...exactWords(alike));
+}
+
+/** What several hosts say alike is told once. */
+function exactWords(all: readonly Seen[]): string[] {
+  const hostsByText = new Map<string, string[]>();
+  for (const { host, check, status, text, fix } of all)
+    append(hostsByText, `${check}, ${status}: ${text}. ${fix ?? ''}`, host.name);
+  return [...hostsByText].map(([text, names]) => `${namesText([...new Set(names)])}, ${text}`);
 }

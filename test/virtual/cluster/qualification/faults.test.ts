@@ -170,6 +170,24 @@ it('keeps names, addresses, paths and serial numbers out of the report', async (
   expect(result.legend.details.filter((one) => one.text.includes(text))).toHaveLength(2);
 });
 
+it('says what doctor has found, once for each cause', async () => {
+  const site = await qualifiable();
+  const finding = { check: 'qemu', status: 'warning', text: 'In /etc', fix: 'Mend it.' } as const;
+  for (const number of [1, 2, 3])
+    site.hardware(number).findings.push({ ...finding, cause: 'no-2023-certificates' });
+  site.hardware(2).findings.push({ ...finding, cause: 'no-swtpm' }, finding);
+  site.hardware(3).findings.push({ ...finding, cause: 'constructor' });
+  const { report, legend } = await site.qualify({ only: ['doctor'] });
+  expect(report.findings.map(({ cause, text }) => `${cause}: ${text}`)).toEqual([
+    expect.stringMatching(/^no-2023-certificates: .* lacks Microsoft's certificates of 2023/),
+    'no-swtpm: On host 2, swtpm is missing, so VMs with a TPM cannot run.',
+    expect.stringMatching(/^undefined: On hosts 2.* 3, `doctor` warns about QEMU/),
+  ]);
+  expect(legend.details.filter((it) => it.finding === 1)).toMatchObject([
+    { text: 'host-1, host-2, host-3, qemu, warning: In /etc. Mend it.' },
+  ]);
+});
+
 it.each([
   [600, []],
   [2000, ['lease-short 2']],

@@ -71,7 +71,11 @@ function PlugOrder({
 }
 
 function Report({ run: { id, report, legend } }: { run: Qualification }) {
-  const body = useMemo(() => drawn(reportMarkup(report)), [report]);
+  const body = useMemo(() => {
+    const detailsOf = (number: number): string[] =>
+      legend.details.flatMap(({ finding, text }) => (finding === number ? text : []));
+    return drawn(reportMarkup(report, detailsOf));
+  }, [report, legend]);
   const downloads = (['html', 'json'] as const).map((format) => (
     <Button
       icon={Download}
