@@ -197,6 +197,7 @@ it('a host with another CA is named as such, and the MTU is not suspected', asyn
       status: 'failed',
       text: expect.stringContaining('h2 has another CA than h1'),
       fix: expect.stringContaining('rotate-ca request'),
+      cause: 'other-ca',
     },
   ]);
 });
