@@ -1,9 +1,10 @@
-// Steps in which a user saves the state of a VM: snapshots, backups and their restores, clones and suspension.
+// Steps in which a user saves the state of a VM: snapshots, backups and their restores, clones, imports and suspension.
 
+import { scenarioCeph } from '../cluster.ts';
 import { vmName } from '../fields.ts';
 import { timeText } from '../values.ts';
-import { at, simulatorStep, step } from './definition.ts';
-import { flag, forMs, host, key, via, vm } from './keys.ts';
+import { at, during, simulatorStep, step } from './definition.ts';
+import { flag, forMs, host, key, optional, via, vm } from './keys.ts';
 
 const snapshot = key(vmName);
 
@@ -88,6 +89,23 @@ export const copySteps = {
     text: ({ vm, via }) => `a user converts the guest of ${vm}${at(via)}`,
     request: ({ vm }, { guestConversions }) =>
       guestConversions.start(vm, null).then(() => 'the conversion has begun'),
+  }),
+  /** One attempt of a resumable import. With `forMs`, its client dies after that time. */
+  importVm: simulatorStep({
+    keys: { as: key(vmName), onCeph: flag, forMs: optional(forMs), via },
+    text: ({ as, forMs, via }) => `a user imports ${as}${at(via)}${during(forMs)}`,
+    request: ({ as, onCeph, forMs, via }, _manager, { imports }) =>
+      imports.run(via, as, onCeph ? scenarioCeph.storage : null, forMs),
+  }),
+  changeSource: simulatorStep({
+    keys: { as: key(vmName) },
+    text: ({ as }) => `the old VM of ${as} writes to its disk`,
+    apply: ({ as }, { imports }) => imports.changeSource(as),
+  }),
+  startImported: simulatorStep({
+    keys: { as: key(vmName), via },
+    text: ({ as, via }) => `a user starts the imported ${as}${at(via)}`,
+    request: async ({ as }, manager) => (await manager.startVm(as, {})).power,
   }),
   /** `powerOn` resumes it. */
   suspend: simulatorStep({

@@ -60,6 +60,15 @@ export interface SimulatedStage extends Stage {
     cut(host: string, forMs: number): void;
   };
   expectClone(manager: Manager, vm: string, clone: string): void;
+  readonly imports: {
+    run(
+      via: string | null,
+      name: string,
+      storage: string | null,
+      livesMs?: number,
+    ): Promise<string>;
+    changeSource(name: string): void;
+  };
 }
 
 /** A time of null: for ever. */

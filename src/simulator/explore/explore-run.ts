@@ -214,6 +214,7 @@ function recover(
       ...(isWhole ? diskChangeProblems(world, ledger) : []),
       ...(isWhole ? snapshotProblems(world, ledger) : []),
       ...(isWhole ? operations.problems(hasPlace) : []),
+      ...world.imports.problems(isWhole),
       ...(isWhole ? invariants.services.problems() : []),
       ...(isWhole ? invariants.portRules.problems() : []),
       // A VM that has lost its voters is removed without its images.

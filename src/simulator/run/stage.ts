@@ -17,6 +17,7 @@ export function simulatedStage(world: World, vms: readonly ScenarioVm[]): Simula
     network: world,
     hostsAt: (site) => world.members.filter((it) => it.site === site).map(({ name }) => name),
     kept: world.kept,
+    imports: world.imports,
     ceph: () => world.ceph.rados,
     host: (name) => world.machine(name),
     freezeDaemon(host, forMs, thread) {

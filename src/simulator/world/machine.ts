@@ -84,7 +84,7 @@ export interface Observer {
   flushed?(writer: DiskWriter, stamp: Stamp): void;
   /** A write came too late on storage that all hosts see: a newer guest had already used the disk. */
   staleWrite?(path: string, problem: string): void;
-  /** A backup or a clone is no instant of its source. */
+  /** A backup, a clone or an import is no instant of its source. */
   badCopy?(problem: string): void;
   emitted?(machine: Machine, event: ClusterEvent): void;
   /** A user has asked for the VM to be removed; `isUnderWay` says whether that user still waits for the answer. */

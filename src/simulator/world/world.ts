@@ -17,6 +17,7 @@ import { directionsBetween, type NetworkChoice, type SitePair } from '../../scen
 import { VirtualCeph } from './ceph/ceph.ts';
 import type { PoolShape } from './ceph/rados.ts';
 import { Copies } from './copies/copies.ts';
+import { Imports } from './copies/imports.ts';
 import { KeptBackups } from './copies/kept-backups.ts';
 import { followRestore, setAsideFormerDisks } from './copies/restore-truth.ts';
 import type { DiskWatcher } from './disk/disk.ts';
@@ -71,6 +72,7 @@ export class World implements Surroundings {
   readonly haNetwork: VirtualNetwork;
   readonly ceph: VirtualCeph;
   readonly copies: Copies = new Copies(this);
+  readonly imports: Imports = new Imports(this);
   readonly kept: KeptBackups;
   members: readonly Member[];
   readonly machines: readonly Machine[];
@@ -80,6 +82,7 @@ export class World implements Surroundings {
     {
       reached: (_, point) => this.#renewDisks(point),
       emitted: (_, event) => this.copies.emitted(event),
+      guestChanged: (_, guest) => this.imports.guestChanged(guest),
     },
   ];
   readonly #vms = new Map<string, WorldVm>();

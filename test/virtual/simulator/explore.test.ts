@@ -110,6 +110,12 @@ describe('a run', () => {
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
+  it('with an import continues its copy, and reads the disk in the end', async () => {
+    const { run, lines } = await story(planOf(25));
+    expect(lines.join('\n')).toMatch(/the import of moved goes on[^]*moved is exactly version/);
+    expect([...run.violations, ...run.livenessProblems]).toEqual([]);
+  });
+
   it('begins when all hosts reach each other, also where first words are lost', async () => {
     const plan = { ...roomyPlanOf(996103), faultPoints: [] };
     const { cluster } = plan.scenario;

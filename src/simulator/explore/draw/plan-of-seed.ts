@@ -44,6 +44,7 @@ import { withFillingDrives } from './filling-drives.ts';
 import { withFirewalls } from './firewall.ts';
 import { withGuestConversion } from './guest-conversions.ts';
 import { withNetworkChanges } from './host-networks.ts';
+import { withImport } from './imports.ts';
 import { withLiveReplacement, withLiveRestore } from './live-restores.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
@@ -85,11 +86,12 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   plan = withWrongClocks(random.stream('clocks'), plan);
   plan = withLiveRestore(random.stream('live restore'), plan);
   plan = withLiveReplacement(random.stream('live replacements'), plan);
+  plan = withImport(random.stream('imports'), plan);
   return withHandoverFirst(random.stream('handover'), plan);
 }
 
 /** The plan on hosts with few drives, without changes of the hosts' networks, second failures, short retreats, a preferred site, rules of sites, the second path, faults of uplinks, encryption, firewalls, device pools,
- * damaged files, faults inside guests, conversions, qualifications, wrong clocks and live restores. */
+ * damaged files, faults inside guests, conversions, qualifications, wrong clocks, live restores and imports. */
 export function operatedPlanOf(seed: number, drives: DrawDrives = drawDevices): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed, drives));
