@@ -20,6 +20,8 @@ export class Copies {
   readonly vms = new Map<string, Instant | undefined>();
   /** The VMs that the present step restores live, with the instants of their backups. */
   readonly live: (readonly [name: string, Instant])[] = [];
+  /** For each import of the present step, what completes and checks it. */
+  readonly imports: (() => Promise<void>)[] = [];
   /** Exports of the present step, which are checked at its end. */
   readonly exports: Images[] = [];
   /** Whether the present step may have changed the repository. */

@@ -9,6 +9,7 @@ import { isUpdating } from '../../../src/model/ha/update.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
 import type { Copies } from './copies.ts';
+import { importVm } from './imports.ts';
 import { replaceLive, replaceLiveAndCancel, untilFilled } from './live-restores.ts';
 import {
   asksForUsb,
@@ -217,6 +218,21 @@ const table = {
       await replaceLiveAndCancel(context, context.random.pick([0, 1000, 3000]));
       return ({ spec }) => isDeepStrictEqual(spec.snapshots, context.vm.spec.snapshots);
     },
+  },
+  /** Of another VM. A drain would wait for one that a fault has left half imported. */
+  import: {
+    weight: 4,
+    partners: [
+      'import',
+      'snapshot',
+      'backup',
+      'clone',
+      'restore',
+      'migrate',
+      'maintenance',
+      'update',
+    ],
+    run: importVm,
   },
   prune: {
     weight: 1,

@@ -18,6 +18,7 @@ export async function recover(
   const { client, guest } = testbed;
   await testbed.until('the hosts are back', () => hostProblem(testbed));
   await testbed.until('all tasks have ended', () => taskProblem(testbed));
+  for (const check of copies.imports.splice(0)) await check();
   await endLiveRestores(testbed, copies);
   let vm = await client.vm(vmName);
   let reports = guest.reports;

@@ -51,6 +51,12 @@ const refusals: readonly Refusal[] = [
     beside: [undefined],
     error: /^conflict.* (is not being restored|has ended meanwhile)/,
   },
+  // A cancellation needs the former disks. Their replicas may be away, or lack writes that a full device has refused.
+  {
+    of: ['cancelledReplace'],
+    beside: ['power', 'daemon', 'fill'],
+    error: /^(inaccessible|storage-unavailable)/,
+  },
   { of: ['reboot'], beside: ['memorySnapshot'], error: /is busy/ },
   {
     of: ['reboot', 'migrate'],
