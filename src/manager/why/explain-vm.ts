@@ -92,7 +92,9 @@ function verdictOf(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId }
   const { holder } = view.lock;
   if (view.lifecycle === 'creating') {
     const where = holder === null ? '' : ` through ${holder}`;
-    const main = finding('creating', `VM ${view.name} is being created or imported${where}`, {
+    const isHalted = holder === null && view.spec.imported !== undefined;
+    const state = isHalted ? 'half imported' : `being created or imported${where}`;
+    const main = finding('creating', `VM ${view.name} is ${state}`, {
       next:
         view.spec.imported === undefined
           ? 'It can be started when its disks are complete. If the creation fails, it is removed.'

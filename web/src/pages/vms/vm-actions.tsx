@@ -102,8 +102,36 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
   );
 }
 
+function RemoveButton({ vm }: { vm: VmReply }) {
+  const { route } = useLocation();
+  const remove = () =>
+    confirm({
+      title: `Remove ${vm.name}?`,
+      body: 'The VM and the disks that were created for it are destroyed. This cannot be undone.',
+      action: 'Remove',
+      typeToConfirm: vm.name,
+      async run() {
+        await call('DELETE /v1/vms/:vm', { vm: vm.id });
+        toast(`Removed VM ${vm.name}`);
+        route('/vms');
+      },
+    });
+  const ifOn = vm.power === 'off' ? null : `Shut ${vm.name} down first.`;
+  return (
+    <Button
+      icon={Trash2}
+      needs="DELETE /v1/vms/:vm"
+      disabledReason={vm.importing === 'copying' ? 'Cancel the task of its import first.' : ifOn}
+      onClick={remove}
+    >
+      Remove
+    </Button>
+  );
+}
+
 export function VmActions({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
+  if (vm.importing !== undefined) return <RemoveButton vm={vm} />;
   if (vm.spec.standby)
     return (
       <Button needs="GET /v1/standbys" onClick={() => route('/standby')}>
@@ -120,18 +148,6 @@ export function VmActions({ vm }: { vm: VmReply }) {
     const started = await call('POST /v1/vms/:vm/start', { vm: vm.id });
     toastDone(`Started ${vm.name} on ${started.host}`)(started);
   };
-  const remove = () =>
-    confirm({
-      title: `Remove ${vm.name}?`,
-      body: 'The VM and the disks that were created for it are destroyed. This cannot be undone.',
-      action: 'Remove',
-      typeToConfirm: vm.name,
-      async run() {
-        await call('DELETE /v1/vms/:vm', { vm: vm.id });
-        toast(`Removed VM ${vm.name}`);
-        route('/vms');
-      },
-    });
 
   return (
     <>
@@ -191,14 +207,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
       <DialogButton icon={Pencil} needs="PATCH /v1/vms/:vm" dialog={<EditDialog vm={vm} />}>
         Edit
       </DialogButton>
-      <Button
-        icon={Trash2}
-        needs="DELETE /v1/vms/:vm"
-        disabledReason={isOff ? null : `Shut ${vm.name} down first.`}
-        onClick={remove}
-      >
-        Remove
-      </Button>
+      <RemoveButton vm={vm} />
     </>
   );
 }

@@ -48,7 +48,8 @@ export interface BatchAction {
 
 const unlessRunning = (vm: VmReply) => vm.power !== 'running' && 'Not running';
 const ifNeverRuns = (vm: VmReply) =>
-  vm.spec.standby ? 'A standby VM' : vm.spec.template === true && 'A template';
+  (vm.importing !== undefined && 'Half imported') ||
+  (vm.spec.standby ? 'A standby VM' : vm.spec.template === true && 'A template');
 /** A suspended VM is always skipped, because a forced stop would discard its memory. */
 const ifDown = (vm: VmReply) =>
   vm.power === 'off' &&
