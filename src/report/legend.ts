@@ -22,7 +22,7 @@ function nameLines({ hosts, bridges }: Legend): string[] {
 }
 
 /** Only what a reader needs for the findings: the names of the hosts and bridges, of the devices that findings are about,
- * and the exact words of failures. */
+ * and the exact words of failures. A finding of `doctor` without a cause says too little without them too. */
 export function briefLegendLines({ report: { findings }, legend }: Qualification): string[] {
   const devices = findings.flatMap(({ hosts: [host], device }) => {
     const name = host && device && legend.hosts[host - 1]?.devices[device - 1];
@@ -30,13 +30,14 @@ export function briefLegendLines({ report: { findings }, legend }: Qualification
   });
   const hosts = legend.hosts.map(({ name }) => name);
   const names = [numbered('host', hosts), numbered('bridge', legend.bridges)];
-  const ofFailures = legend.details.filter(
-    ({ finding }) => finding !== null && findings[finding - 1]?.severity === 'failed',
-  );
+  const needed = legend.details.filter(({ finding }) => {
+    const { severity, code, cause } = findings[(finding ?? 0) - 1] ?? {};
+    return severity === 'failed' || (code === 'doctor' && cause === undefined);
+  });
   return [
     ...names.filter((all) => all.length > 0).map((all) => capitalised(all.join(', '))),
     ...new Set(devices),
-    ...detailLines(ofFailures.filter(isAmongFirst)),
+    ...detailLines(needed.filter(isAmongFirst)),
   ];
 }
 

@@ -26,7 +26,7 @@ const teardownMs = 15_000;
 const blockedMs = 10_000;
 /** Past its first time limit, the migration of the guests ends after this long without progress. */
 const patienceMs = 60_000;
-/** A migration that has sent its guest's memory this often is unlikely to converge soon. */
+/** A guest whose memory was sent this often, in all its attempts, is unlikely to arrive soon. */
 const maxUsefulPasses = 3;
 /** The check of all objects is too costly for every step. */
 const resyncCheckMs = 2000;
@@ -52,16 +52,21 @@ interface Run {
   /** Why guests could not move. */
   readonly problems: Map<VmId, string>;
   readonly migrated: Set<VmId>;
+  /** By the id of each migration of a guest. */
+  readonly sentBytes: Map<VmId, Map<string, number>>;
   readonly callers: {
     resolve(status: HostShutdownReply): void;
     reject(error: HoldfastError): void;
   }[];
 }
 
-/** The source aborts a migration that sends nothing, so one that is copying moves data. */
-function makesProgress({ phase, progress }: Migration): boolean {
-  if (phase !== 'copying' && phase !== 'switching') return false;
-  return progress !== null && progress.sentBytes < maxUsefulPasses * progress.totalBytes;
+/** Counts what the migration has sent. The source aborts one that sends nothing, so one that is copying moves data. */
+function makesProgress({ sentBytes }: Run, { id, vm, phase, progress }: Migration): boolean {
+  if (progress === null || (phase !== 'copying' && phase !== 'switching')) return false;
+  const attempts = sentBytes.get(vm) ?? new Map<string, number>();
+  sentBytes.set(vm, attempts.set(id, progress.sentBytes));
+  const totalBytes = [...attempts.values()].reduce((sum, one) => sum + one);
+  return totalBytes < maxUsefulPasses * progress.totalBytes;
 }
 
 export class HostShutdown {
@@ -98,6 +103,7 @@ export class HostShutdown {
       guests: new Map(runner.running().map(({ vm, name }) => [vm, name])),
       problems: new Map(),
       migrated: new Set(),
+      sentBytes: new Map(),
       callers: [],
     };
     const { callers } = this.#run;
@@ -145,7 +151,8 @@ export class HostShutdown {
       const devices = passedDevicesText(storage.vm(vm)?.activeSpec ?? {});
       if (devices !== null) run.problems.set(vm, devices);
     }
-    if (runner.migrations.list().some(makesProgress)) this.#extend(run.phase);
+    for (const migration of runner.migrations.list())
+      if (makesProgress(run, migration)) this.#extend(run.phase);
     run.phase = this.#next(run, run.phase);
     if (run.phase.name !== 'done') return true;
     const status = this.status();

@@ -35,25 +35,23 @@ it('hosts that shut down together keep their votes until all guests have stopped
   await cluster.untilOn('web', 'host-2');
 });
 
-// The simulated link carries 1.25 GB/s, so 40 GiB take 34 s.
+// The simulated link carries 1.25 GB/s, so 6 GiB take 5 s. The first time limit is 3 s.
 it.each([
-  ['lets a migration finish that makes progress', 600_000, 0, ['big'], 60_000],
-  ['cuts that migration off without a later limit', undefined, 0, [], 30_000],
-  ['cuts that migration off at the later limit', 20_000, 0, [], 40_000],
-  ['gives up on a migration that never converges', 600_000, 1e13, [], 200_000],
-])(
-  'past its time limit, a host %s',
-  async (_, maxTimeoutMs, dirtyBytesPerSecond, migrated, withinMs) => {
-    const cluster = await QuietCluster.started({ hosts: 3, memoryBytes: 64 * 1024 * MiB });
-    await cluster.runVm('big', 2, { memoryBytes: 40 * 1024 * MiB });
-    Object.assign(cluster.machine('host-2').guest('big'), { dirtyBytesPerSecond });
-    void cluster.at(2).shutdown.host({ timeoutMs: 10_000, maxTimeoutMs });
-    const status = () => cluster.at(2).shutdown.hostStatus();
-    await cluster.until(() => ['waiting', 'done'].includes(status().phase), withinMs, 500);
-    expect(status()).toMatchObject({ vms: [], migrated });
-    await cluster.until(() => status().phase === 'done', 130_000, 500);
-  },
-);
+  ['lets a migration finish that makes progress', 600_000, 0, ['big'], [5, 10]],
+  ['cuts that migration off without a later limit', undefined, 0, [], [3, 4]],
+  ['cuts that migration off at the later limit', 4000, 0, [], [4, 5]],
+  ['gives up on a migration that never converges', 600_000, 1e13, [], [60, 90]],
+] as const)('a host %s', async (_, maxTimeoutMs, dirtyBytesPerSecond, migrated, [least, most]) => {
+  const cluster = await QuietCluster.started({ hosts: 3 });
+  await cluster.runVm('big', 2, { memoryBytes: 6 * 1024 * MiB });
+  Object.assign(cluster.machine('host-2').guest('big'), { dirtyBytesPerSecond });
+  const { shutdown } = cluster.at(2);
+  const beganMs = cluster.now();
+  shutdown.host({ timeoutMs: 3000, maxTimeoutMs }).catch(() => undefined);
+  await cluster.until(() => shutdown.hostStatus().phase !== 'migrating', 1000 * most, 250);
+  expect(cluster.now() - beganMs).toBeGreaterThanOrEqual(1000 * least);
+  expect(shutdown.hostStatus().migrated).toEqual(migrated);
+});
 
 async function withChain(options: { readonly hosts: number } = { hosts: 3 }) {
   const cluster = await QuietCluster.started(options);
