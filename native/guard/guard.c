@@ -42,6 +42,7 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -183,6 +184,28 @@ static void tell_all(const char *line)
 
 /* ---- stopping, watching and ending the guest ------------------------------------------------ */
 
+/* The kernel gives a process's SIGSTOP to one thread, and the others run on until that one is scheduled. Under a CPU limit
+ * or a low weight that can take long, so each thread gets a signal of its own. A SIGCONT discards them all. */
+static void stop_threads(void)
+{
+	char path[32];
+	_Alignas(struct dirent64) char entries[4096];
+	snprintf(path, sizeof path, "/proc/%d/task", guest.pid);
+	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	for (long bytes; (bytes = syscall(SYS_getdents64, fd, entries, sizeof entries)) > 0;) {
+		for (long at = 0; at < bytes;) {
+			const struct dirent64 *entry = (const struct dirent64 *)(entries + at);
+			pid_t thread = atoi(entry->d_name);
+			if (thread > 0)
+				syscall(SYS_tgkill, guest.pid, thread, SIGSTOP);
+			at += entry->d_reclen;
+		}
+	}
+	close(fd);
+}
+
 /* Signals the guest's process itself, in case it changed its group, and all of its group. The process is not reaped
  * before its group has been killed, so neither number can belong to anybody else.
  *
@@ -193,7 +216,9 @@ static void signal_guest(int signal)
 	if (guest.state >= ENDING)
 		return;
 	kill(guest.pid, signal);
-	if (signal != SIGSTOP)
+	if (signal == SIGSTOP)
+		stop_threads();
+	else
 		kill(-guest.pid, signal);
 	if (signal == SIGKILL)
 		stop_devices();

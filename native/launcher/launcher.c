@@ -8,7 +8,9 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -27,6 +29,7 @@
 #include "tpm.h"
 
 static int64_t locked_bytes; /* 0: the limit stays */
+static const char *cgroup;   /* NULL: the guest stays in the guard's */
 
 void run_subcommand(int count, char **values)
 {
@@ -54,6 +57,7 @@ bool read_launch_option(const char *key, const char *value)
 {
 	if (strcmp(key, "--jail") == 0) read_first_uid(value);
 	else if (strcmp(key, "--lock-memory") == 0) return number_of(value, &locked_bytes);
+	else if (strcmp(key, "--cgroup") == 0) cgroup = value;
 	else if (strcmp(key, "--efivars") == 0) efivars.socket = value;
 	else if (strcmp(key, "--efivars-template") == 0) efivars.template = value;
 	else return read_tpm_option(key, value) || read_jail_option(key, value);
@@ -76,6 +80,20 @@ bool guest_is_jailed(void)
 bool guest_has_tpm(void)
 {
 	return tpm.socket != NULL;
+}
+
+/* Call it before the TPM and the kernel's threads for the guest begin, so that they are in the cgroup too. A guest starts
+ * even if this fails. */
+static void enter_cgroup(void)
+{
+	char path[PATH_MAX];
+	snprintf(path, sizeof path, "%s/cgroup.procs", cgroup);
+	int fd = open(path, O_WRONLY | O_CLOEXEC);
+	if (fd < 0)
+		return;
+	ssize_t ignored = write(fd, "0", 1);
+	(void)ignored;
+	close(fd);
 }
 
 /* Opening a disk can block for long, so the guest counts as started before that: its report pipe is closed here. */
@@ -109,6 +127,8 @@ void become_guest(char **arguments, pid_t parent, int log_file, int report)
 	 * The limit is 1, because with 0 a program that takes cores would still be given one (core(5)). */
 	setrlimit(RLIMIT_CORE, &(struct rlimit){ 1, 1 });
 	become_ordinary();
+	if (cgroup != NULL)
+		enter_cgroup();
 	/* Root needs no limit, and if another user cannot have it, QEMU says so. */
 	if (locked_bytes > 0)
 		(void)setrlimit(RLIMIT_MEMLOCK, &(struct rlimit){ (rlim_t)locked_bytes, (rlim_t)locked_bytes });

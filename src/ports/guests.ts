@@ -19,6 +19,7 @@ import type { BootDevice, CdromName } from '../model/vm/vm.ts';
 import type { CopyBeforeWrite } from './capture/copy-before-write.ts';
 import type { DirtyBitmaps } from './capture/dirty-bitmaps.ts';
 import type { BlockCopy, TargetFiles } from './hypervisor/block-copy.ts';
+import type { GuestCpu } from './hypervisor/cpu-share.ts';
 import type { DiskHotplug } from './hypervisor/disk-hotplug.ts';
 import type { GuestLayers, LayerFormat } from './hypervisor/disk-layers.ts';
 import type { GuestAgent } from './hypervisor/guest-agent.ts';
@@ -266,6 +267,8 @@ export interface Guest {
   readonly layers?: GuestLayers | undefined;
   /** Absent: its limits and network cards change only at a start. */
   readonly devices?: GuestDevices | undefined;
+  /** Absent: it has no CPU weight or limit. */
+  readonly cpu?: GuestCpu;
   /** Absent: no disk can be added to it or removed. */
   readonly hotplug?: DiskHotplug;
   /** Null if unknown at the moment. */

@@ -26,6 +26,7 @@ import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';
 import type { IncomingRequest, MachineState } from '../ports/hypervisor/migration.ts';
 import type { Passthrough } from '../ports/hypervisor/passthrough.ts';
 import { targetFiles } from './block-copy/target-files.ts';
+import { GuestCgroups, guestsFolderOf } from './cgroups/guest-cgroups.ts';
 import type { BootImage } from './command-line.ts';
 import { QemuGuest } from './guest/guest.ts';
 import { GuestTable, type GuestTableOptions } from './guest/guest-table.ts';
@@ -61,7 +62,9 @@ const capacityKeptMs = 10_000;
 export async function createQemuDriver(options: QemuDriverOptions): Promise<GuestDriver> {
   await mkdir(options.runDir, { recursive: true, mode: 0o700 });
   const machine = await QemuMachine.open({ ...options, log: options.log.child('qemu') });
-  return createGuestDriver(options, machine);
+  const folder = guestsFolderOf(process.pid);
+  const cgroups = folder === null ? {} : { cgroups: new GuestCgroups(folder) };
+  return createGuestDriver({ ...options, ...cgroups }, machine);
 }
 
 export async function createGuestDriver(
@@ -243,6 +246,7 @@ class QemuDriver implements GuestDriver {
     this.#machine.packetFilter?.adopt(recovery);
     const guests = await recovery;
     this.#table.passthrough.adopted();
+    void this.#options.cgroups?.sweep((vm) => this.#starting.has(vm) || this.#table.guests.has(vm));
     this.#countedAtMs = Number.NEGATIVE_INFINITY; // their huge pages were taken for another program's
     return guests;
   }

@@ -106,8 +106,9 @@ export function createGuestControl(
     checkPortRules: async (vm) => (await vms.get(vm)?.deviceSync?.checkRules()) ?? [],
     async syncDevices(vm) {
       await starter.pending(vm);
-      if (vms.get(vm)?.deviceSync === null) return [];
-      return (await runningHere(vm).entry.deviceSync?.sync()) ?? [];
+      const ofCpu = (await vms.get(vm)?.cpuShare?.sync()) ?? [];
+      if (vms.get(vm)?.deviceSync === null) return ofCpu;
+      return [...ofCpu, ...((await runningHere(vm).entry.deviceSync?.sync()) ?? [])];
     },
   };
 }

@@ -5,6 +5,7 @@ import { isObjectDisk } from '../model/vm/vm.ts';
 import type { Guest, GuestEvent } from '../ports/guests.ts';
 import type { ChangeTracker } from './changes/tracker.ts';
 import type { RunnerContext } from './context.ts';
+import { CpuShareSync } from './devices/cpu-share-sync.ts';
 import { DeviceSync } from './devices/device-sync.ts';
 import type { Fencing } from './fencing.ts';
 import type { GuestDisks } from './guest-disks.ts';
@@ -55,7 +56,13 @@ export class GuestEvents {
     entry.guest = guest;
     entry.service.followDefinition();
     if (guest.qemuVersion) this.#parts.vms.changed(entry);
-    const { devices } = guest;
+    const { devices, cpu } = guest;
+    const isOver = (): boolean => entry.guest !== guest || guest.state === 'exited';
+    const isInOperation = (): boolean => entry.operation !== null;
+    entry.cpuShare =
+      cpu === undefined
+        ? null
+        : new CpuShareSync(this.#context, { vm: entry.vm, cpu, isOver, isInOperation });
     entry.deviceSync =
       devices === undefined
         ? null
@@ -63,10 +70,7 @@ export class GuestEvents {
             vm: entry,
             devices,
             size: new SizeSync(this.#context, this.#parts.vms, entry, devices),
-            isOver: () =>
-              entry.guest !== guest ||
-              guest.state === 'exited' ||
-              this.#parts.vms.isStopping(entry),
+            isOver: () => isOver() || this.#parts.vms.isStopping(entry),
             mustWait: () =>
               !entry.life.is('running') ||
               entry.disks === null ||

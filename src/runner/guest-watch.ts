@@ -7,6 +7,7 @@ import type { Timings } from '../model/limits.ts';
 import { type DiskSpec, imagesOf, isObjectDisk, pathDisks } from '../model/vm/vm.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
+import { slowdownOf } from '../ports/hypervisor/cpu-share.ts';
 import type { Jobs } from '../ports/jobs.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
@@ -38,6 +39,7 @@ export function watchGuest(options: {
     jobs,
     activity,
     stalledMs,
+    slowdown: () => slowdownOf(guest()?.cpu),
     hungAfterMs: timings.guestHungAfterMs,
     changed(hangs) {
       if (hangs) emit('vm.hung', `The guest of VM ${vm.name} is hung: ${hang.evidence}`, vm);

@@ -3,13 +3,14 @@ import { SilentLog } from '../../test/support/silent-log.ts';
 import { VirtualClock } from '../../test/support/virtual-ports.ts';
 import { vmId } from '../model/ids.ts';
 import type { DiskActivity } from '../ports/guests.ts';
+import { slowdownOf } from '../ports/hypervisor/cpu-share.ts';
 import { Stalls } from '../ports/hypervisor/stalls.ts';
 import { Jobs } from '../ports/jobs.ts';
 import { HangWatch } from './hang-watch.ts';
 
 let clock: VirtualClock;
 let said: boolean[];
-let guest: { activity: DiskActivity | null; fails: boolean };
+let guest: { activity: DiskActivity | null; fails: boolean; pace?: number };
 let stalls: Stalls;
 let watch: HangWatch;
 
@@ -28,6 +29,8 @@ beforeEach(() => {
       return guest.activity;
     },
     stalledMs: () => stalls.totalMs,
+    slowdown: () =>
+      slowdownOf({ canShare: true, setShare: async () => true, pace: () => guest.pace ?? 1 }),
     changed: (hangs) => said.push(hangs),
   });
 });
@@ -211,4 +214,16 @@ it.each([
     expected,
     false,
   ]);
+});
+
+it.each([
+  [0.5, 60_000],
+  [0, 600_000],
+])('gives a guest that runs at a pace of %f a time of %i ms', async (pace, ms) => {
+  guest.pace = pace;
+  watch.begin();
+  await go(ms - 5000);
+  expect(said).toEqual([]);
+  await go(15_000);
+  expect(said).toEqual([true]);
 });

@@ -2,7 +2,7 @@
 // while all else keeps running. So disk I/O is the second signal. A guest is hung if for some time it has sent neither
 // a heartbeat nor a disk request, and has no request in flight. One that waits for a request is blocked on its storage,
 // and would be on any other host. Unknown activity (the guest is paused, its disks are not open) counts as activity.
-// Time in which Holdfast stalls the guest does not count at all.
+// Time in which Holdfast stalls the guest does not count at all, and a guest that waits for processors gets more time.
 //
 // A guest whose watchdog device has expired is hung whatever else it does, until it is reset.
 //
@@ -34,6 +34,8 @@ interface HangWatchOptions {
   readonly activity: () => Promise<DiskActivity | null>;
   /** See `Stalls.totalMs`. */
   readonly stalledMs: () => number;
+  /** See `slowdownOf`. */
+  readonly slowdown: () => number;
   readonly changed: (hangs: boolean) => void;
 }
 
@@ -158,9 +160,9 @@ export class HangWatch {
   }
 
   get #timeoutMs(): number {
-    const { hungAfterMs } = this.#options;
-    if (this.#isDumpAnnounced) return Math.max(hungAfterMs, dumpQuietMs);
-    return this.isDumpExpected ? panicQuietMs : hungAfterMs;
+    const { hungAfterMs, slowdown } = this.#options;
+    if (this.#isDumpAnnounced) return Math.max(hungAfterMs * slowdown(), dumpQuietMs);
+    return (this.isDumpExpected ? panicQuietMs : hungAfterMs) * slowdown();
   }
 
   #set(isQuiet: boolean): void {

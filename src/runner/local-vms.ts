@@ -16,6 +16,7 @@ import { isBug } from '../ports/job-failures.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
 import type { IncomingVm, RunningVm } from './api.ts';
 import type { RunnerContext } from './context.ts';
+import type { CpuShareSync } from './devices/cpu-share-sync.ts';
 import type { DeviceSync } from './devices/device-sync.ts';
 import { activityOf, type GuestWatch, watchGuest } from './guest-watch.ts';
 import { LifeCycle } from './life-cycle.ts';
@@ -68,6 +69,7 @@ export interface LocalVm extends GuestWatch {
   hardwareChange: Promise<unknown>;
   /** Null if the guest's devices change only at a start. */
   deviceSync: DeviceSync | null;
+  cpuShare: CpuShareSync | null;
   /** Called once, at the next extension of the lease. */
   onLeaseValid: (() => void) | null;
   /** Tells the store that the guest has been paused since its lease last lapsed. */
@@ -180,6 +182,7 @@ export class LocalVms {
       yieldTimer: null,
       hardwareChange: Promise.resolve(),
       deviceSync: null,
+      cpuShare: null,
       onLeaseValid: null,
       confirmPaused: () => {},
       onExit: null,

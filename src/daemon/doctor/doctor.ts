@@ -8,6 +8,7 @@ import { readMachineNetwork } from '../setup/machine-network.ts';
 import { checkBonds } from './bond-checks.ts';
 import { checkBridgedTraffic } from './bridged-traffic-checks.ts';
 import { checkCeph } from './ceph-checks.ts';
+import { checkCgroups } from './cgroup-checks.ts';
 import { checkClock } from './clock-checks.ts';
 import { checkEncryption } from './encryption-checks.ts';
 import { type CheckName, type Finding, findingsOf, installFix, type Subject } from './finding.ts';
@@ -62,6 +63,7 @@ function guestChecks(subject: Subject): Check[] {
     { name: 'qemu', title: 'the firmware', run: checkFirmware },
     { name: 'qemu', title: 'swtpm', run: () => checkTpm(subject) },
     { name: 'qemu', title: 'the jail', run: () => checkJail(subject) },
+    { name: 'qemu', title: 'the cgroups', run: () => checkCgroups(subject) },
     { name: 'bridges', title: 'the bridges', run: bridges },
     {
       name: 'bridges',

@@ -1,4 +1,5 @@
-// Changes a VM's definition, and has its running guest follow: its size, CD-ROM drives, network cards, USB devices and disk limits.
+// Changes a VM's definition, and has its running guest follow: its size, CPU share, CD-ROM drives, network cards, USB devices
+// and disk limits.
 
 import { asHoldfastError, isError, reworded } from '../../model/errors.ts';
 import { canGrow } from '../../model/vm/machine-settings.ts';
@@ -71,7 +72,8 @@ async function syncDevices(
   const hasLimits = Object.values(disks).some(({ limits }) => limits !== undefined);
   const hasCards = canHotplug && (nics ?? addNics) !== undefined;
   const isLive = hasRules || change.nicSecurity || changesUsb(change) || hasLimits || hasCards;
-  if (!isLive && !mayGrow(view, change)) return [];
+  const hasShare = change.cpuWeight !== undefined || change.cpuLimit !== undefined;
+  if (!isLive && !hasShare && !mayGrow(view, change)) return [];
   return control(view, 'syncDevices').catch((error: unknown) => {
     if (isError(error, 'not-running')) return [];
     const { message } = asHoldfastError(error, 'internal');

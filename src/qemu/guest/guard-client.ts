@@ -214,6 +214,7 @@ export interface GuardStart {
   readonly firmwareOptions?: readonly string[];
   /** The guard's options for PCI devices. */
   readonly deviceOptions?: readonly string[];
+  readonly cgroupOptions?: readonly string[];
   readonly command: readonly string[];
 }
 
@@ -226,6 +227,7 @@ export async function startGuard(start: GuardStart): Promise<void> {
     ...['--epoch', String(start.epoch), '--deadline-ms', String(Math.floor(start.deadlineMs))],
     ...(start.firmwareOptions ?? []),
     ...(start.deviceOptions ?? []),
+    ...(start.cgroupOptions ?? []),
     ...['--log', start.log, ...(start.jailOptions ?? []), '--', ...start.command],
   ];
   let child: Spawned;

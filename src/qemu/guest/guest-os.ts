@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { Guest, GuestEvent } from '../../ports/guests.ts';
+import { type GuestCpu, slowdownOf } from '../../ports/hypervisor/cpu-share.ts';
 import { type Stalls, stallKinds } from '../../ports/hypervisor/stalls.ts';
 import { AgentPort } from '../agent/agent-port.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
@@ -15,6 +16,7 @@ import { guestFailed, type LaunchChange } from '../run-files.ts';
 interface GuestOsOptions extends GuestAccess {
   readonly hasAgentPort: boolean;
   readonly stalls: Stalls;
+  readonly cpu?: GuestCpu;
   state(): Guest['state'];
   isReleased(): boolean;
   saveInBackground(change: LaunchChange): void;
@@ -26,6 +28,8 @@ interface GuestOsOptions extends GuestAccess {
 const portsReopenMs = 1000;
 /** A stall that has ended this long ago has not made a watchdog expire. It is above the usual timeouts. */
 const watchdogMemoryMs = 120_000;
+/** A guest that waits so much for processors may miss its watchdog although it is healthy. */
+const starvedSlowdown = 4;
 /** Heartbeats from before a panic may be read this much later than its report. */
 const lateHeartbeatMs = 5000;
 /** Most commands have ended by then, and so cost no write of the launch record. */
@@ -111,7 +115,7 @@ export class GuestOs {
 
   onWatchdogExpired(): void {
     const { log, vm, saveInBackground, emit } = this.#guest;
-    if (this.wasStalled) {
+    if (this.wasStalled || slowdownOf(this.#guest.cpu) > starvedSlowdown) {
       log.warn(`the watchdog of ${vm} has expired after a stall by Holdfast; ignoring it`);
       saveInBackground({ isWatchdogOff: true });
       return emit({ type: 'faultsChanged' });

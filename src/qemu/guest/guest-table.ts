@@ -5,6 +5,7 @@ import type { FileDamage } from '../../model/primitives/seal.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { Guest, GuestLaunch } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
+import type { GuestCgroups } from '../cgroups/guest-cgroups.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
 import { NodeBinding } from '../numa/binding.ts';
@@ -35,6 +36,8 @@ export interface GuestTableOptions {
   readonly systemRoot?: string;
   /** Whether guests prefer one NUMA node of the host. Default: true. */
   readonly numa?: boolean;
+  /** Absent: guests have no cgroups. */
+  readonly cgroups?: GuestCgroups;
 }
 
 const guardTimeoutMs = 10_000;

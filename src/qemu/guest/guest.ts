@@ -32,6 +32,8 @@ import { AgentPort } from '../agent/agent-port.ts';
 import { QemuBlockCopy } from '../block-copy/block-copy.ts';
 import { LiveBitmaps } from '../capture/live-bitmaps.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
+import { GuestCgroup } from '../cgroups/guest-cgroup.ts';
+import type { GuestCgroups } from '../cgroups/guest-cgroups.ts';
 import { createChecker } from '../checks/checker.ts';
 import { guestMemory } from '../devices/balloon.ts';
 import type { GuestAccess } from '../guest-access.ts';
@@ -78,6 +80,7 @@ interface GuestContext extends Pick<GuestAccess, 'host' | 'files' | 'guardPath' 
   readonly streams: MigrationStreams | undefined;
   readonly memory: MemoryTransfers;
   readonly passthrough: HostPassthrough;
+  readonly cgroups?: GuestCgroups;
   /** Called when the guest was killed or detached, and no longer belongs to the driver. `cleanup` is the removal of
    * its files if that is still in progress, else null. */
   gone(guest: QemuGuest, cleanup: Promise<unknown> | null): void;
@@ -102,6 +105,7 @@ export class QemuGuest implements Guest {
   readonly checker: Guest['checker'];
   readonly rules: GuestRules;
   readonly stalls: Stalls;
+  readonly cpu: GuestCgroup;
   qemuVersion: string | null = null;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
@@ -147,6 +151,8 @@ export class QemuGuest implements Guest {
       killing: (evidence) => (this.#evidence = evidence),
     });
     const access = this.#createAccess(context);
+    const { cgroups = null } = context;
+    this.cpu = new GuestCgroup({ ...access, id: this.vm, cgroups, pid: () => this.#process.pid });
     this.#os = this.#createOs(access);
     this.agent = this.#os.agent;
     this.checker = this.agent && createChecker(clock, this.agent, access.qmp);
@@ -392,6 +398,7 @@ export class QemuGuest implements Guest {
   }
 
   async pause(): Promise<void> {
+    if (this.endsAtDeadline) this.cpu.release();
     await this.#process.pause();
     this.stalls.set('lease', this.state === 'paused');
   }
@@ -443,6 +450,7 @@ export class QemuGuest implements Guest {
   async powerOff(): Promise<void> {
     const { clock } = this.#context;
     this.#release();
+    this.cpu.release();
     this.#os.stopListening();
     try {
       await this.#process.requireGuard().kill();
@@ -479,6 +487,7 @@ export class QemuGuest implements Guest {
   async #kill(): Promise<void> {
     const { files, clock } = this.#context;
     this.#release();
+    this.cpu.release();
     // Fail a waiting start at once: nobody connects to QEMU any more, and the kill may fail or take long.
     this.#up.reject(guestFailed(`VM ${this.name} was killed`));
     try {
@@ -493,6 +502,7 @@ export class QemuGuest implements Guest {
     }
     this.#process.markKilled();
     this.rules.end();
+    this.cpu.remove();
     this.#disconnect();
     // Leftover files do no harm: a daemon that finds them will see that the guest is gone.
     const warn = (error: unknown) =>
@@ -545,6 +555,7 @@ export class QemuGuest implements Guest {
   }
 
   #watchExit(): void {
+    this.cpu.release();
     this.#watchdog.watchExit(this.#launch.record?.lingers && !this.#isLingering ? lingerMs : 0);
   }
 
@@ -647,6 +658,7 @@ export class QemuGuest implements Guest {
       ...access,
       hasAgentPort: this.#context.machine.hasAgentPort,
       stalls: this.stalls,
+      cpu: this.cpu,
       state: () => this.state,
       isReleased: () => this.#isReleased,
       saveInBackground: (change) => this.#save(change),

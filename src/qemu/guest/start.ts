@@ -150,6 +150,7 @@ export async function launchGuest(
     void guest.kill().catch(() => {});
   });
   try {
+    const cgroupOptions = await guest.cpu.prepare();
     await startGuard({
       guardPath: table.options.guardPath,
       socket: files.guardSocket,
@@ -160,6 +161,7 @@ export async function launchGuest(
       log: files.guestLog,
       cwd: files.dir,
       jailOptions: command.jailOptions,
+      cgroupOptions,
       deviceOptions: passthroughGuardOptions(launch),
       firmwareOptions: firmwareGuardOptions(launch, files, record.jail !== undefined),
       command: [table.machine.program, ...command.argv],

@@ -321,11 +321,13 @@ export class Operations implements VmOperations {
     const entry = this.#vms.get(vm);
     this.#active.set(vm, turn);
     if (entry !== undefined) entry.operation = turn.rule;
+    void entry?.cpuShare?.sync();
     try {
       return await work();
     } finally {
       this.#active.delete(vm);
       if (entry !== undefined) entry.operation = null;
+      void entry?.cpuShare?.sync();
       turn.end();
     }
   }

@@ -7,6 +7,7 @@ import { checkLimits, type ServiceStatus } from '../../model/vm/service-checks.t
 import { vmSettings } from '../../model/vm/settings/table.ts';
 import { checkSettingsOf } from '../../model/vm/settings/values.ts';
 import type { DiskActivity, Guest } from '../../ports/guests.ts';
+import { slowdownOf } from '../../ports/hypervisor/cpu-share.ts';
 import type { CheckOutcome } from '../../ports/hypervisor/service-checks.ts';
 import type { Job } from '../../ports/jobs.ts';
 import type { RunnerContext } from '../context.ts';
@@ -234,7 +235,8 @@ export class ServiceWatch {
     }
     this.#unexcusedSinceMs ??= nowMs;
     if (streak.count < checkLimits.failures) return;
-    if (nowMs - this.#unexcusedSinceMs < this.#settings.checkGraceMs) return;
+    const graceMs = this.#settings.checkGraceMs * slowdownOf(this.#options.entry().guest?.cpu);
+    if (nowMs - this.#unexcusedSinceMs < graceMs) return;
     this.#failedForMs ??= Math.round(nowMs - streak.sinceMs);
   }
 

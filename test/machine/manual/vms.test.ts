@@ -76,6 +76,13 @@ it('operating/processors.md', async () => {
   await next('vm set web');
 });
 
+it('operating/cpu-limits.md', async () => {
+  const { prepare, rest } = await manual('operating/cpu-limits.md');
+  for (const name of ['db', 'build']) await prepare(`vm create ${name} ${small}`);
+  await prepare('vm start db build');
+  await rest();
+});
+
 it('operating/firmware.md', async () => {
   const page = await manual('operating/firmware.md');
   for (const machine of page.cluster.machines)
