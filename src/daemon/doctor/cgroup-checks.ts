@@ -13,11 +13,13 @@ export async function checkCgroups({ config }: Subject): Promise<Finding[]> {
   if (!hasCpuController()) {
     const fix =
       'Boot with `systemd.unified_cgroup_hierarchy=1` and without `cgroup_disable=cpu`. In a container, have the controller delegated to it.';
-    return [warning(text('cgroup v2 has no `cpu` controller here'), fix)];
+    return [warning(text('cgroup v2 has no `cpu` controller here'), fix, 'no-cgroups')];
   }
   const pid = config && (await lockHolder(join(statePaths(config.dataDir).store, lockName)));
   if (pid === null || guestsFolderOf(pid) !== null) return [];
   const fix =
     'Run the daemon as holdfast.service. A unit in /etc/systemd/system needs the lines `Delegate=` and `ExecStartPre=` of this release; see "CPU weights and limits" in the manual.';
-  return [warning(text('the daemon was not started by the service of this release'), fix)];
+  return [
+    warning(text('the daemon was not started by the service of this release'), fix, 'no-cgroups'),
+  ];
 }

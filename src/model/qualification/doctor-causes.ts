@@ -18,10 +18,6 @@ const causes = {
   'no-master': ['the daemon is not connected to a master', seeStatus],
   'service-disabled': ['the daemon does not start at boot', 'Run `holdfast host install-service`'],
   'other-ca': ['the daemon has another CA than a peer', seeStatus],
-  'check-failed': [
-    'a check of `doctor` has failed to run, or has hung',
-    'Look for load and hung devices',
-  ],
 
   'kvm-off': [
     'the configuration turns KVM off, so guests are emulated',
@@ -72,6 +68,10 @@ const causes = {
   'no-jail': [
     "QEMU runs as the daemon's user, without its jail",
     'Remove `hypervisor.jail`, and run the daemon outside a container',
+  ],
+  'no-cgroups': [
+    'guests have no cgroups, so CPU weights and limits have no effect',
+    'Run the daemon as the holdfast.service of this release, on a kernel with cgroup v2',
   ],
 
   'no-bridge': [
