@@ -1,6 +1,8 @@
-// Storage policies: what an object must survive. An object's blueprint is derived from its policy.
+// Storage policies: what an object must survive, and how much I/O its guest may ask of it. An object's blueprint is derived
+// from its policy.
 
 import type { DeviceClass } from './device.ts';
+import { type DiskLimits, limitsText, storedLimits } from './vm/disk-settings.ts';
 
 export interface StoragePolicy {
   /** Number of hosts (f) that may fail without loss of data or accessibility; 2f+1 hosts are needed. */
@@ -16,6 +18,8 @@ export interface StoragePolicy {
   /** Components go only on devices of this class. Absent: on `large` data devices, then on `fast` ones, and last on
    * a system drive. */
   readonly deviceClass?: DeviceClass;
+  /** Limits of the guest's I/O on each hard disk. They do not affect the layout. From feature level 6 on. */
+  readonly limits?: DiskLimits;
 }
 
 export const defaultPolicy: StoragePolicy = { failuresToTolerate: 1, stripes: 1 };
@@ -39,6 +43,7 @@ export function canonicalPolicy(policy: StoragePolicy): StoragePolicy {
     stripes,
     ...(thick === true ? { thick } : {}),
     ...(deviceClass === undefined ? {} : { deviceClass }),
+    ...storedLimits(policy.limits),
   };
 }
 
@@ -46,7 +51,8 @@ export function policyText(policy: StoragePolicy): string {
   const { failuresToTolerate, replicas, stripes, thick, deviceClass } = policy;
   const where = deviceClass === undefined ? '' : `, on ${deviceClass} devices`;
   const copies = replicas === undefined ? '' : `, replicas ${replicas}`;
-  return `failuresToTolerate ${failuresToTolerate}${copies}, stripes ${stripes}, ${thick === true ? 'thick' : 'thin'}${where}`;
+  const limits = policy.limits === undefined ? '' : `, ${limitsText(policy.limits)}`;
+  return `failuresToTolerate ${failuresToTolerate}${copies}, stripes ${stripes}, ${thick === true ? 'thick' : 'thin'}${where}${limits}`;
 }
 
 /** Returns how many distinct hosts an object of this policy needs: its voters, some or all of which hold data. */

@@ -9,9 +9,10 @@ import { settingKeys, settingOf } from '../../model/vm/settings/values.ts';
 import { fileKeyOf, wordsOf } from '../../model/vm/settings/words.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
 import { closed, field, formerName, type KeyNotes, optional } from '../../schema/common.ts';
+import { Iops, limitsSchema } from '../../schema/storage/disk-limits.ts';
 import { Policy, policyKeys } from '../../schema/storage/policy.ts';
 import { cloudInit } from '../../schema/vm/devices.ts';
-import { Iops, limitsMeaning, limitsSchema } from '../../schema/vm/machine.ts';
+import { limitsMeaning } from '../../schema/vm/machine.ts';
 import { settingSchema } from '../../schema/vm/settings.ts';
 import { bootMeaning, diskKeys, VmRequestSchema } from '../../schema/vm/vm-request.ts';
 
@@ -26,10 +27,18 @@ const Format = Type.Enum([...imageFormats], { description: `one of ${imageFormat
 const withDefault = (key: 'failuresToTolerate' | 'stripes') =>
   optional(policyKeys[key], notesOf(policyKeys[key]).meaning ?? '', `\`${defaultPolicy[key]}\``);
 
+const limitsKey = (meaning = '') =>
+  optional(
+    limitsSchema(Iops, Size),
+    `${meaning} A bandwidth is a size, such as \`100MiB\`.`,
+    'none',
+  );
+
 export const FilePolicySchema = closed({
   ...policyKeys,
   failuresToTolerate: withDefault('failuresToTolerate'),
   stripes: withDefault('stripes'),
+  limits: limitsKey(notesOf(policyKeys.limits).meaning),
 });
 
 const FilePolicy = Type.Union([Policy.anyOf[0], FilePolicySchema], {
@@ -92,11 +101,7 @@ const DiskKeys = closed({
   scratch: diskKeys.scratch,
   bus: diskKeys.bus,
   serial: diskKeys.serial,
-  limits: optional(
-    limitsSchema(Iops, Size),
-    `${limitsMeaning} A bandwidth is a size, such as \`100MiB\`.`,
-    'none',
-  ),
+  limits: limitsKey(limitsMeaning),
 });
 
 const Disk = Type.Union([Type.String(), Type.Integer(), DiskKeys], {

@@ -135,7 +135,7 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     disks: disks.map((disk, index) => readDisk(place.at(['disks', index]), disk, image)),
     ...defined({
       hosts: storageHosts,
-      policy: wholePolicy(policy),
+      policy: wholePolicy(place, policy),
       cdrom: cdrom && image(place.child('cdrom'), cdrom),
       cdrom2: cdrom2 && image(place.child('cdrom2'), cdrom2),
       efivars: spec.efivars && image(place.child('efivars'), spec.efivars),
@@ -190,8 +190,12 @@ function durationIn(place: Place, { min, max }: { min: number; max: number }): n
   return place.expected(`a duration from ${formatDuration(min)} to ${formatDuration(max)}`);
 }
 
-function wholePolicy(policy: VmFile['policy']): VmRequestBody['policy'] {
-  return typeof policy === 'object' ? { ...defaultPolicy, ...policy } : policy;
+/** `owner` is the place of the VM or the disk. */
+function wholePolicy(owner: Place, policy: VmFile['policy']): VmRequestBody['policy'] {
+  if (typeof policy !== 'object') return policy;
+  const { limits: given, ...layout } = policy;
+  const rates = given && { limits: readLimits(owner.at(['policy', 'limits']), given) };
+  return { ...defaultPolicy, ...layout, ...rates };
 }
 
 function readDisk(
@@ -216,7 +220,7 @@ function readDisk(
   }
   const common = {
     ...(size === undefined ? {} : sized(place.child('size'))),
-    ...defined({ path: path && withHome(path), policy: wholePolicy(policy), required }),
+    ...defined({ path: path && withHome(path), policy: wholePolicy(place, policy), required }),
     ...defined({ storage, image: disk.image, scratch: disk.scratch }),
     ...defined({ label: disk.label, bus: disk.bus, serial: disk.serial }),
     ...(disk.limits && { limits: readLimits(place.child('limits'), disk.limits) }),

@@ -1,11 +1,11 @@
 // `holdfast disk set`: a disk's I/O limits, label, bus and serial number.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { diskBuses, type LimitKey } from '../../model/vm/disk-settings.ts';
+import { diskBuses, type LimitKey, limitsText } from '../../model/vm/disk-settings.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { limitsText } from '../tables/machine.ts';
+import { policyLimitsText } from '../tables/machine.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 import { labelArgument, limitArgument, serialArgument } from '../values/disk-options.ts';
@@ -34,7 +34,7 @@ export function addDiskSet(disks: Command, session: Session): void {
     .addOption(new Option('--bus <bus>', 'how the guest sees the disk').choices(diskBuses))
     .option('--serial <serial>', 'serial number that the guest sees', orNone(serialArgument))
     .note(
-      'The value `none` removes a limit, the label or the serial number. Bus and serial number take effect at the next start or `vm reboot`.',
+      'The value `none` removes a limit, the label or the serial number. A lower limit of the storage policy wins. Bus and serial number take effect at the next start or `vm reboot`.',
     )
     .examples(
       'holdfast disk set web/disk0 --iops 500 --bandwidth 100MiB',
@@ -51,7 +51,8 @@ export function addDiskSet(disks: Command, session: Session): void {
         vm,
         body: { disks: { [disk]: change } },
       });
-      const now = limitsText(info.spec.disks.find((one) => one.name === disk)?.limits) || 'none';
+      const changed = info.spec.disks.find((one) => one.name === disk);
+      const now = (changed && (policyLimitsText(changed) || limitsText(changed.limits))) || 'none';
       session.print(info, () =>
         (label ?? bus ?? serial) === undefined
           ? `Limits of ${info.name}/${disk}: ${now}.\n`

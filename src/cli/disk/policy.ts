@@ -3,16 +3,18 @@
 import { Command, Option } from '@commander-js/extra-typings';
 import { deviceClasses } from '../../model/device.ts';
 import { limits } from '../../model/limits.ts';
+import { type LimitKey, storedLimits } from '../../model/vm/disk-settings.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { policyTable, policyText } from '../tables/policy.ts';
+import { limitArgument } from '../values/disk-options.ts';
 
 export function policyCommands(session: Session): Command {
   const policy = new Command('policy')
-    .description('Manage storage policies: replicas, striping, provisioning')
+    .description('Manage storage policies: replicas, striping, provisioning, I/O limits')
     .examples('holdfast policy list');
 
   addCreate(policy, session);
@@ -56,6 +58,8 @@ export function policyCommands(session: Session): Command {
   return policy;
 }
 
+const limit = (key: LimitKey) => (text: string) => limitArgument(key, text);
+
 function addCreate(policy: Command, session: Session): void {
   policy
     .command('create')
@@ -84,12 +88,23 @@ function addCreate(policy: Command, session: Session): void {
         'use only this device class; without it, large devices are used first',
       ).choices(deviceClasses),
     )
+    .option('--iops <number>', 'requests per second on each disk', limit('iops'))
+    .option('--read-iops <number>', 'reads per second', limit('readIops'))
+    .option('--write-iops <number>', 'writes per second', limit('writeIops'))
+    .option(
+      '--bandwidth <size>',
+      'data per second on each disk, such as 100MiB',
+      limit('bandwidth'),
+    )
+    .option('--read-bandwidth <size>', 'data read per second', limit('readBandwidth'))
+    .option('--write-bandwidth <size>', 'data written per second', limit('writeBandwidth'))
     .note(
       'With --replicas 3, data survives two lost devices, but a VM still needs two of the three hosts to run.',
     )
     .examples(
       'holdfast policy create triple --replicas 3',
       'holdfast policy create gold --failures-to-tolerate 2 --stripes 2 --thick',
+      'holdfast policy create bronze --failures-to-tolerate 1 --iops 500 --bandwidth 50MiB',
     )
     .action(async (name, { replicas, stripes, thick, class: deviceClass, ...given }) => {
       const failuresToTolerate = given.failuresToTolerate ?? (replicas && Math.floor(replicas / 2));
@@ -101,6 +116,7 @@ function addCreate(policy: Command, session: Session): void {
         stripes,
         thick: thick === true,
         ...defined({ replicas, deviceClass }),
+        ...storedLimits(given),
       };
       const made = await session.call('POST /v1/policies', { body });
       session.print(made, () => `Created policy ${policyText(made)}.\n`);

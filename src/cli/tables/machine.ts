@@ -1,7 +1,8 @@
 // A VM's machine settings, labels and disk settings, as text for people.
 
 import { formatSize, roundSize } from '../../model/quantities.ts';
-import { type DiskLimits, type DiskSettings, limitKeys } from '../../model/vm/disk-settings.ts';
+import { type DiskSettings, limitsText } from '../../model/vm/disk-settings.ts';
+import { limitsBySource } from '../../model/vm/effective-limits.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
 import { basicSettings } from '../../model/vm/settings/basics.ts';
 import type { AnyValue } from '../../model/vm/settings/setting.ts';
@@ -15,19 +16,16 @@ import {
 } from '../../model/vm/settings/values.ts';
 import type { VmStatsReply } from '../../schema/monitoring/stats.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
-import { isBandwidth, limitName } from '../values/disk-options.ts';
 
 type Spec = VmReply['spec'];
 type Row = readonly [label: string, value: string | undefined];
 
-/** In the syntax of `--disk`; empty if there are none. */
-export function limitsText(limits: DiskLimits = {}): string {
-  const parts = limitKeys.flatMap((key) => {
-    const value = limits[key];
-    if (value === undefined) return [];
-    return [`${limitName(key)}=${isBandwidth(key) ? `${formatSize(value)}/s` : value}`];
-  });
-  return parts.join(',');
+/** What a disk's policy adds to its own limits, or overrides; empty if nothing. */
+export function policyLimitsText(disk: Spec['disks'][number]): string {
+  const { own, policy } = limitsBySource(disk);
+  if (Object.keys(policy).length === 0) return '';
+  const rest = limitsText(own) && `, ${limitsText(own)} from the disk`;
+  return `${limitsText(policy)} from its storage policy${rest}`;
 }
 
 /** In the syntax of `--disk`. */
@@ -85,6 +83,7 @@ export function machineRows({ id, spec }: Pick<VmReply, 'spec'> & { readonly id?
     ...settingRows({ ...spec, ...(uuid && { uuid }) }, keys),
     ['Generation', spec.generation?.toString()],
     ...special.map((disk): Row => [disk.name, diskSettingsText(disk)]),
+    ...spec.disks.map((disk): Row => [`${disk.name} limits`, policyLimitsText(disk) || undefined]),
   ];
 }
 

@@ -5,6 +5,7 @@ import { append } from '../../model/primitives/multimap.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { isWholeReplica } from '../../model/storage/whole-replica.ts';
 import { placesText } from '../../model/text/unreadable-text.ts';
+import { limitsText } from '../../model/vm/disk-settings.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf } from '../shell/tables.ts';
@@ -40,6 +41,7 @@ export function objectText(io: Io, object: ObjectReply): string {
       'Policy',
       `tolerates ${failures(object.policy)}, ${policy.replicas === undefined ? '' : `${policy.replicas} replicas, `}${counted(policy.stripes, 'stripe')}, ${policy.thick === true ? 'thick' : 'thin'}${policy.deviceClass === undefined ? '' : `, on ${policy.deviceClass} devices`}`,
     ],
+    ['Policy limits', limitsText(policy.limits) || null],
     [
       'Stripes',
       stripes > policy.stripes && object.problems.length === 0 ? `${stripes}, for its size` : null,

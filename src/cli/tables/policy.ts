@@ -1,15 +1,27 @@
 // Storage policies as text.
 
 import { replicaCount } from '../../model/policy.ts';
+import { limitsText } from '../../model/vm/disk-settings.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 
 export function policyTable(io: Io, policies: readonly PolicyReply[]): string {
+  const hasLimits = policies.some(({ limits }) => limits !== undefined);
   return columns(
     io,
-    ['NAME', 'TOLERATES', 'STRIPES', 'SPACE', 'DEVICES', 'HOSTS', 'REPLICAS', 'KIND'],
+    [
+      'NAME',
+      'TOLERATES',
+      'STRIPES',
+      'SPACE',
+      'DEVICES',
+      'HOSTS',
+      'REPLICAS',
+      ...(hasLimits ? ['LIMITS'] : []),
+      'KIND',
+    ],
     policies.map((policy) => [
       policy.name,
       failures(policy),
@@ -18,6 +30,7 @@ export function policyTable(io: Io, policies: readonly PolicyReply[]): string {
       policy.deviceClass ?? 'any',
       policy.hostsNeeded,
       replicaCount(policy),
+      ...(hasLimits ? [limitsText(policy.limits) || '-'] : []),
       [policy.isBuiltIn ? 'built in' : '', policy.isDefault ? 'default' : '']
         .filter((text) => text !== '')
         .join(', '),
@@ -33,6 +46,7 @@ export function policyText(policy: PolicyReply): string {
     counted(stripes, 'stripe'),
     thick ? 'thick-provisioned' : 'thin-provisioned',
     ...(deviceClass === null ? [] : [`on ${deviceClass} devices`]),
+    ...(policy.limits === undefined ? [] : [`limits each disk to ${limitsText(policy.limits)}`]),
     ...(isBuiltIn ? ['built in'] : []),
     ...(isDefault ? ['the default'] : []),
   ].join(', ');

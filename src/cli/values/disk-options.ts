@@ -3,13 +3,14 @@
 import { InvalidArgumentError } from '@commander-js/extra-typings';
 import { deviceLabelRule, isDeviceLabel } from '../../model/vm/device-labels/labels.ts';
 import {
-  bandwidthKeys,
   bandwidthRange,
   type DiskSettings,
   diskBuses,
   diskSettingsOf,
+  isBandwidth,
   type LimitKey,
   limitKeys,
+  limitName,
   maxIops,
   serialPattern,
 } from '../../model/vm/disk-settings.ts';
@@ -26,12 +27,6 @@ export function labelArgument(text: string): string {
   if (isDeviceLabel(text)) return text;
   throw new InvalidArgumentError(`Expected ${deviceLabelRule.syntax}.`);
 }
-
-/** `read-iops` for `readIops`. */
-export const limitName = (key: LimitKey): string =>
-  key.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`);
-
-export const isBandwidth = (key: LimitKey): boolean => bandwidthKeys.some((one) => one === key);
 
 export function limitArgument(key: LimitKey, text: string): number {
   return isBandwidth(key) ? bandwidthArgument(text) : wholeNumber(1, maxIops)(text);

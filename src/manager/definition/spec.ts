@@ -8,12 +8,7 @@ import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { assertDistinctLabels } from '../../model/vm/device-labels/labels.ts';
-import {
-  bandwidthKeys,
-  type DiskSettings,
-  diskSettingsOf,
-  iopsKeys,
-} from '../../model/vm/disk-settings.ts';
+import { type DiskSettings, diskSettingsOf, limitsProblem } from '../../model/vm/disk-settings.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { completeSettings } from '../../model/vm/settings/values.ts';
@@ -192,11 +187,8 @@ export function assertObjectDisk({ name, spec }: VmView, disk: string): void {
   );
 }
 
-/** QEMU limits either the total or the two directions. `key` names the disk in the error. */
-export function assertDiskSettings(key: string, { limits = {} }: DiskSettings): void {
-  for (const [total, ...directions] of [iopsKeys, bandwidthKeys]) {
-    const other = directions.find((one) => limits[one] !== undefined);
-    if (limits[total] === undefined || other === undefined) continue;
-    throw refused(`${key}.limits`, `\`${total}\` and \`${other}\` exclude each other`);
-  }
+/** `key` names the disk in the error. */
+export function assertDiskSettings(key: string, { limits }: DiskSettings): void {
+  const problem = limitsProblem(limits);
+  if (problem !== null) throw refused(`${key}.limits`, problem);
 }

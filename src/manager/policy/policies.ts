@@ -18,6 +18,7 @@ import {
   replicasProblem,
   type StoragePolicy,
 } from '../../model/policy.ts';
+import { limitsProblem, storedLimits } from '../../model/vm/disk-settings.ts';
 import type { Log } from '../../ports/log.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import { compareNames } from '../name-order.ts';
@@ -59,7 +60,7 @@ export class Policies {
   async create(name: string, wanted: StoragePolicy): Promise<PolicyReply> {
     assertNotBuiltIn(name);
     assertValid(wanted);
-    const policy = this.#withValidReplicas('replicas', wanted);
+    const policy = this.#checked('', wanted);
     await this.#replica.change(name, policy, (map) => {
       if (policyNamed(map, name) !== null || isUnsupported(map, name)) {
         throw new HoldfastError('name-in-use', `Storage policy "${name}" already exists`, {
@@ -97,13 +98,22 @@ export class Policies {
     key: string,
     policy: StoragePolicy | string = defaultPolicyName,
   ): Promise<StoragePolicy> {
-    if (typeof policy !== 'string') return this.#withValidReplicas(`${key}.replicas`, policy);
+    if (typeof policy !== 'string') return this.#checked(`${key}.`, policy);
     await this.#replica.loaded();
     const found = this.#supported(policy === defaultPolicyName ? this.#defaultName() : policy);
     if (found !== null) return found;
     const names = [defaultPolicyName, ...this.#names()].join(', ');
     const text = `\`${key}\` is ${JSON.stringify(policy)}: expected one of the policies ${names}`;
     throw new HoldfastError('bad-request', text);
+  }
+
+  /** Returns the policy as it is stored. `prefix` leads to its keys in the request. */
+  #checked(prefix: string, { limits: given, ...rest }: StoragePolicy): StoragePolicy {
+    const problem = limitsProblem(given);
+    if (problem !== null) throw refused(`${prefix}limits`, problem);
+    const policy = { ...rest, ...storedLimits(given) };
+    if (policy.limits !== undefined) this.#upgrade.require('policyLimits');
+    return this.#withValidReplicas(`${prefix}replicas`, policy);
   }
 
   /** Keeps `replicas` only above f+1. An older release would remove those replicas as surplus. */
@@ -157,6 +167,7 @@ export class Policies {
       stripes: policy.stripes,
       thick: policy.thick === true,
       deviceClass: policy.deviceClass ?? null,
+      ...storedLimits(policy.limits),
       hostsNeeded: hostsNeeded(policy),
       isBuiltIn: isBuiltIn(name),
       isDefault: name === this.#defaultName(),

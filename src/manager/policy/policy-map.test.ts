@@ -53,6 +53,18 @@ describe('maps of policies', () => {
     for (const map of maps) expect(joined(forwards, map)).toBe(forwards);
   });
 
+  it('keep limits in a form that older releases refuse, and refuse limits that they do not know', () => {
+    const bronze = { failuresToTolerate: 1, stripes: 1, limits: { iops: 500 } };
+    const [entry] = entriesOf(withPolicy(empty, 'bronze', bronze, 'h1'));
+    expect(entry[3]).toEqual({ layout: [1, 1, false], limits: { iops: 500 } });
+    const read = (more: object) =>
+      policyNamed(readPolicyMap([entry.with(3, { ...entry[3], ...more })]), 'bronze');
+    expect(read({})).toEqual(bronze);
+    for (const rates of [{ iops: 0 }, { burst: 5 }, { iops: 5, readIops: 5 }, null])
+      expect(read({ limits: rates })).toBeNull();
+    expect(read({ weight: 5 })).toBeNull();
+  });
+
   it('a removal is not undone by an old telling, and a new policy of the name is', () => {
     const gold = { failuresToTolerate: 1, stripes: 2 };
     const made = withPolicy(empty, 'gold', gold, 'h1');

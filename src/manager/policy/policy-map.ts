@@ -15,6 +15,15 @@ import {
   isAncestry,
   type Version,
 } from '../../model/settings/lost-changes.ts';
+import {
+  bandwidthRange,
+  type DiskLimits,
+  isBandwidth,
+  limitKeys,
+  limitsProblem,
+  maxIops,
+  storedLimits,
+} from '../../model/vm/disk-settings.ts';
 import type { MergeRules } from '../../peer/replicated-map.ts';
 import { compareTexts } from '../name-order.ts';
 
@@ -96,10 +105,16 @@ function encodeEntry({ name, value, version, ancestry, received }: Entry): JsonV
   if (received !== undefined || value === unsupported) return received ?? null;
   const entry = (content: JsonValue) => [name, ...version, content, ancestry ?? null];
   if (typeof value !== 'object' || value === null) return entry(value);
+  // An older release would ignore one more item of the list, but it refuses to use a value of another type.
+  const layout = encodeLayout(value);
+  return entry(value.limits === undefined ? layout : { layout, limits: value.limits });
+}
+
+function encodeLayout(value: StoragePolicy): JsonValue {
   const { failuresToTolerate, stripes, thick, deviceClass, replicas } = value;
-  const policy = [failuresToTolerate, stripes, thick === true];
-  if (replicas !== undefined) return entry([...policy, deviceClass ?? null, replicas]);
-  return entry(deviceClass === undefined ? policy : [...policy, deviceClass]);
+  const layout = [failuresToTolerate, stripes, thick === true];
+  if (replicas !== undefined) return [...layout, deviceClass ?? null, replicas];
+  return deviceClass === undefined ? layout : [...layout, deviceClass];
 }
 
 export function digestOf(map: PolicyMap): number {
@@ -137,6 +152,25 @@ function readEntry(item: JsonValue): Entry | null {
 function readValue(name: string, value: JsonValue | undefined): Value {
   if (value === null) return null;
   if (name === defaultKey) return typeof value === 'string' ? value : unsupported;
+  if (Array.isArray(value)) return readLayout(value);
+  const { layout, limits: rates, ...unknown } = Object(value) as Record<string, JsonValue>;
+  const policy = readLayout(layout);
+  const isKnown = policy !== unsupported && Object.keys(unknown).length === 0 && areLimits(rates);
+  return isKnown ? { ...policy, ...storedLimits(rates) } : unsupported;
+}
+
+function areLimits(value: JsonValue | undefined): value is DiskLimits {
+  if (typeof value !== 'object' || value === null) return false;
+  const isLimit = ([name, rate]: [string, JsonValue]): boolean => {
+    const key = limitKeys.find((one) => one === name);
+    if (key === undefined) return false;
+    const { minBytes, maxBytes } = bandwidthRange;
+    return isBandwidth(key) ? isWithin(rate, minBytes, maxBytes) : isWithin(rate, 1, maxIops);
+  };
+  return Object.entries(value).every(isLimit) && limitsProblem(value as DiskLimits) === null;
+}
+
+function readLayout(value: JsonValue | undefined): StoragePolicy | typeof unsupported {
   if (!Array.isArray(value)) return unsupported;
   const [failuresToTolerate, stripes, thick, deviceClass, replicas] = value as readonly (
     | JsonValue

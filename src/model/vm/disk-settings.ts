@@ -1,6 +1,7 @@
 // How a guest sees a disk, and how much it may ask of it. These settings are the same for every kind of storage, and stay
 // with a disk that moves.
 
+import { formatSize } from '../quantities.ts';
 import type { Labelled } from './device-labels/labels.ts';
 
 export const diskBuses = ['virtio', 'scsi', 'sata'] as const;
@@ -41,16 +42,44 @@ export function attachmentOf({ bus = 'virtio', serial }: DiskAttachment): DiskAt
   return { ...(bus === 'virtio' ? {} : { bus }), ...(serial === undefined ? {} : { serial }) };
 }
 
+/** The key `limits` as it is stored: in a fixed order, and absent if there are none. */
+export function storedLimits(limits: DiskLimits = {}): { readonly limits?: DiskLimits } {
+  const set = limitKeys.flatMap((key) => (limits[key] === undefined ? [] : [[key, limits[key]]]));
+  return set.length === 0 ? {} : { limits: Object.fromEntries(set) };
+}
+
+/** QEMU limits either the total or the two directions. Returns what is wrong; null if nothing is. */
+export function limitsProblem(limits: DiskLimits = {}): string | null {
+  for (const [total, ...directions] of [iopsKeys, bandwidthKeys]) {
+    const other = directions.find((one) => limits[one] !== undefined);
+    if (limits[total] !== undefined && other !== undefined)
+      return `\`${total}\` and \`${other}\` exclude each other`;
+  }
+  return null;
+}
+
+/** `read-iops` for `readIops`. */
+export const limitName = (key: LimitKey): string =>
+  key.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`);
+
+export const isBandwidth = (key: LimitKey): boolean => bandwidthKeys.some((one) => one === key);
+
+/** In the syntax of `--disk`; empty if there are none. */
+export function limitsText(limits: DiskLimits = {}): string {
+  const parts = limitKeys.flatMap((key) => {
+    const value = limits[key];
+    if (value === undefined) return [];
+    return [`${limitName(key)}=${isBandwidth(key) ? `${formatSize(value)}/s` : value}`];
+  });
+  return parts.join(',');
+}
+
 /** Returns only the settings of `from`, in the form in which they are stored. */
 export function diskSettingsOf(from: DiskSettings): DiskSettings {
-  const set = limitKeys.flatMap((key) => {
-    const value = from.limits?.[key];
-    return value === undefined ? [] : [[key, value] as const];
-  });
   return {
     ...(from.label === undefined ? {} : { label: from.label }),
     ...attachmentOf(from),
-    ...(set.length === 0 ? {} : { limits: Object.fromEntries(set) }),
+    ...storedLimits(from.limits),
   };
 }
 
@@ -63,11 +92,6 @@ export function withDiskSettings<Disk extends DiskSettings>(disk: Disk, to: Disk
 export function withAttachment<Disk extends DiskSettings>(disk: Disk, to?: DiskAttachment): Disk {
   const { bus: _bus, serial: _serial, ...kept } = diskSettingsOf(disk);
   return withDiskSettings(disk, { ...to, ...kept });
-}
-
-/** The limits of the disks that have any, by name. */
-export function limitsByDisk(disks: readonly NamedDisk[]): Record<string, DiskLimits> {
-  return Object.fromEntries(disks.flatMap(({ name, limits }) => (limits ? [[name, limits]] : [])));
 }
 
 /** The attachments of the disks that do not have the default one, by name. */

@@ -5,6 +5,7 @@ import { realpath } from 'node:fs/promises';
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import { diskNames } from '../../model/storage/disk-list.ts';
 import { attachmentOf } from '../../model/vm/disk-settings.ts';
+import { effectiveSettings } from '../../model/vm/effective-limits.ts';
 import { withDiskPlace, withoutPlace } from '../../model/vm/hardware.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import { type DiskSpec, isPathDisk } from '../../model/vm/vm.ts';
@@ -185,7 +186,8 @@ export class LiveDisks implements DiskHotplug {
 
   async #add(disk: DiskSpec, socket: string | null, layers: readonly ServedDisk[]): Promise<void> {
     const { qmp, record, save, isQemu } = this.#options;
-    const { name, limits } = disk;
+    const { name } = disk;
+    const { limits } = effectiveSettings(disk);
     const { machine, disks, jail, physicalBlockBytes = 512, diskLimits } = record() as LaunchRecord;
     await save({
       disks: including(disks, name),

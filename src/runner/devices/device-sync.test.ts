@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { newHardware, withCards } from '../../model/vm/hardware.ts';
-import { specOf } from '../../model/vm/vm.ts';
+import { specOf, withSpec } from '../../model/vm/vm.ts';
 import { Jobs } from '../../ports/jobs.ts';
 import { activeSpec, changedSpec } from '../../storage/objects/spec-change.ts';
 import { DeviceSync } from './device-sync.ts';
@@ -87,6 +87,9 @@ function running() {
         hardware: withCards(hardware, nics),
       }));
     },
+    setPolicy(policy) {
+      record = withSpec(record, { disks: [{ name: 'disk0', policy }] });
+    },
     async go(ms: number) {
       for (let gone = 0; gone < ms; gone += 100) {
         clock.advance(100);
@@ -107,6 +110,17 @@ it('completes a change that met a migration, without being asked again', async (
   expect(guest).toMatchObject({ nics: [{}, { name: 'nic1' }], limits: { disk0: { iops: 7 } } });
   expect(view().activeSpec).toEqual(view().spec);
   expect(events).toEqual(['vm.nicAttached']);
+});
+
+it("follows the limits of a disk's policy, which changes without a new version", async () => {
+  const { guest, setPolicy, go } = running();
+  await go(2500);
+  setPolicy({ limits: { iops: 7 } });
+  await go(2500);
+  expect(guest.limits).toEqual({ disk0: { iops: 7 } });
+  setPolicy({});
+  await go(2500);
+  expect(guest.limits).toEqual({});
 });
 
 it('says what the guest has not got, and notices a card that is released late', async () => {

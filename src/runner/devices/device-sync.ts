@@ -7,7 +7,8 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import { withoutSecurity } from '../../model/network/card-security.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
-import { limitsByDisk } from '../../model/vm/disk-settings.ts';
+import type { DiskLimits } from '../../model/vm/disk-settings.ts';
+import { limitsByDisk } from '../../model/vm/effective-limits.ts';
 import { withCards } from '../../model/vm/hardware.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import { runnerService, startedWithKey, type VmSpec } from '../../model/vm/vm.ts';
@@ -48,6 +49,8 @@ export class DeviceSync {
   readonly #syncs = new Mutex();
   /** The version of the definition for which nothing is left to try. */
   #syncedVersion: number | null = null;
+  /** A new storage policy changes the limits of a disk, but not the version. */
+  #syncedLimits: Record<string, DiskLimits> = {};
   #departures = 0;
   #lacking: readonly string[] = [];
   /** Cards that the guest was asked to release. It may still do so when they are back in the definition. */
@@ -94,8 +97,10 @@ export class DeviceSync {
   async #poll(): Promise<void> {
     const { vm, mustWait } = this.#guest;
     await this.syncRules();
-    const version = this.#context.storage.vm(vm.vm)?.spec.version ?? 0;
-    if (!mustWait() && version !== this.#syncedVersion) await this.sync(0);
+    const { version = 0, disks = [] } = this.#context.storage.vm(vm.vm)?.spec ?? {};
+    const isSynced =
+      version === this.#syncedVersion && sameJson(limitsByDisk(disks), this.#syncedLimits);
+    if (!mustWait() && !isSynced) await this.sync(0);
   }
 
   async #sync(waitMs: number, problems: string[]): Promise<void> {
@@ -104,7 +109,8 @@ export class DeviceSync {
     this.#syncedVersion = null;
     if (view === null || mustWait()) return;
     const departures = this.#departures;
-    const areLimited = await devices.setDiskLimits(limitsByDisk(view.spec.disks));
+    this.#syncedLimits = limitsByDisk(view.spec.disks);
+    const areLimited = await devices.setDiskLimits(this.#syncedLimits);
     await this.#syncUsb(view, problems);
     // No card is added before its rules.
     const hasRules = (await this.syncRules()).length === 0;

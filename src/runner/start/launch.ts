@@ -2,8 +2,9 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { chainOf, deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
-import { attachmentsByDisk, limitsByDisk } from '../../model/vm/disk-settings.ts';
+import { attachmentsByDisk } from '../../model/vm/disk-settings.ts';
 import { hasDrive } from '../../model/vm/drives.ts';
+import { limitsByDisk } from '../../model/vm/effective-limits.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
 import { portRulesOf } from '../../model/vm/port-rules.ts';
 import { machineKeys, storedSettings } from '../../model/vm/settings/values.ts';

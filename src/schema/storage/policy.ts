@@ -3,6 +3,7 @@
 import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import { between, closed, DeviceClass, Flag, field, marked, optional } from '../common.ts';
+import { Bandwidth, Iops, limitsSchema } from './disk-limits.ts';
 
 export const policyKeys = {
   failuresToTolerate: field(
@@ -23,6 +24,11 @@ export const policyKeys = {
     DeviceClass,
     'Use only devices of this class.',
     '`large`, then `fast` if those are full',
+  ),
+  limits: optional(
+    limitsSchema(Iops, Bandwidth),
+    "Limits of the guest's I/O on each hard disk. A lower limit of the disk itself wins.",
+    'none',
   ),
 };
 

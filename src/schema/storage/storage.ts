@@ -48,6 +48,7 @@ export const PolicyInfoSchema = closed({
   stripes: integer('Components that each replica is striped over at least.'),
   thick: boolean('Whether all space is allocated at creation.'),
   deviceClass: field(nullable(DeviceClass), 'Null: devices of either class.'),
+  limits: policyKeys.limits,
   hostsNeeded: integer('Hosts that an object of this policy needs.'),
   isBuiltIn: boolean('Built-in policies cannot be removed.'),
   isDefault: boolean('Whether it applies where no policy is named.'),

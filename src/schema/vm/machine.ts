@@ -1,9 +1,10 @@
 // Schemas of the optional settings of a VM's disks, and of the filters of the list of VMs.
 
-import { type TSchema, Type } from 'typebox';
+import { Type } from 'typebox';
 import { deviceLabelRule } from '../../model/vm/device-labels/labels.ts';
-import { bandwidthRange, diskBuses, maxIops, serialPattern } from '../../model/vm/disk-settings.ts';
-import { between, closed, Name, optional } from '../common.ts';
+import { diskBuses, serialPattern } from '../../model/vm/disk-settings.ts';
+import { Name, optional } from '../common.ts';
+import { Bandwidth, Iops, limitsSchema } from '../storage/disk-limits.ts';
 
 /** Not closed: this route has always ignored unknown parameters. */
 export const VmListQuerySchema = Type.Object({
@@ -19,31 +20,8 @@ export const VmListQuerySchema = Type.Object({
   ),
 });
 
-export const Iops = between(1, maxIops);
-
-export const Bandwidth = Type.Integer({
-  minimum: bandwidthRange.minBytes,
-  maximum: bandwidthRange.maxBytes,
-  description: 'a whole number of bytes per second from 256 KiB to 1 TiB',
-});
-
-/** The keys of a disk's limits, with these schemas for their values. */
-export function limitsSchema<Requests extends TSchema, Bytes extends TSchema>(
-  requests: Requests,
-  bytes: Bytes,
-) {
-  return closed({
-    iops: optional(requests, 'Requests per second. Excludes `readIops` and `writeIops`.'),
-    readIops: optional(requests, 'Reads per second.'),
-    writeIops: optional(requests, 'Writes per second.'),
-    bandwidth: optional(bytes, 'Bytes per second. Excludes `readBandwidth` and `writeBandwidth`.'),
-    readBandwidth: optional(bytes, 'Bytes read per second.'),
-    writeBandwidth: optional(bytes, 'Bytes written per second.'),
-  });
-}
-
 export const limitsMeaning =
-  "Limits of the guest's I/O on this disk. They can change while it runs.";
+  "Limits of the guest's I/O on this disk. They can change while it runs. A lower limit of its storage policy wins.";
 
 export const DeviceLabel = Type.String({
   pattern: deviceLabelRule.pattern,

@@ -14,9 +14,10 @@ import {
   QueryFlag,
   text,
 } from '../common.ts';
+import { Bandwidth, Iops, limitsSchema } from '../storage/disk-limits.ts';
 import { CardSecurityChange } from './card-security.ts';
 import { CloudInitChange, NicRequest, NicRequests } from './devices.ts';
-import { Bandwidth, diskSettings, Iops, limitsSchema } from './machine.ts';
+import { diskSettings } from './machine.ts';
 import { changeSchemas, settingSchemas } from './settings.ts';
 import type { VmReply } from './vm.ts';
 import { VmRequestSchema } from './vm-request.ts';

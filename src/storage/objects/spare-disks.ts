@@ -19,6 +19,7 @@ import {
 } from '../../model/storage/disk-move.ts';
 import { diskResizeKey, readPendingResize } from '../../model/storage/disk-resize.ts';
 import { withDiskSettings } from '../../model/vm/disk-settings.ts';
+import { effectiveSettings } from '../../model/vm/effective-limits.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
 import {
   type DetachedDisks,
@@ -191,9 +192,11 @@ function committed(record: NamespaceRecord, id: string): NamespaceRecord {
 /** The record with the spare in the place of the disk of its name. */
 function withDisk(record: NamespaceRecord, { disk, object }: SpareDisk): NamespaceRecord {
   const objects = new Map(record.disks.map((one) => [diskName(record, one), one]));
+  const moved = (source: DiskSpec) =>
+    withDiskSettings(disk, object === undefined ? effectiveSettings(source) : source);
   const next = changedSpec(record, (spec) => ({
     ...spec,
-    disks: spec.disks.map((one) => (one.name === disk.name ? withDiskSettings(disk, one) : one)),
+    disks: spec.disks.map((one) => (one.name === disk.name ? moved(one) : one)),
   }));
   const descriptor = `${disk.name}.json`;
   const files = Object.fromEntries(Object.entries(next.files).filter(([it]) => it !== descriptor));

@@ -4,6 +4,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';
+import { sameJson } from '../../model/json.ts';
 import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import {
@@ -188,7 +189,8 @@ export function isSamePolicy(a: StoragePolicy, b: StoragePolicy): boolean {
     replicaCount(a) === replicaCount(b) &&
     a.stripes === b.stripes &&
     (a.thick === true) === (b.thick === true) &&
-    a.deviceClass === b.deviceClass
+    a.deviceClass === b.deviceClass &&
+    sameJson(a.limits, b.limits)
   );
 }
 

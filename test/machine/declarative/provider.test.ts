@@ -131,6 +131,21 @@ it('resets each setting that is deleted', async () => {
   }
 });
 
+it('gives a disk the limits of its policy, and then those of the next one', async () => {
+  const limited = (iops: number) => ({
+    [`holdfast_storage_policy.slow${iops}`]: {
+      name: `slow${iops}`,
+      failuresToTolerate: 1,
+      limits: { iops },
+    },
+    ...vm('web', { policy: `slow${iops}` }),
+  });
+  await apply(limited(5));
+  expect(spec('web').disks).toMatchObject([{ policy: { limits: { iops: 5 } } }]);
+  await apply(limited(9));
+  expect(spec('web').disks).toMatchObject([{ policy: { limits: { iops: 9 } } }]);
+});
+
 it('keeps an address with its card, and unplugs only the card whose block is deleted', async () => {
   const [wan, lan] = [{ bridge: 'br0' }, { bridge: 'br1', label: 'lan' }];
   const cloudInit = { ip: { lan: { address: '192.0.2.5/24' } } };

@@ -6,7 +6,11 @@ import {
   rulesOf,
   sizesOf,
 } from '../../../web/src/pages/vms/form-values.ts';
-import { diskChange, diskFormOf } from '../../../web/src/pages/vms/hardware/disk-values.ts';
+import {
+  diskChange,
+  diskFormOf,
+  limitsText,
+} from '../../../web/src/pages/vms/hardware/disk-values.ts';
 import {
   machineChanges,
   machineOf,
@@ -69,6 +73,12 @@ test("a disk's limits are set in MiB/s, removed when emptied, and otherwise left
   expect(diskChange(old, { ...old, iops: '', writeBandwidth: '1.5' })).toEqual({
     limits: { iops: null, writeBandwidth: 1.5 * 2 ** 20 },
   });
+});
+
+test("a disk's limits say which of them come from its policy", () => {
+  const policy = { failuresToTolerate: 1, stripes: 1, limits: { iops: 500 } };
+  const disk = { name: 'disk0', sizeBytes: 1, policy, limits: { writeIops: 20 } };
+  expect(limitsText(disk)).toBe('write 20 IOPS; read 500 IOPS (from its policy)');
 });
 
 test('sites take the place of hosts in an affinity, and leave it again', () => {

@@ -16,6 +16,7 @@ import { coveredDisks } from '../../../model/snapshots/chain.ts';
 import { backingOf } from '../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import { withoutLabel } from '../../../model/vm/device-labels/labels.ts';
+import { effectiveSettings } from '../../../model/vm/effective-limits.ts';
 import { firmwareSettingsOf, isFirmwareState } from '../../../model/vm/firmware.ts';
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import {
@@ -161,7 +162,9 @@ async function replacementOf(
  * chosen one. */
 function successorOf(former: DiskSpec, saved: DiskRequest, isPlaced: boolean): DiskRequest {
   const { limits: _limits, ...unlimited } = saved;
-  const disk = { ...unlimited, ...(former.limits && { limits: former.limits }) };
+  const losesPolicy = isPlaced && saved.storage !== builtInStorage;
+  const { limits } = losesPolicy ? effectiveSettings(former) : former;
+  const disk = { ...unlimited, ...(limits && { limits }) };
   if (isPlaced || isPathDisk(former)) return disk;
   const { policy: _policy, required, ...content } = disk;
   if (!isObjectDisk(former)) return { ...content, storage: former.storage };

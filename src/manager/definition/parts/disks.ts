@@ -11,6 +11,7 @@ import {
   diskSettingsOf,
   withDiskSettings,
 } from '../../../model/vm/disk-settings.ts';
+import { effectiveSettings } from '../../../model/vm/effective-limits.ts';
 import { formatProblem } from '../../../model/vm/image-signature.ts';
 import {
   cdromNames,
@@ -86,7 +87,8 @@ function diskRequest(
   const named = namedStorageOf(disk);
   const former = named && !context.runner.cephPools.isUndefined(named) ? named : undefined;
   const storage = options.storage ?? ((options.policy ?? own) ? builtInStorage : former);
-  if (storage !== builtInStorage) return { ...common, ...(storage && { storage }) };
+  if (storage !== builtInStorage)
+    return { ...common, ...effectiveSettings(disk), ...(storage && { storage }) };
   const policy = options.policy ?? own?.policy;
   return {
     ...common,

@@ -3,6 +3,7 @@
 import { Plus, Trash2 } from 'lucide-preact';
 import { limits } from '../../../../src/model/limits.ts';
 import { hostsNeeded } from '../../../../src/model/policy.ts';
+import { storedLimits } from '../../../../src/model/vm/disk-settings.ts';
 import type { PolicyReply } from '../../../../src/schema/storage/storage.ts';
 import { call } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
@@ -21,6 +22,8 @@ import {
 import { type Column, TableCard } from '../../components/table.tsx';
 import { plural } from '../../format.ts';
 import { given } from '../../given.ts';
+import { limitsFormOf, limitsOf, ratesText } from '../vms/hardware/disk-values.ts';
+import { LimitFields } from '../vms/hardware/limit-fields.tsx';
 
 const classes = { '': 'Any', fast: 'Fast', large: 'Large' };
 
@@ -35,6 +38,7 @@ function PolicyDialog() {
     stripes: '1',
     deviceClass: '' as keyof typeof classes,
     thick: false,
+    ...limitsFormOf(),
   });
   const body = {
     name: form.name.trim(),
@@ -43,6 +47,7 @@ function PolicyDialog() {
     ...(form.thick && { thick: true }),
     ...(form.replicas !== '' && { replicas: Number(form.replicas) }),
     ...given({ deviceClass: form.deviceClass }),
+    ...storedLimits(limitsOf(form)),
   };
   const [fewest, hosts] = [body.failuresToTolerate + 1, hostsNeeded(body)];
   return (
@@ -82,6 +87,8 @@ function PolicyDialog() {
         hint="Allocates all space when a disk is created."
         {...bind('thick')}
       />
+      <p>I/O limits apply to each disk. Limit either the total, or reads and writes.</p>
+      <LimitFields bind={bind} />
     </Dialog>
   );
 }
@@ -133,6 +140,7 @@ const columns: readonly Column<PolicyReply>[] = [
   { header: 'Stripes', secondary: true, cell: (policy) => policy.stripes },
   { header: 'Devices', secondary: true, cell: (policy) => classes[policy.deviceClass ?? ''] },
   { header: 'Space', secondary: true, cell: (policy) => (policy.thick ? 'Thick' : 'Thin') },
+  { header: 'I/O limits', secondary: true, cell: (policy) => ratesText(policy.limits) || '–' },
   { header: 'Actions', cell: (policy) => <Actions policy={policy} /> },
 ];
 

@@ -23,10 +23,9 @@ import {
   diskBytes,
   diskChange,
   diskFormOf,
-  isIops,
-  limitKeys,
-  limitLabels,
+  ratesText,
 } from './disk-values.ts';
+import { LimitFields } from './limit-fields.tsx';
 
 export interface DiskDialogProps {
   readonly vm: VmReply;
@@ -161,6 +160,7 @@ export function MoveDiskDialog({ vm, disk }: DiskDialogProps) {
 export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   const [old] = useState(diskFormOf(disk));
   const [form, bind] = useForm(old);
+  const ofPolicy = 'policy' in disk && ratesText(disk.policy.limits);
   const name = `${vm.name}/${disk.name}`;
   async function save(): Promise<void> {
     const change = diskChange(old, form);
@@ -171,17 +171,8 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   return (
     <Dialog title={`Edit ${name}`} onSubmit={save}>
       <p>I/O limits apply at once. Limit either the total, or reads and writes.</p>
-      <div class="grid fields">
-        {limitKeys.map((key) => (
-          <NumberField
-            key={key}
-            label={limitLabels[key]}
-            placeholder="No limit"
-            {...(isIops(key) ? { min: 1 } : { min: 0.25, step: 'any' })}
-            {...bind(key)}
-          />
-        ))}
-      </div>
+      {ofPolicy && <p>Its storage policy limits it to {ofPolicy}. The lower limit wins.</p>}
+      <LimitFields bind={bind} />
       <div class="grid fields">
         <SelectField label="Bus" options={busNames} {...bind('bus')} />
         <TextField label="Serial number" placeholder={disk.name} {...bind('serial')} />

@@ -1,13 +1,14 @@
 // Between the API and the texts that show and change a disk.
 
 import { roundSize } from '../../../../../src/model/quantities.ts';
+import type { DiskLimits, LimitKey } from '../../../../../src/model/vm/disk-settings.ts';
+import { limitsBySource } from '../../../../../src/model/vm/effective-limits.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
 import { plural } from '../../../format.ts';
 
 export type Disk = VmReply['spec']['disks'][number];
 export type Bus = NonNullable<Disk['bus']>;
-type LimitKey = keyof NonNullable<Disk['limits']>;
 type DiskChange = NonNullable<VmChangeBody['disks']>[string];
 
 const mebibyte = 2 ** 20;
@@ -49,7 +50,7 @@ export const limitKeys = Object.keys(limitLabels) as LimitKey[];
 export const isIops = (key: LimitKey): boolean => /iops/i.test(key);
 const unitOf = (key: LimitKey) => (isIops(key) ? 1 : mebibyte);
 
-export function limitsText({ limits = {} }: Disk): string {
+export function ratesText(limits: DiskLimits = {}): string {
   const texts = limitKeys.flatMap((key) => {
     const value = limits[key];
     if (value === undefined) return [];
@@ -59,26 +60,39 @@ export function limitsText({ limits = {} }: Disk): string {
   return texts.join(', ');
 }
 
-export type DiskForm = Readonly<Record<LimitKey | 'serial' | 'label', string> & { bus: Bus }>;
+/** The limits that apply, and which of them come from the disk's policy. */
+export function limitsText(disk: Disk): string {
+  const { own, policy } = limitsBySource(disk);
+  const ofPolicy = ratesText(policy) && `${ratesText(policy)} (from its policy)`;
+  return [ratesText(own), ofPolicy].filter(Boolean).join('; ');
+}
 
-export function diskFormOf({
-  bus = 'virtio',
-  serial = '',
-  label = '',
-  limits = {},
-}: Disk): DiskForm {
+export type LimitsForm = Readonly<Record<LimitKey, string>>;
+
+export function limitsFormOf(limits: DiskLimits = {}): LimitsForm {
   const texts = limitKeys.map((key) => {
     const value = limits[key];
     return [key, value === undefined ? '' : `${value / unitOf(key)}`];
   });
-  return { ...(Object.fromEntries(texts) as Record<LimitKey, string>), bus, serial, label };
+  return Object.fromEntries(texts) as LimitsForm;
+}
+
+export function limitsOf(form: LimitsForm): DiskLimits {
+  const given = limitKeys.filter((key) => form[key] !== '');
+  return Object.fromEntries(given.map((key) => [key, Math.round(Number(form[key]) * unitOf(key))]));
+}
+
+export type DiskForm = Readonly<Record<LimitKey | 'serial' | 'label', string> & { bus: Bus }>;
+
+export function diskFormOf({ bus = 'virtio', serial = '', label = '', limits }: Disk): DiskForm {
+  return { ...limitsFormOf(limits), bus, serial, label };
 }
 
 /** Names only what the user has changed. An emptied field removes its setting. */
 export function diskChange(old: DiskForm, form: DiskForm): DiskChange {
   const limits = limitKeys
     .filter((key) => form[key] !== old[key])
-    .map((key) => [key, form[key] === '' ? null : Math.round(Number(form[key]) * unitOf(key))]);
+    .map((key) => [key, limitsOf(form)[key] ?? null]);
   return {
     ...(form.label === old.label ? {} : { label: form.label || null }),
     ...(form.bus === old.bus ? {} : { bus: form.bus }),

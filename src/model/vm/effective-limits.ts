@@ -1,0 +1,59 @@
+// The I/O limits that a guest gets for a disk. Both the disk and its storage policy may have some, and the lower one wins.
+
+import type { StoragePolicy } from '../policy.ts';
+import {
+  bandwidthKeys,
+  type DiskLimits,
+  type DiskSettings,
+  diskSettingsOf,
+  iopsKeys,
+  type LimitKey,
+} from './disk-settings.ts';
+
+interface LimitedDisk extends DiskSettings {
+  readonly policy?: StoragePolicy;
+  /** Present unless it is a hard disk. */
+  readonly media?: string;
+}
+
+type Source = 'own' | 'policy';
+
+const sources = ['policy', 'own'] as const;
+
+/** The limits that apply, by where each comes from. Only hard disks have limits, though a CD-ROM or a snapshot's layer may
+ * have the policy of one. */
+export function limitsBySource(disk: LimitedDisk): Record<Source, DiskLimits> {
+  const given = { own: disk.limits, policy: disk.media ? undefined : disk.policy?.limits };
+  const applied: Record<Source, { [Key in LimitKey]?: number }> = { own: {}, policy: {} };
+  const lowest = (...keys: LimitKey[]) =>
+    sources
+      .flatMap((source) => keys.map((key) => ({ source, value: given[source]?.[key] ?? Infinity })))
+      .reduce((least, one) => (one.value < least.value ? one : least));
+  for (const [total, ...directions] of [iopsKeys, bandwidthKeys]) {
+    // QEMU cannot limit the total and a direction at once. If a direction's limit is lower, the total limits the other direction.
+    const isSplit = lowest(...directions).value < lowest(total).value;
+    for (const key of isSplit ? directions : [total]) {
+      const { source, value } = lowest(key, total);
+      if (value !== Infinity) applied[source][key] = value;
+    }
+  }
+  return applied;
+}
+
+/** The disk's settings, with the limits that apply. A disk that leaves the built-in store, and so its policy, keeps these. */
+export function effectiveSettings(disk: LimitedDisk): DiskSettings {
+  const { own, policy } = limitsBySource(disk);
+  return diskSettingsOf({ ...disk, limits: { ...own, ...policy } });
+}
+
+/** The limits that apply to the disks that have any, by name. */
+export function limitsByDisk(
+  disks: readonly (LimitedDisk & { readonly name: string })[],
+): Record<string, DiskLimits> {
+  return Object.fromEntries(
+    disks.flatMap((disk) => {
+      const { limits } = effectiveSettings(disk);
+      return limits ? [[disk.name, limits]] : [];
+    }),
+  );
+}
