@@ -8,7 +8,7 @@ import { unlessObstacle } from '../../ports/clock.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { FillDisk } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
+import type { BackendOf, OpenTarget } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Operation } from '../operations/held.ts';
 
@@ -34,7 +34,6 @@ export async function fillTarget(
   const { self, storage, clock, timings } = context;
   const { promise: failed, reject: fail } = new Deferred<never>();
   held.onCancel(fail);
-  const opened = await backendOf(target.disk).openTarget(held, target, fail, disks);
 
   let workedAtMs = clock.now();
   /** Writes wait while the lease has lapsed or the disk has no quorum, which may be forever. */
@@ -45,13 +44,16 @@ export async function fillTarget(
     const cutOff = new HoldfastError('inaccessible', `${self} lost contact with the other hosts`);
     return abandonmentOf(context, held, target) ?? (isCutOff ? cutOff : null);
   }
-  let releaseSpace = (): void => {};
+  const objects = target.object ? [target.object.id] : [];
+  const releaseSpace = storage.space.reserve({ objects }, fail);
+  let opened: OpenTarget | undefined;
   try {
-    if (opened.object) releaseSpace = storage.space.reserve({ objects: [opened.object] }, fail);
-    const filled = Promise.race([failed, fill(opened.served, () => opened.flush())]);
+    opened = await backendOf(target.disk).openTarget(held, target, fail, disks);
+    const { served, flush } = opened;
+    const filled = Promise.race([failed, fill(served, flush)]);
     await unlessObstacle(clock, timings.resyncRetryMs, filled, obstacle);
   } finally {
-    releaseSpace();
-    await opened.close();
+    // Writes that wait for a grant must find the disk closed.
+    await Promise.resolve(opened?.close()).finally(releaseSpace);
   }
 }

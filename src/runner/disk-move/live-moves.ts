@@ -95,7 +95,8 @@ export class LiveMoves {
     });
     const scanned = running.blockCopy.skipsHoles ? running.disks.growable(move.source.name) : null;
     const release =
-      spare.object && storage.space.reserve({ objects: [spare.object.id] }, move.fail);
+      spare.object &&
+      storage.space.reserve({ objects: [spare.object.id], hasGuest: true }, move.fail);
     scanned?.setScanned(true);
     await this.#copy(move, running.blockCopy, target).finally(() => {
       release?.();

@@ -94,7 +94,7 @@ export class GapFill {
     const latest: { filled?: RestoreProgress; shortage?: HoldfastError } = {};
     const written = await Promise.all(targets.map(({ name }) => objects.growable(name)));
     // The space that is left is for the guest.
-    const demand = { objects: written.map(({ object }) => object) };
+    const demand = { objects: written.map(({ object }) => object), hasGuest: true } as const;
     const release = storage.space.reserve(demand, (error) => (latest.shortage = error));
     try {
       const job = repositoriesOf(this.#context).fill(at, { backup, vm }, targets, (filled) => {

@@ -19,6 +19,25 @@ export interface SpaceDemand {
   readonly newComponents?: readonly Share[];
   /** It ends by deleting more than it has written, so it may use half of what is kept free for guests. */
   readonly freesSpace?: true;
+  /** A guest may use these objects. Otherwise, and without `bytes`, the operation is metered: the writes of exports that are
+   * opened from now on wait for grants of space. */
+  readonly hasGuest?: true;
+}
+
+/** What a metered export tells its host when it asks for space. It gives up the rest of its former grant. */
+export interface GrantRequest {
+  readonly object: ObjectId;
+  /** For its next write; 0: it has none. */
+  readonly neededBytes: number;
+  /** Of the writes that have completed since its last request. */
+  readonly writtenBytes: number;
+  readonly inFlightBytes: number;
+}
+
+export interface SpaceGrants {
+  isMetered(object: ObjectId): boolean;
+  /** Returns how much the export may write: at least what it needs, or 0 if it has to ask again later. */
+  grant(request: GrantRequest): number;
 }
 
 export interface StorageSpace {

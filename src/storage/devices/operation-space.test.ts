@@ -18,10 +18,11 @@ function twoHosts(device: Partial<StoreReport>, thick = false): [OperationSpace,
     (self) =>
       new OperationSpace({
         self,
-        clock: { after: () => ({ cancel() {} }) } as unknown as Clock,
+        clock: { now: () => 0, after: () => ({ cancel() {} }) } as unknown as Clock,
         members: () => names,
         reportOf: (host) =>
           ({ ...common, id: String(host), ...hosts[names.indexOf(host)]?.report() }) as StoreReport,
+        reportedAtMs: () => 0,
         diskOf: () => ({ blueprint }) as unknown as DiskRecord,
         announce() {},
       }),
@@ -44,4 +45,16 @@ it('needs nothing for a thick replica, and judges a capped device by its file sy
   const [capped] = twoHosts({ freeBytes: 0, isCapped: true, unusedBytes: 150 });
   expect(capped.shortage(demand(100))).toBeNull();
   expect(capped.shortage(demand(101))?.code).toBe('no-capacity');
+});
+
+it("grants a host its share of the room, and stops a write that would take over half of the guests' part", () => {
+  const [one] = twoHosts({ freeBytes: 125 });
+  const [object, errors] = [objectId('disk'), [] as string[]];
+  const release = one.reserve({ objects: [object] }, ({ code }) => errors.push(code));
+  const ask = (neededBytes: number, inFlightBytes = 0, writtenBytes = 0) =>
+    one.grant({ object, neededBytes, inFlightBytes, writtenBytes });
+  expect([ask(1), ask(40), ask(20, 40), ask(10, 40), errors]).toEqual([12, 40, 0, 10, []]);
+  expect([ask(101), ask(1), errors]).toEqual([0, 0, ['disk-full']]);
+  release();
+  expect(ask(101)).toBeGreaterThan(101);
 });

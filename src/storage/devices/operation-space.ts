@@ -4,14 +4,26 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { type DiskRecord, placedComponents } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Share, SpaceDemand, StorageSpace } from '../api/space.ts';
+import type { GrantRequest, Share, SpaceDemand, SpaceGrants, StorageSpace } from '../api/space.ts';
 import { defaultThresholds } from './fullness.ts';
 import { deviceWith, type StoreReport } from './report.ts';
 
 const pollMs = 100;
+const maxGrantBytes = 32 * 2 ** 20;
+/** A report that arrives this long after a write is taken to include it. */
+const reportDelayMs = 500;
+
+/** The export of one object of a metered operation. */
+interface Meter {
+  /** Its grant, and its writes in flight. */
+  held: readonly Share[];
+  isStopped: boolean;
+  readonly stop: (host: HostId) => void;
+}
 
 interface Options {
   readonly self: HostId;
@@ -19,14 +31,19 @@ interface Options {
   readonly members: () => readonly HostId[];
   /** Null: the host is not reachable. */
   readonly reportOf: (host: HostId) => StoreReport | null;
+  /** When that report has arrived. */
+  readonly reportedAtMs: (host: HostId) => number;
   readonly diskOf: (object: ObjectId) => DiskRecord | null;
   /** Sends heartbeats now. */
   readonly announce: () => void;
 }
 
-export class OperationSpace implements StorageSpace {
+export class OperationSpace implements StorageSpace, SpaceGrants {
   readonly #options: Options;
   readonly #reservations = new Set<readonly Share[]>();
+  readonly #meters = new Map<ObjectId, Meter>();
+  /** Metered writes that the last report of their device may not include. */
+  #unreported: (Share & { readonly atMs: number })[] = [];
 
   constructor(options: Options) {
     this.#options = options;
@@ -68,16 +85,84 @@ export class OperationSpace implements StorageSpace {
       this.#reservations.add(shares);
       announce();
     }
+    const meters = new Map<ObjectId, Meter>();
+    const stop = (host: HostId): void => {
+      timer.cancel();
+      for (const meter of meters.values()) meter.isStopped = true;
+      onShort(tooFull('disk-full', host, `a device of ${host} has run short of space`));
+    };
+    const isMetered = demand.bytes === undefined && demand.hasGuest !== true;
+    for (const object of isMetered ? demand.objects : [])
+      meters.set(object, { held: [], isStopped: false, stop });
+    for (const [object, meter] of meters) this.#meters.set(object, meter);
     const watch = (): void => {
       const host = this.#shares(demand).find((share) => this.#roomFor(share, demand) < 0)?.host;
       if (host === undefined) timer = clock.after(pollMs, watch);
-      else onShort(tooFull('disk-full', host, `a device of ${host} has run short of space`));
+      else stop(host);
     };
     let timer = clock.after(pollMs, watch);
     return () => {
       timer.cancel();
       this.#reservations.delete(shares);
+      for (const [object, meter] of meters) {
+        this.#noteWritten(meter.held);
+        if (this.#meters.get(object) === meter) this.#meters.delete(object);
+      }
+      meters.clear();
     };
+  }
+
+  isMetered(object: ObjectId): boolean {
+    return this.#meters.has(object);
+  }
+
+  /** Reports lag, so the watch alone would stop fast copies too late. Grants keep half of the guests' part free until it does. */
+  grant({ object, neededBytes, writtenBytes, inFlightBytes }: GrantRequest): number {
+    const meter = this.#meters.get(object);
+    if (meter === undefined) return Number.MAX_SAFE_INTEGER;
+    const sharesOf = (bytes: number) => this.#shares({ objects: [object], bytes });
+    this.#noteWritten(sharesOf(writtenBytes));
+    meter.held = sharesOf(inFlightBytes);
+    if (meter.isStopped || neededBytes === 0) return 0;
+    let bytes = maxGrantBytes;
+    for (const share of sharesOf(neededBytes)) {
+      const roomBytes = this.#roomFor(share, { freesSpace: true });
+      const pendingBytes = this.#pendingOn(share.store);
+      // Every host may be copying to this device, and none knows of the others' grants.
+      const leftBytes = roomBytes / this.#options.members().length - pendingBytes;
+      if (pendingBytes > 0 && share.bytes > leftBytes) return 0;
+      if (share.bytes > roomBytes) {
+        this.#stopAllOn(share);
+        return 0;
+      }
+      // The rest is for this host's other copies.
+      bytes = Math.min(bytes, Math.floor(((leftBytes / 4) * neededBytes) / share.bytes));
+    }
+    bytes = Math.max(bytes, neededBytes);
+    meter.held = sharesOf(inFlightBytes + bytes);
+    return bytes;
+  }
+
+  #noteWritten(shares: readonly Share[]): void {
+    const { clock, reportOf, reportedAtMs } = this.#options;
+    const atMs = clock.now();
+    this.#unreported = [...this.#unreported, ...shares.map((share) => ({ ...share, atMs }))].filter(
+      (one) => reportOf(one.host) !== null && reportedAtMs(one.host) < one.atMs + reportDelayMs,
+    );
+  }
+
+  /** What this host's metered operations may add to the device's last report. */
+  #pendingOn(store: StoreId): number {
+    const shares = [...this.#unreported, ...[...this.#meters.values()].flatMap(({ held }) => held)];
+    return sum(shares.map((share) => (share.store === store ? share.bytes : 0)));
+  }
+
+  /** As the watch would, so that chance does not choose the operation that gets the space of the others. */
+  #stopAllOn({ host, store }: Share): void {
+    for (const [object, meter] of [...this.#meters]) {
+      const isThere = this.#shares({ objects: [object] }).some((one) => one.store === store);
+      if (isThere && !meter.isStopped) meter.stop(host);
+    }
   }
 
   /** A thick replica has its space already. */
@@ -98,7 +183,7 @@ export class OperationSpace implements StorageSpace {
   }
 
   /** Negative beyond the limit. A device that is away gets no writes. */
-  #roomFor({ host, store }: Share, { freesSpace }: SpaceDemand): number {
+  #roomFor({ host, store }: Share, { freesSpace }: Pick<SpaceDemand, 'freesSpace'>): number {
     const report = this.#options.reportOf(host);
     const device = report && deviceWith(report, store);
     if (device === null || device.problem !== null) return Number.POSITIVE_INFINITY;

@@ -6,12 +6,14 @@ import { emptyLayerImage } from '../../model/storage/layer-image.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Streams } from '../../ports/streams.ts';
+import type { SpaceGrants } from '../api/space.ts';
 import { openDisk } from '../disk/disk.ts';
 import type { DiskRequest, OpenDisk } from '../disk/open-disk.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import { RepairBudget } from '../mirror/copy/repair-budget.ts';
 import { DiskGaps, type GapSource } from './disk-gaps.ts';
 import { createLeaseGates } from './lease-gates.ts';
+import { type GrantSpace, MeteredDevice } from './metered-device.ts';
 import {
   type DetachedClients,
   type MovableNbdServer,
@@ -27,6 +29,8 @@ export interface ExportOptions {
   readonly readOnly: boolean;
   /** The firmware's variables: they flush themselves, and read as zeros while they are parked. */
   readonly isFlash: boolean;
+  /** Its writes wait for grants of space. */
+  readonly isMetered?: boolean;
   /** Set if the export comes from another worker. */
   readonly clients?: DetachedClients;
 }
@@ -63,14 +67,15 @@ interface ExportPorts {
 }
 
 /** Exports disks that are open on this thread. */
-export function exportsHere({
-  clock,
-  log,
-  streams,
-}: ExportPorts): Omit<DataPlane<MovableNbdServer>, 'open'> {
+export function exportsHere(
+  { clock, log, streams }: ExportPorts,
+  grant: GrantSpace,
+): Omit<DataPlane<MovableNbdServer>, 'open'> {
   const common = { streams, log: log.child('nbd') };
-  const deviceOf = (disk: OpenDisk, { isFlash }: ExportOptions) =>
-    isFlash ? new SelfFlushingDevice(disk, clock) : disk;
+  const deviceOf = (disk: OpenDisk, { isFlash, isMetered }: ExportOptions) => {
+    const device = isMetered ? new MeteredDevice(disk, clock, grant) : disk;
+    return isFlash ? new SelfFlushingDevice(device, clock) : device;
+  };
   return {
     serve(disk, options, source) {
       const gaps = new DiskGaps(clock, streams);
@@ -96,11 +101,12 @@ export function inThisThread(
   holder: LeaseHolder,
   ports: ExportPorts,
   repairPriority: () => RepairPriority,
+  space: SpaceGrants,
 ): DataPlane {
   const gateOf = createLeaseGates(holder);
   const budget = new RepairBudget(ports.clock, repairPriority);
   return {
-    ...exportsHere(ports),
+    ...exportsHere(ports, async (request) => space.grant(request)),
     open: (vm, options) => openDisk({ ...options, gate: gateOf(vm), budget }),
   };
 }

@@ -15,6 +15,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { OpenDisksOptions } from '../api/disks.ts';
+import type { SpaceGrants } from '../api/space.ts';
 import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
@@ -39,6 +40,7 @@ export interface DiskOpenerOptions {
   readonly probe: Probe;
   readonly timings: Timings;
   readonly dataPlane: DataPlane;
+  readonly space: SpaceGrants;
   readonly presence: HostPresence;
   readonly directory: Directory;
   readonly records: Records;
@@ -219,7 +221,7 @@ export class DiskOpener {
     object: ObjectId,
     request: OpenRequest,
   ): Promise<DiskExport> {
-    const { dataPlane, socketPath } = this.options;
+    const { dataPlane, socketPath, space } = this.options;
     const name = diskName(record, object);
     const disk = await this.open(record, object, request);
     const gaps = this.gapsOf(record, name);
@@ -233,7 +235,10 @@ export class DiskOpener {
       const path = request.only?.socket ?? socketPath(record.vm, name);
       const server = await dataPlane.serve(
         disk,
-        exportOf(name, path, request.only?.readOnly ?? false),
+        {
+          ...exportOf(name, path, request.only?.readOnly ?? false),
+          isMetered: space.isMetered(object),
+        },
         gaps,
       );
       return { name, disk, server, hadGaps };

@@ -161,6 +161,7 @@ function wireSpace(parts: Local, heartbeats: () => Heartbeats): OperationSpace {
     members: parts.memberHosts,
     reportOf: (host) =>
       (heartbeats().isReachable(host) && heartbeats().lastFrom(host)?.store) || null,
+    reportedAtMs: (host) => heartbeats().lastFrom(host)?.receivedAtMs ?? 0,
     diskOf: (object) => directory.disk(object),
     announce: () => heartbeats().beatNow(parts.memberHosts()),
   });

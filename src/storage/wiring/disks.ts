@@ -54,7 +54,8 @@ export function addDisks(parts: WithConsensus) {
     failingReplicas,
     ownLink: link.paths,
     presence,
-    dataPlane: workers?.disks ?? inThisThread(holder, { clock, log, streams }, repairPriority),
+    dataPlane:
+      workers?.disks ?? inThisThread(holder, { clock, log, streams }, repairPriority, parts.space),
     socketPath: options.socketPath,
   });
   const typed = typedPeer<WorkerMessages>(peer);

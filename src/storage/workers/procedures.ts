@@ -9,6 +9,7 @@ import type { IoCounters } from '../../model/monitoring/disk-io.ts';
 import type { Blueprint, Component, DiskRecord, Fence } from '../../model/record.ts';
 import type { RepairPriority } from '../../model/settings/repair-priority.ts';
 import type { SharedDevice } from '../../ports/disk.ts';
+import type { GrantRequest } from '../api/space.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { ComponentMeta } from '../component/meta.ts';
@@ -282,6 +283,7 @@ export interface ControlProcedures {
   /** `kind` is null when the failure has ended. */
   replicaFailure(component: ComponentId, kind: FailureKind | null): void;
   confirmOwnLink(disk: Handle, atMs: number): Promise<boolean>;
+  grantSpace(request: GrantRequest): number;
   makeComponents(make: Handle): Promise<void>;
   /** Calls `located`, and returns whether the component belongs to this worker. Rejects if that host is not served. */
   locate(component: ComponentId, writer: HostId): Promise<boolean>;

@@ -5,6 +5,7 @@ import type { ComponentId, HostId } from '../../../model/ids.ts';
 import type { RepairPriority } from '../../../model/settings/repair-priority.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import type { IoWorker } from '../../api/devices.ts';
+import type { SpaceGrants } from '../../api/space.ts';
 import type { ComponentOwner } from '../../component/open-components.ts';
 import type { DevicePool } from '../../devices/pool.ts';
 import type { Directory } from '../../directory/directory.ts';
@@ -29,6 +30,7 @@ export interface WorkersOptions extends WorkerPoolOptions {
   readonly holder: LeaseHolder;
   readonly failingReplicas: FailingReplicas;
   readonly ownLink: OwnLink;
+  readonly space: SpaceGrants;
   readonly presence: HostPresence;
   readonly repairPriority: () => RepairPriority;
   readonly members: () => readonly HostId[];
@@ -65,6 +67,7 @@ export function createWorkers(options: WorkersOptions): Workers {
         failingReplicas.apply(component, kind);
         if (kind === null) forgetFailure(component, worker);
       },
+      grantSpace: (request) => options.space.grant(request),
       claim: (component, writer) => components.claim(worker, component, writer),
       locate: (component, writer) => components.locate(worker, component, writer),
       deviceError: (grant, kind, message) => grants.failed(grant, kind, message),

@@ -120,13 +120,10 @@ export class WorkerDisks {
       leaseLost: (handle) => this.#gates.get(handle)?.dropBlocked(),
       forgetFailure: (component) => this.#failing.apply(component, null),
       serve: async (handle, disk, options, gaps) => {
-        this.#servers.set(
-          handle,
-          await exportsHere(this.#ports).serve(this.#disk(disk), options, gaps),
-        );
+        this.#servers.set(handle, await this.#exports().serve(this.#disk(disk), options, gaps));
       },
       park: async (handle, shape, options) => {
-        const parked = await exportsHere(this.#ports).park(shape, options);
+        const parked = await this.#exports().park(shape, options);
         this.#servers.set(handle, parked.server);
         this.#parked.set(handle, parked);
       },
@@ -204,6 +201,10 @@ export class WorkerDisks {
         }),
       isBlackHole: (host) => this.hosts.blackHoles.includes(host),
     };
+  }
+
+  #exports(): ReturnType<typeof exportsHere> {
+    return exportsHere(this.#ports, (request) => this.#control.call('grantSpace', request));
   }
 
   #disk(handle: Handle): OpenDisk {

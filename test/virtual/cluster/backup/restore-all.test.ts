@@ -1,6 +1,6 @@
 // The restore of a cluster on all its hosts.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { RestoreAllResult } from '../../../../src/schema/backup/restore.ts';
@@ -192,14 +192,41 @@ it('repeats the restores that have filled a device together one at a time, by pr
   const disks = [{ sizeBytes: 18 * MiB, policy: 'single' }];
   const vms = { a: { disks, priority: 'low' }, b: { disks, priority: 'high' } } as const;
   const small = { hosts: 1, diskBytes: 32 * MiB };
-  const { kept, begin, resultOf, names } = await lost(vms, small, 0);
+  const { cluster, kept, begin, resultOf, names } = await lost(vms, small, 0);
   for (const { blocks } of kept.backups.values())
     for (let at = 0; at < 18; at += 1)
       blocks.get('disk0')!.set(at * 256, new Uint8Array(MiB).fill(7));
   const result = await resultOf(await begin());
   expect(outcomes(result)).toEqual([expect.stringMatching(/^a disk0 needs 18 MiB/), 'b restored']);
   expect(kept.copiedBlocks, 'both were stopped at first').toBeGreaterThan(18 + 10);
-  expect(names()).toEqual(['b ready']);
+  expect([names(), cluster.vmsOf('storage.full')]).toEqual([['b ready'], []]);
+});
+
+it('leaves the guests their room when all hosts restore faster than the devices report', async () => {
+  const [deviceMiB, roomMiB, diskMiB] = [300, 20, 12];
+  const disks = [{ sizeBytes: diskMiB * MiB }];
+  const vms = Object.fromEntries(['a', 'b', 'c', 'd', 'e', 'f'].map((name) => [name, { disks }]));
+  const shape = { diskBytes: deviceMiB * MiB, workers: [0, 1, 2] };
+  const { cluster, kept, begin, resultOf } = await lost(vms, shape, 0);
+  const data = new Uint8Array(MiB).fill(7);
+  for (const { blocks } of kept.backups.values())
+    for (let at = 0; at < diskMiB; at += 1) blocks.get('disk0')!.set(at * 256, data);
+  kept.blockMs = 1;
+  let leastFreeMiB = deviceMiB;
+  for (const { disk } of cluster.machines) {
+    const used = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(disk), 'usedBytes')!.get!;
+    const ofOthers = (0.95 * deviceMiB - roomMiB) * MiB - disk.usedBytes;
+    vi.spyOn(disk, 'usedBytes', 'get').mockImplementation(() => {
+      const bytes = ofOthers + used.call(disk);
+      leastFreeMiB = Math.min(leastFreeMiB, deviceMiB - bytes / MiB);
+      return bytes;
+    });
+  }
+  await cluster.run(1000);
+  const results = outcomes(await resultOf(await begin()));
+  expect(leastFreeMiB, 'the limit was passed').toBeLessThan(0.05 * deviceMiB);
+  expect(leastFreeMiB).toBeGreaterThan(0.02 * deviceMiB);
+  expect(results).toContainEqual(expect.stringMatching(/ restored$/));
 });
 
 it.each(firstOf(2, [{}, { identity: 'new' }, { live: true }]))(
