@@ -48,6 +48,12 @@ it("joins the common part and a host's own", () => {
   });
 });
 
+it('lets all hosts have the same link-local address, as on the port to their BMCs', () => {
+  const text = valid.replace('  br0:\n', '  idrac: {addresses: 169.254.1.2/24}\n  br0:\n');
+  const { file } = readNetworkFile(text, null);
+  expect(layoutIn(file, 'h2')['idrac']).toMatchObject({ addresses: ['169.254.1.2/24'] });
+});
+
 it('reads what it has written', () => {
   const layoutsOf = (text: string) => {
     const { file } = readNetworkFile(text, null);

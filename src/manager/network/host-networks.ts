@@ -4,7 +4,12 @@ import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
 import { changeRefusal, isChanging, type NetworkOrder } from '../../model/network/host-change.ts';
-import { type HostLayout, hasAddress, lowersOf } from '../../model/network/host-layout.ts';
+import {
+  addressesIn,
+  type HostLayout,
+  isLinkLocal,
+  lowersOf,
+} from '../../model/network/host-layout.ts';
 import type { NetworkReport } from '../../model/network/host-report.ts';
 import { fileOf } from '../../model/network/network-file.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
@@ -73,10 +78,13 @@ export class HostNetworks {
 
   /** The file that describes what the hosts have now. A host that does not answer is left out, and so is left alone. */
   async file(): Promise<NetworkFile> {
-    const layouts = [...(await inspectAll(this.#context))].flatMap(([host, report]) =>
-      typeof report === 'string' ? [] : [[host, describedBy(report)] as const],
+    const reports = [...(await inspectAll(this.#context))].flatMap(([host, report]) =>
+      typeof report === 'string' ? [] : { host, report },
     );
-    return fileOf(new Map(layouts));
+    const ips = reports.flatMap(({ report }) => addressesIn(report.found).map(({ ip }) => ip));
+    const isLocal = (ip: string): boolean =>
+      isLinkLocal(ip) || ips.indexOf(ip) < ips.lastIndexOf(ip);
+    return fileOf(new Map(reports.map(({ host, report }) => [host, describedBy(report, isLocal)])));
   }
 
   async plan(request: NetworkRequest): Promise<NetworkPlan> {
@@ -146,14 +154,21 @@ export class HostNetworks {
 }
 
 /** What Holdfast manages. On a host where that is nothing, what others have built on its ports; a bridge without a port
- * may be that of Docker or libvirt. */
-function describedBy({ kept, found, links, strays }: NetworkReport): HostLayout {
+ * may be that of Docker or libvirt. A port whose addresses are all local to its host leads to the BMC, whose own software
+ * sets it up. */
+function describedBy(
+  { kept, found, links, strays }: NetworkReport,
+  isLocal: (ip: string) => boolean,
+): HostLayout {
   if (Object.keys(kept).length > 0) return kept;
   const isWired = (name: string): boolean =>
     found[name]?.type === 'port' || lowersOf(found[name]).some(isWired);
+  const hasOwnAddress = (name: string): boolean =>
+    found[name]?.dhcp === true ||
+    addressesIn(found).some(({ ip, on }) => on === name && !isLocal(ip));
   const isUsed = (name: string): boolean =>
     found[name]?.type !== 'port' ||
-    hasAddress(found[name]) ||
+    hasOwnAddress(name) ||
     Object.values(found).some((it) => lowersOf(it).includes(name));
   const isListed = (name: string): boolean =>
     strays.includes(name) || links.some((it) => it.name === name && it.managedBy === 'ifupdown');

@@ -4,7 +4,13 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { bondOptionTexts } from '../../model/network/bond-settings.ts';
 import type { KnownAddress, NetworkTurn } from '../../model/network/host-change.ts';
-import { addressesIn, bondsIn, type HostLayout, mtuOf } from '../../model/network/host-layout.ts';
+import {
+  addressesIn,
+  bondsIn,
+  type HostLayout,
+  isLinkLocal,
+  mtuOf,
+} from '../../model/network/host-layout.ts';
 import { managerText, type NetworkReport } from '../../model/network/host-report.ts';
 import { layoutProblems } from '../../model/network/layout-problems.ts';
 import {
@@ -198,7 +204,7 @@ function duplicates(
     addresses.flatMap(({ ip, host, mtuBefore }) => (mtuBefore === null ? [] : [[ip, host]])),
   );
   return addresses.flatMap(({ host, ip, mtuBefore }) => {
-    if (mtuBefore !== null || !owners.has(ip)) return [];
+    if (mtuBefore !== null || !owners.has(ip) || isLinkLocal(ip)) return [];
     const on =
       addressesIn(plans.get(host as HostId)?.wanted ?? {}).find((it) => it.ip === ip)?.on ?? '';
     const path = file === undefined ? [] : pathIn(file, host, on, 'addresses');

@@ -1,7 +1,7 @@
 // The layout of one host's network: its ports, bonds, bridges and VLAN interfaces, with their addresses. See
 // docs/internals/protocols/host-networks.md.
 
-import { parseInterfaceAddress, parseRange, rangeContains } from './address-range.ts';
+import { isWithin, parseInterfaceAddress, parseRange, rangeContains } from './address-range.ts';
 import type { BondSettings } from './bond-settings.ts';
 import { defaultMtu } from './guest-networks.ts';
 import { vlanRanges } from './vlan-ranges.ts';
@@ -109,6 +109,11 @@ export function bondsIn(layout: HostLayout): BondSettings[] {
 
 export function hasAddress({ addresses = [], dhcp }: Addressing): boolean {
   return addresses.length > 0 || dhcp === true;
+}
+
+/** Such an address counts only on its own cable, as on the USB port to a BMC, so all hosts may have the same. */
+export function isLinkLocal(ip: string): boolean {
+  return isWithin(['169.254.0.0/16', 'fe80::/10'], ip);
 }
 
 /** Whether an IP address is in one of the interface's subnets. */

@@ -11,6 +11,7 @@ import {
   type HostLayout,
   hasAddress,
   isInterfaceName,
+  isLinkLocal,
   lowersOf,
   mtuOf,
 } from './host-layout.ts';
@@ -188,7 +189,7 @@ export function* fileProblems(file: NetworkFile): Generator<void, FileProblem[]>
         path[0] === 'hosts'
           ? `${owner} has ${ip} too`
           : `all hosts would have ${ip}; give each host its own below \`hosts\``;
-      if (owner !== host) found.push({ path, text });
+      if (owner !== host && !isLinkLocal(ip)) found.push({ path, text });
     }
     for (const problem of found) problems.set(JSON.stringify(problem), problem);
     yield;
