@@ -46,6 +46,8 @@ function* teardown({ from, to, rebuilt }: Switch): Generator<string> {
       yield `ip link delete ${dev}`;
       continue;
     }
+    // packaging/spare-bond-ports has hidden it from systemd-networkd while it was in a bond.
+    yield `rm -f ${quoted(`${liveFolder}/04-holdfast-spared-${name}.network`)}`;
     yield `ip link set ${dev} nomaster`;
     yield `ip address flush ${dev}`;
     if (!(name in to)) yield `ip link set ${dev} down mtu ${defaultMtu}`;
