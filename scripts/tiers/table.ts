@@ -415,6 +415,11 @@ export const suites: readonly Suite[] = [
       fileOf('kvm', 'kvm', 33, [...guests, 'packaging/']),
       fileOf('kvm', 'vlan', 18, ['src/qemu/network/', 'src/runner/network/', 'src/ha/networks/']),
       fileOf('kvm', 'network', 44, hostNetworks),
+      fileOf('kvm', 'bond', 15, [
+        ...hostNetworks,
+        'src/qemu/network/',
+        'packaging/spare-bond-ports',
+      ]),
       fileOf('kvm', 'firewall', 14, [
         'src/qemu/network/',
         ...under('src/model', 'network/', 'vm/card-state.ts', 'vm/port-rules.ts'),

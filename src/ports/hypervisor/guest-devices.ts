@@ -7,6 +7,8 @@ import type { Nic } from '../../model/vm/nic.ts';
 import type { PortRulesByCard } from '../../model/vm/port-rules.ts';
 
 export interface GuestDevices {
+  /** Tells the switches where the guest's addresses are, unless it is paused or has left. Never rejects. */
+  announceIfRunning?(): Promise<void>;
   /** By the name of the disk; the other disks lose their limits. Resolves to false if a disk is not attached yet. */
   setDiskLimits(limits: Readonly<Record<string, DiskLimits>>): Promise<boolean>;
   /** Puts these rules in force before it resolves. A card that is not named keeps its rules, and one that is added later gets

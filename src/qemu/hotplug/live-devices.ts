@@ -92,17 +92,23 @@ export class LiveDevices implements GuestDevices {
 
   /** For a change of the host's bridges. A card that cannot be attached does not keep the others from it. */
   async reconnect(): Promise<void> {
-    const { vm, log, record, isRunning, isMigrating } = this.#options;
-    const warn = (error: unknown): void => {
-      if (isRunning())
-        log.warn("cannot reconnect the guest's network", { vm, error: String(error) });
-    };
+    const { record, rules } = this.#options;
     await this.#changes.run(async () => {
       for (const tap of record()?.taps ?? [])
-        await this.#options.rules.attach(tap, { mayStayDown: true }).catch(warn);
+        await rules.attach(tap, { mayStayDown: true }).catch((error) => this.#warn(error));
     });
-    // A guest that is leaving must not draw its traffic away from the target.
-    if (isRunning() && !isMigrating()) await this.announce().catch(warn);
+    await this.announceIfRunning();
+  }
+
+  /** A guest that is paused announces itself when it resumes. One that is migrating still runs here, and cannot draw traffic
+   * away from its target: QEMU sends no frame once it has stopped the guest (qemu_can_send_packet). */
+  async announceIfRunning(): Promise<void> {
+    if (this.#options.isRunning()) await this.announce().catch((error) => this.#warn(error));
+  }
+
+  #warn(error: unknown): void {
+    const { vm, log, isRunning } = this.#options;
+    if (isRunning()) log.warn("cannot reconnect the guest's network", { vm, error: String(error) });
   }
 
   attachDisk(served: ServedDisk): Promise<void> {

@@ -20,6 +20,8 @@ export interface Link {
   readonly isForwarding: boolean;
   /** It is a port of a bridge that treats frames to link-local addresses, such as LLDP, like all others. */
   readonly forwardsLinkLocal?: boolean;
+  /** Only of a port that its bond uses now: how often it has lost its link. */
+  readonly activeAfterFailures?: number;
   /** The interface of this namespace that carries its frames, as for a VLAN or a VXLAN. */
   readonly lower: string | null;
   /** The number of its interface group; absent for a group with a name, such as `default`. */
@@ -63,13 +65,19 @@ interface IpLink {
       readonly nf_call_iptables?: number;
       readonly nf_call_ip6tables?: number;
     };
-    readonly info_slave_data?: { readonly state?: string; readonly group_fwd_mask?: string };
+    readonly info_slave_data?: {
+      readonly state?: string;
+      readonly group_fwd_mask?: string;
+      readonly mii_status?: string;
+      readonly link_failure_count?: number;
+    };
   };
 }
 
 function linkOf(link: IpLink): Link | Bridge {
   const { info_kind: kind = null, info_data: data, info_slave_data: port } = link.linkinfo ?? {};
   const isUp = link.flags.includes('UP');
+  const isActive = port?.state === 'ACTIVE' && port.mii_status !== 'DOWN';
   const tunnelEnd = data?.local ?? data?.local6;
   return {
     name: link.ifname ?? '',
@@ -82,6 +90,7 @@ function linkOf(link: IpLink): Link | Bridge {
     master: link.master ?? null,
     isForwarding: port?.state === 'forwarding',
     forwardsLinkLocal: Number(port?.group_fwd_mask ?? 0) !== 0,
+    ...(isActive && { activeAfterFailures: port.link_failure_count ?? 0 }),
     // For a veth, `link` is its peer.
     lower: kind === 'veth' ? null : (link.link ?? data?.link ?? null),
     ...(Number(link.group) > 0 && { group: Number(link.group) }),

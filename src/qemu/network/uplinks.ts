@@ -39,6 +39,21 @@ export class Uplinks {
     return new Map(bridges.map((bridge) => [bridge.name, this.#health(bridge, [])]));
   }
 
+  /** Names each way by which frames now leave through these uplinks: the uplink, and the port that a bond below it uses.
+   * A port that has failed and returned between two looks has a new name, because another has carried frames meanwhile. */
+  paths(uplinks: readonly string[]): string[] {
+    return this.#links
+      .filter(({ name }) => uplinks.includes(name))
+      .flatMap((link) => [link.name, ...this.#activePorts(link)]);
+  }
+
+  /** The switches do not see the guests' addresses in a tunnel, so only VLANs are followed. */
+  #activePorts(link: Link): string[] {
+    if (link.activeAfterFailures !== undefined) return [`${link.name} ${link.activeAfterFailures}`];
+    const lower = this.#links.filter(({ name }) => link.kind === 'vlan' && name === link.lower);
+    return [...lower, ...this.#ports(link.name)].flatMap((one) => this.#activePorts(one));
+  }
+
   #ports(master: string): Link[] {
     return this.#links.filter((link) => link.master === master);
   }

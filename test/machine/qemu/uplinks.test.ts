@@ -1,6 +1,7 @@
 // Which ports of a bridge count as its uplinks, for kinds of links that not every kernel has.
 
 import { expect, test } from 'vitest';
+import { GuestNetworks } from '../../../src/qemu/network/guest-networks.ts';
 import { Uplinks } from '../../../src/qemu/network/uplinks.ts';
 
 const link = (name, kind, more = {}) => ({
@@ -58,6 +59,46 @@ test.each([
   ['only a tunnel that runs over itself', [link('vx0', 'vxlan', { lower: 'br0' })]],
 ])('a bridge with %s has no uplink', (_, ports) => {
   expect(causeOf(ports)).toBe('no-uplink');
+});
+
+const outside = { master: null };
+test.each([
+  ['its bridge', [link('bond0', 'bond')], 1],
+  ['a VLAN', [link('v', 'vlan', { lower: 'bond0' }), link('bond0', 'bond', outside)], 1],
+  [
+    'a VLAN of another bridge',
+    [
+      link('v', 'vlan', { lower: 'br1' }),
+      link('br1', 'bridge', outside),
+      link('bond0', 'bond', { master: 'br1' }),
+    ],
+    1,
+  ],
+  ['a tunnel', [link('v', 'vxlan', { lower: 'bond0' }), link('bond0', 'bond', outside)], 0],
+])('a guest with a bond below %s is announced for each new path', (_, uppers, times) => {
+  const linksWith = (...legs) =>
+    new Map([br0, ...uppers, ...bond(...legs).slice(1)].map((one) => [one.name, one]));
+  const active = (activeAfterFailures) => ({ activeAfterFailures });
+  const watch = { links: linksWith(active(0), {}), bridges: [] };
+  const networks = new GuestNetworks(watch, { now: () => 0 });
+  const announcements = (...legs) => {
+    const announced = [];
+    const guests = ['br0', 'br9'].map((bridge) => ({
+      taps: [{ name: 'hf0', bridge }],
+      devices: { announceIfRunning: async () => announced.push(bridge) },
+    }));
+    watch.links = linksWith(...legs);
+    networks.check(guests);
+    networks.check(guests);
+    expect(announced).not.toContain('br9');
+    return announced.length;
+  };
+  expect(announcements(active(0), dead)).toBe(0);
+  expect(announcements(dead, active(1))).toBe(times);
+  expect(announcements(active(1), {})).toBe(times);
+  // The bond has left its port and returned to it between two looks.
+  expect(announcements(active(2), {})).toBe(times);
+  expect(announcements(active(2), {})).toBe(0);
 });
 
 test('a bridge that is switched off is down', () => {
