@@ -125,12 +125,18 @@ async function judgeBond(
   if (limitMs !== null && failoverMs > limitMs) {
     const text = `${bond} takes up to ${failoverMs} ms to leave a dead port; above ${limitMs} ms, guests may pause`;
     const fix =
-      miiMs > 0 ? 'Set `bond-miimon 100` and `bond-downdelay 0`' : 'Lower `bond-arp-interval`';
+      miiMs > 0
+        ? 'Lower its `downDelayMs` in the network file, or set `bond-miimon 100` and `bond-downdelay 0`'
+        : 'Lower `bond-arp-interval`';
     return warning(text, `${fix} ${inStanza}.`, 'bond-slow');
   }
   if (word('mode') === '802.3ad' && word('lacp_rate') === 'slow') {
     const text = `${bond} takes 90 s to leave a switch that hangs with its links up`;
-    return warning(text, `Set \`bond-lacp-rate fast\` ${inStanza}.`, 'slow-lacp');
+    return warning(
+      text,
+      `Set \`lacpRate: fast\` in the network file, or \`bond-lacp-rate fast\` ${inStanza}.`,
+      'slow-lacp',
+    );
   }
   return ok(`${bond} has ${ports.join(', ')}, and leaves a dead port within ${failoverMs} ms`);
 }
