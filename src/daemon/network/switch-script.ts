@@ -98,8 +98,13 @@ export function switchCommands(change: Switch): string[] {
     `systemctl start ${networkd} || failed=yes`,
   ];
   // After the reload, systemd-networkd no longer makes again what is deleted.
-  if (change.isHarmless)
-    return [...copying, ...starting, 'networkctl reload || failed=yes', ...byHand, pinMtus];
+  // One that has only just started has read the files, and may not be on D-Bus yet.
+  const reloading = [
+    `if systemctl is-active --quiet ${networkd}; then networkctl reload || failed=yes; else`,
+    ...starting,
+    'fi',
+  ];
+  if (change.isHarmless) return [...copying, ...reloading, ...byHand, pinMtus];
   return [
     `systemctl stop systemd-networkd.socket ${networkd}`,
     ...copying,
