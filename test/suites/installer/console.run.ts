@@ -158,7 +158,7 @@ it('installs by questions on a mirror and an LACP bond, over VMFS and an old sys
   await answer(/Choose the drive/, toggling(...store));
   await answer(/holds a Holdfast/, enter);
   await answer(/Choose the drive/, toggling(...store, ...twins));
-  await answer(/have the same serial/, enter);
+  await answer(/two paths/, enter);
   await answer(/Choose the drive/, toggling(...twins, ...mirror));
   await answer(/The name of this host/, `h1${enter}`);
   await answer(/Choose the port/, ` ${down} ${enter}`);
