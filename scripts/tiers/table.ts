@@ -425,6 +425,11 @@ export const suites: readonly Suite[] = [
         ...under('src/model', 'network/', 'vm/card-state.ts', 'vm/port-rules.ts'),
       ]),
       fileOf('kvm', 'encryption', 16, ['src/platform/encryption/', 'docs/operating/encryption.md']),
+      fileOf('kvm', 'cgroups', 18, [
+        'src/qemu/cgroups/',
+        'src/runner/devices/cpu-share-sync.ts',
+        'packaging/debian/holdfast.service',
+      ]),
       fileOf('kvm', 'passthrough', 18, [
         ...under('src', 'qemu/passthrough/', 'model/passthrough/', 'manager/pools/'),
         'native/',
