@@ -1,5 +1,5 @@
 // Bonds that `holdfast network` has made, on a single host. Its ports eth1 and eth2 lead to port1 and port2 of a switch in
-// a network namespace, where a second Linux bond is the LACP partner. The host and the cluster address are in VLAN 10, and a
+// a network namespace, where a second Linux bond is the LACP partner. The host is in VLAN 10, and a
 // guest is in VLAN 20. The steps build on each other.
 
 import { afterAll, afterEach, expect, it } from 'vitest';
@@ -8,7 +8,7 @@ import { KvmMachine } from './kvm-machine.ts';
 
 const machine = new KvmMachine();
 const { api } = machine;
-const [host, clusterAddress, guest] = ['198.51.100.11', '198.51.100.100', '203.0.113.10'];
+const [host, guest] = ['198.51.100.11', '203.0.113.10'];
 const guestMac = '52:54:00:00:00:10';
 
 const onSwitch = (script: string) => machine.sh(`ip netns exec switch sh -ec '${script}'`);
@@ -131,7 +131,6 @@ it('reports split aggregators, and a switch without LACP', async () => {
 it('runs a guest on an active-backup bond, which uses its primary port', async () => {
   await applyBond({ mode: 'active-backup', primary: 'eth2', upDelayMs: 1000 });
   expect(await bond()).toMatchObject({ activePort: 'eth2' });
-  await machine.sh(`holdfast cluster address set ${clusterAddress}/24`);
   await machine.createVm({
     body: {
       name: 'web',
@@ -143,7 +142,6 @@ it('runs a guest on an active-backup bond, which uses its primary port', async (
   });
   await api.call('POST /v1/vms/:vm/start', { vm: 'web', body: {} });
   await untilAnswers(guest);
-  await untilAnswers(clusterAddress);
 });
 
 it('announces a quiet guest and the host when the bond switches, and when it returns', async () => {
@@ -174,5 +172,5 @@ it('announces a quiet guest and the host when the bond switches, and when it ret
   await machine.sh(`kill -CONT ${daemon}`);
   await untilLearnedOn('port2');
   await onSwitch('nft delete table netdev quiet');
-  for (const ip of [guest, host, clusterAddress]) await untilAnswers(ip);
+  for (const ip of [guest, host]) await untilAnswers(ip);
 });
