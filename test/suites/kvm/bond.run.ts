@@ -135,7 +135,7 @@ it('runs a guest on an active-backup bond, which uses its primary port', async (
     body: {
       name: 'web',
       memoryBytes: 128 * 2 ** 20,
-      disks: [{ sizeBytes: 8 * 2 ** 20 }],
+      disks: [{ sizeBytes: 8 * 2 ** 20, policy: { failuresToTolerate: 0, stripes: 1 } }],
       nics: [{ bridge: 'br1', vlan: 20, mac: guestMac }],
       cloudInit: { ip: { nic0: { address: `${guest}/24` } } },
     },
