@@ -7,10 +7,10 @@ import { Jobs } from '../../ports/jobs.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { CpuShareSync } from './cpu-share-sync.ts';
 
-function synced(spec: object, canShare = true) {
+function synced(spec: object, canShare = true, cpus = 2) {
   const log = new SilentLog();
   const jobs = new Jobs({ clock: new VirtualClock(), log });
-  const view = { name: 'web', spec, activeSpec: { cpus: 2 } } as VmView;
+  const view = { name: 'web', spec, activeSpec: { cpus } } as VmView;
   const guest = { shares: [] as CpuShare[], isInOperation: false, answer: async () => true };
   const setShare = (share: CpuShare) => (guest.shares.push(share), guest.answer());
   const sync = new CpuShareSync(
@@ -32,6 +32,12 @@ it('sets a share once, and again for an operation', async () => {
   await sync();
   const share = { cpus: 2, weight: 100, limit: 0.5 };
   expect(guest.shares).toEqual([false, true].map((isInOperation) => ({ ...share, isInOperation })));
+});
+
+it('gives each vCPU that the guest has its least time, also if the definition has fewer', async () => {
+  const { guest, sync } = synced({ cpus: 1, cpuLimit: 0.1 }, true, 40);
+  await sync();
+  expect(guest.shares).toMatchObject([{ cpus: 40, limit: 2 }]);
 });
 
 it('reports a failure, and repeats until the guest has the share for all its vCPUs', async () => {

@@ -4,6 +4,7 @@
 import { asHoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { leastCpuLimit } from '../../model/vm/settings/cpu-share.ts';
 import { settingValue, usedKeys } from '../../model/vm/settings/values.ts';
 import type { CpuShare, GuestCpu } from '../../ports/hypervisor/cpu-share.ts';
 import type { RunnerContext } from '../context.ts';
@@ -50,7 +51,9 @@ export class CpuShareSync {
           'The CPU weight and limit have no effect on its present host, which cannot use cgroups. `holdfast doctor` there says why.',
         ];
       }
-      const limit = settingValue(spec, 'cpuLimit');
+      // The guest may have more vCPUs than the limit was checked for: until its next start, or after a revert.
+      const given = settingValue(spec, 'cpuLimit');
+      const limit = given === null ? null : Math.max(given, leastCpuLimit(activeSpec.cpus));
       await this.#set(view.name, {
         cpus: activeSpec.cpus,
         weight: settingValue(spec, 'cpuWeight'),
