@@ -5,6 +5,8 @@
 
 import {
   type Static,
+  type TInteger,
+  type TNumber,
   type TObject,
   type TProperties,
   type TSchema,
@@ -85,7 +87,10 @@ export function formerName<Schema extends TSchema>(aliasOf: string, schema: Sche
 }
 
 /** Says what a field of a request names. The API authorises the request by these marks. */
-export function marked<Schema extends TString | TObject>(mark: Mark, schema: Schema): Schema {
+export function marked<Schema extends TString | TObject | TInteger | TNumber>(
+  mark: Mark,
+  schema: Schema,
+): Schema {
   return annotate(schema, { mark });
 }
 

@@ -16,6 +16,8 @@ export type Mark =
   /** The label of a placement rule of this kind. */
   | 'together'
   | 'separate'
+  /** A number: a VM's CPU weight or limit. */
+  | 'cpuShare'
   | 'project'
   | 'task'
   | 'object'

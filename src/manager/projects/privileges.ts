@@ -2,6 +2,8 @@
 // So anybody else gets from them only what the VM still has.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { leastCpuLimit } from '../../model/vm/settings/cpu-share.ts';
+import { settingValue } from '../../model/vm/settings/values.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { isGeneratedMac, type NicRequest } from '../cards/nics.ts';
 import type { VmCopy } from '../definition/copy.ts';
@@ -63,6 +65,22 @@ export function withoutBootImage(copy: VmCopy, keptBoot: string | undefined): Vm
   const note = `It boots from its disk, because only an admin can give it the boot image ${boot}`;
   const request = { ...copy.request, boot: 'disk', disks: bootable };
   return { ...copy, request, notes: [...copy.notes, note] };
+}
+
+/** `present` is the VM whose backup this is, if it exists. The copy gets no more of the processors than that has. */
+export function withoutCpuPrivileges(copy: VmCopy, present: VmSpec | undefined): VmCopy {
+  const { request } = copy;
+  const cpuWeight = settingValue(present ?? {}, 'cpuWeight');
+  const cpuLimit = present?.cpuLimit ?? Infinity;
+  const lowered = {
+    ...(cpuWeight < settingValue(request, 'cpuWeight') && { cpuWeight }),
+    ...(cpuLimit < (request.cpuLimit ?? Infinity) && {
+      cpuLimit: Math.max(cpuLimit, leastCpuLimit(settingValue(request, 'cpus'))),
+    }),
+  };
+  if (Object.keys(lowered).length === 0) return copy;
+  const note = 'It has a lower CPU weight or limit than in the backup: ask an admin';
+  return { ...copy, request: { ...request, ...lowered }, notes: [...copy.notes, note] };
 }
 
 export function withoutCardPrivileges(copy: VmCopy, isFiltered: boolean): VmCopy {

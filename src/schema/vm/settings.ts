@@ -15,7 +15,7 @@ import {
   settingOf,
   storedKeys,
 } from '../../model/vm/settings/values.ts';
-import { between, closed, Flag, Name, optional, orNull } from '../common.ts';
+import { between, closed, Flag, marked, Name, optional, orNull } from '../common.ts';
 
 export const MemoryBytes = Type.Integer({
   minimum: limits.minMemoryBytes,
@@ -55,11 +55,14 @@ function schemaOf(type: SettingType): TSchema {
       return MemoryBytes;
     case 'count':
     case 'duration':
-      return between(type.min, type.max);
     case 'decimal': {
-      const { min: minimum, max: maximum } = type;
+      const { kind, min: minimum, max: maximum, mark } = type;
       const description = `a number from ${minimum} to ${maximum}`;
-      return Type.Number({ minimum, maximum, description });
+      const schema =
+        kind === 'decimal'
+          ? Type.Number({ minimum, maximum, description })
+          : between(minimum, maximum);
+      return mark === undefined ? schema : marked(mark, schema);
     }
     case 'choice': {
       const { description = type.choices.join(', ').replace(/, (?=[^,]*$)/, ' or ') } = type;

@@ -66,9 +66,9 @@ function* fieldsAt(
   if (anyOf) return;
   const value = holder[key];
   const name = typeof value === 'string' ? value : undefined;
-  if (schema.type === 'string' && mark)
-    found.push({ mark, isInPath, holder, key, name, inner: [] });
-  if (schema.type === 'string' || typeof value !== 'object' || value === null) return;
+  const isScalar = ['string', 'integer', 'number'].includes(schema.type ?? '');
+  if (isScalar && mark) found.push({ mark, isInPath, holder, key, name, inner: [] });
+  if (isScalar || typeof value !== 'object' || value === null) return;
   yield;
   const inner = mark ? [] : found;
   for (const [one, part] of Object.entries(properties))

@@ -7,6 +7,7 @@ import { mayMemberCancel } from '../../../model/operations/task.ts';
 import { unknownPool } from '../../../model/passthrough/pool.ts';
 import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { notAllowed, unknownProject } from '../../../model/settings/projects.ts';
+import { type SettingKey, settingValue } from '../../../model/vm/settings/values.ts';
 import { separateLabels, type VmSpec } from '../../../model/vm/vm.ts';
 import { pacing } from '../../../ports/slices.ts';
 import type { Mark } from '../../../schema/marks.ts';
@@ -165,6 +166,13 @@ export const requestChecks: Record<Mark, Check | null> = {
     if (holder['separateBy'] !== 'site' || present?.separateBy === 'site') return;
     const shared = kept.find((label) => !label.startsWith(`${targetOf(scope).project}/`));
     if (shared !== undefined) throw forbidden(`Separating the group ${shared} by site`);
+  },
+
+  // A member could take processors from other projects, or lift an admin's limit. A plan removes what it leaves out.
+  cpuShare({ present, planned }, { holder, key }) {
+    if (holder[key] === undefined && planned.length === 0) return;
+    const [wanted, kept] = [holder, present ?? {}].map((vm) => settingValue(vm, key as SettingKey));
+    if (wanted !== kept) throw forbidden('Choosing a CPU weight or limit');
   },
 
   image: ifGiven(({ scope, planned, present }, source) => {

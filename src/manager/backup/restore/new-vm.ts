@@ -15,7 +15,11 @@ import { copyPlacement, type VmCopy } from '../../definition/copy.ts';
 import { checkDraft } from '../../definition/create.ts';
 import type { Remote } from '../../forward/forwarding.ts';
 import { assertMappingFits, assertPoolMapping } from '../../pools/supply.ts';
-import { withoutBootImage, withoutCardPrivileges } from '../../projects/privileges.ts';
+import {
+  withoutBootImage,
+  withoutCardPrivileges,
+  withoutCpuPrivileges,
+} from '../../projects/privileges.ts';
 import { refused } from '../../refused.ts';
 import { addressOf, repositoriesOf } from '../../repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
@@ -143,7 +147,9 @@ export class NewVmRestores {
     if (!isByMember) return copy;
     const { settings, storage } = this.#context;
     const isFiltered = Boolean(settings.get('project', project)?.filter);
-    return withoutCardPrivileges(withoutBootImage(copy, storage.vm(source)?.spec.boot), isFiltered);
+    const present = storage.vm(source)?.spec;
+    const plain = withoutCpuPrivileges(withoutBootImage(copy, present?.boot), present);
+    return withoutCardPrivileges(plain, isFiltered);
   }
 
   /** Since the backup, a name in its `after` may have gone to a VM outside the project that the request names. */

@@ -6,14 +6,14 @@ import type { SettingTable, VmShape } from './setting.ts';
 /** With less, a vCPU may wait so long for its turn that the guest's kernel reports a lockup. */
 const maxVcpusPerCore = 20;
 
-const leastCpuLimit = (cpus: number): number => Math.max(0.1, cpus / maxVcpusPerCore);
+export const leastCpuLimit = (cpus: number): number => Math.max(0.1, cpus / maxVcpusPerCore);
 
 const share = { feature: 'cpuShare', applies: 'now', copy: 'kept' } as const;
 
 export const cpuShareSettings = {
   cpuWeight: {
     // A wider range would let busy guests keep another's QEMU from answering.
-    type: { kind: 'count', min: 10, max: 1000 },
+    type: { kind: 'count', min: 10, max: 1000, mark: 'cpuShare' },
     default: 100,
     ...share,
     meaning:
@@ -30,7 +30,7 @@ export const cpuShareSettings = {
     },
   },
   cpuLimit: {
-    type: { kind: 'decimal', min: leastCpuLimit(1), max: limits.maxCpus },
+    type: { kind: 'decimal', min: leastCpuLimit(1), max: limits.maxCpus, mark: 'cpuShare' },
     problem(cores: number, { cpus }: VmShape): string | null {
       const least = leastCpuLimit(cpus);
       return cores >= least ? null : `expected at least ${least} for ${cpus} vCPUs, found ${cores}`;

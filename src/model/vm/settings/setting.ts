@@ -33,13 +33,21 @@ interface ListType {
   readonly maxItems: number;
 }
 
+interface NumberType {
+  readonly kind: 'count' | 'decimal' | 'duration';
+  readonly min: number;
+  readonly max: number;
+  /** See `src/schema/marks.ts`. */
+  readonly mark?: 'cpuShare';
+}
+
 /** The key of a `memory` size ends in `Bytes`, and that of a `duration` in `Ms`. A VM file leaves the ending out. */
 export type SettingType =
   | TextType
   | ListType
   | { readonly kind: 'flag' | 'memory' }
   | ChoiceType
-  | { readonly kind: 'count' | 'decimal' | 'duration'; readonly min: number; readonly max: number }
+  | NumberType
   | { readonly kind: 'topology' | 'affinity'; readonly description: string };
 
 export const flag = { kind: 'flag' } as const;

@@ -69,6 +69,33 @@ it('refuses a snapshot that has such a setting, once the VM has lost it', async 
   expect(spec().nics).toMatchObject([{ forwards }]);
 });
 
+it('leaves the CPU weight and limit to those with a role for the cluster', async () => {
+  const { manager, ann, result, backUp, spec } = await world();
+  await manager.createVm({ ...webVm, project: 'shop', cpuWeight: 500 });
+  const id = await backUp();
+  const share = { cpuWeight: 50, cpuLimit: 0.5 };
+  await manager.changeVm('web', share);
+
+  const plan = (vm: object) => ann('POST /v1/plans', { vms: [{ ...webVm, ...vm }] });
+  for (const reply of [
+    await ann('PATCH /v1/vms/web', { cpuWeight: 100 }),
+    await ann('PATCH /v1/vms/web', { cpuLimit: 2 }),
+    await ann('PATCH /v1/vms/web', { cpuLimit: null }),
+    await ann('POST /v1/vms', { ...webVm, name: 'twin', cpuWeight: 1000 }),
+    await plan({}),
+  ])
+    expect(reply.body.message).toBe('Choosing a CPU weight or limit needs a role for the cluster');
+  expect((await plan(share)).status).toBe(200);
+  expect((await ann('PATCH /v1/vms/web', { ...share, tags: ['a'] })).status).toBe(200);
+  expect((await ann('PATCH /v1/vms/web', { tags: [] })).status).toBe(200);
+
+  await result(`POST /v1/backups/${id}/restore`, { repository, name: 'twin' });
+  expect(manager.vm('twin').spec).toMatchObject(share);
+  await ann('DELETE /v1/vms/web');
+  const { notes } = await result(`POST /v1/backups/${id}/restore`, { repository });
+  expect([spec().cpuWeight, notes.join()]).toEqual([undefined, expect.stringContaining('CPU')]);
+});
+
 it('reports a revocation that no host could save as an error, and obeys it', async () => {
   const { ann, run, cluster } = await world();
   for (const { virtual } of cluster.machines) virtual.config.fault = 'read-only';
