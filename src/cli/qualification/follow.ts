@@ -10,12 +10,13 @@ import type { Session } from '../shell/session.ts';
 import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
 
-/** Ctrl-C cancels the run, which still has a report. A second one ends the wait. */
+/** Ctrl-C cancels the run, which still has a report. A second one ends the wait. The warnings are for the caller to
+ * print after the report, which begins with its verdict. */
 export async function follow(
   session: Session,
   begun: TaskReply,
   { pullPower, disruptive }: QualificationRequest,
-): Promise<Qualification> {
+): Promise<{ readonly run: Qualification; readonly warnings: readonly string[] }> {
   const { io } = session;
   const { id } = begun;
   const load = () => session.call('GET /v1/qualifications/:id', { id });
@@ -45,11 +46,13 @@ export async function follow(
     seenProgress = progress.text;
     if (!stop.signal.aborted) announce(run.waitsFor);
   }
+  const warnings: string[] = [];
   // A drill cuts off the leader, too. What fails meanwhile is tried again at the next poll.
   const failure = await waitForTask(session, begun, Infinity, {
     outageMs: disruptive ? drillLimits.awayMs.max : undefined,
     quietAfter: stop.signal, // the last progress may still ask for the cut
     onPoll: (task) => poll(task).catch(() => {}),
+    onWarning: (text) => warnings.push(text),
   }).then(
     ({ error }) => error && new ApiError(error),
     (error: unknown) => error as Error,
@@ -62,7 +65,6 @@ export async function follow(
     );
     throw failure ?? error;
   });
-  if (failure !== null && run.report.outcome !== 'cancelled')
-    session.tell(`warning: ${inline(failure.message)}`);
-  return run;
+  if (failure !== null && run.report.outcome !== 'cancelled') warnings.push(failure.message);
+  return { run, warnings };
 }

@@ -9,6 +9,7 @@ import type { Qualification } from '../../schema/cluster/qualification.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { textLines } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
 import { reportText, verdictLine } from './report-text.ts';
 
 export interface OutputOptions {
@@ -45,7 +46,12 @@ function writeProblem(file: string): string | null {
 }
 
 /** Throws unless the cluster has passed. */
-export function deliver(session: Session, run: Qualification, options: OutputOptions): void {
+export function deliver(
+  session: Session,
+  run: Qualification,
+  options: OutputOptions,
+  warnings: readonly string[] = [],
+): void {
   const { io } = session;
   const { id, report, legend, pullPower, waitsFor } = run;
   session.print(report, () => reportText(io, report));
@@ -54,6 +60,7 @@ export function deliver(session: Session, run: Qualification, options: OutputOpt
     ? `The id of this run is ${id}`
     : `All names, and the exact words of \`doctor\`: \`holdfast cluster qualify show ${id} --details\``;
   io.err(textLines(['', `${legendTitle}:`, ...[...shown, more].map((line) => `  ${line}`)]));
+  for (const text of warnings) session.tell(`warning: ${inline(text)}`);
   // On a terminal, the tables have pushed the report's first line out of sight.
   const verdict = io.errIsTerminal && !session.json ? ['', verdictLine(io, report)] : [];
   io.err(textLines([...verdict, plugOrder(pullPower ?? '', waitsFor) ?? false]));

@@ -92,7 +92,8 @@ export function addQualify(cluster: Command, session: Session): void {
             `${line}\nSee its report with \`holdfast cluster qualify show\`, or end it with \`holdfast task cancel ${begun.id}\`.\n`,
         );
       session.tell(line);
-      deliver(session, await follow(session, begun, options), options);
+      const { run, warnings } = await follow(session, begun, options);
+      deliver(session, run, options, warnings);
     });
   qualify.hook('preAction', refuseForeignOptions);
   addViews(qualify, session, () => qualify.opts());

@@ -62,7 +62,11 @@ export async function findSubject(
     );
   } else if (host.kind === 'hidden') {
     findings.push(
-      failed(`This user cannot read ${dir}`, 'Run the command as root, for example with sudo.'),
+      failed(
+        `This user cannot read ${dir}`,
+        'Run the command as root, for example with sudo.',
+        'check-failed',
+      ),
     );
   } else if (host.kind === 'none') {
     const fix = 'Run `holdfast cluster init` or `holdfast host join` to make one.';

@@ -70,6 +70,8 @@ interface Following {
   readonly onPoll?: (task: TaskReply) => Promise<void>;
   /** Ends the display of progress. */
   readonly quietAfter?: AbortSignal;
+  /** Takes the task's warning, which is otherwise printed at once. */
+  readonly onWarning?: (text: string) => void;
 }
 
 /** Resolves with the task when it has ended, in whatever state. */
@@ -77,7 +79,7 @@ export async function waitForTask<Result>(
   session: Session,
   first: TaskReply<Result>,
   timeoutMs = Number.POSITIVE_INFINITY,
-  { outageMs, onPoll, quietAfter }: Following = {},
+  { outageMs, onPoll, quietAfter, onWarning = (text) => warnOnce(session, text) }: Following = {},
 ): Promise<TaskReply<Result>> {
   const line = progressLine(session);
   const deadlineMs = performance.now() + timeoutMs;
@@ -94,6 +96,6 @@ export async function waitForTask<Result>(
     return task;
   } finally {
     line.end();
-    if (!session.json && task.warning !== undefined) warnOnce(session, task.warning);
+    if (!session.json && task.warning !== undefined) onWarning(task.warning);
   }
 }

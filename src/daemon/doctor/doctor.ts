@@ -135,7 +135,9 @@ export function runCheck({
   return within(limitMs, run(), late).catch((error: Error) => {
     const fix =
       error instanceof CannotCheck ? error.fix : 'Correct that, and run the command again.';
-    return [findingsOf(name).failed(`Cannot check ${title}: ${error.message}`, fix)];
+    return [
+      findingsOf(name).failed(`Cannot check ${title}: ${error.message}`, fix, 'check-failed'),
+    ];
   });
 }
 

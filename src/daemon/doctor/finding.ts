@@ -64,8 +64,8 @@ export interface Subject {
 interface Findings {
   readonly ok: (text: string, fix?: string | null) => Finding;
   readonly skipped: (text: string, fix?: string) => Finding;
-  readonly warning: (text: string, fix: string, cause?: DoctorCause) => Finding;
-  readonly failed: (text: string, fix: string, cause?: DoctorCause) => Finding;
+  readonly warning: (text: string, fix: string, cause: DoctorCause) => Finding;
+  readonly failed: (text: string, fix: string, cause: DoctorCause) => Finding;
 }
 
 export function findingsOf(check: CheckName): Findings {

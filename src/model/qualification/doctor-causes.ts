@@ -18,6 +18,10 @@ const causes = {
   'no-master': ['the daemon is not connected to a master', seeStatus],
   'service-disabled': ['the daemon does not start at boot', 'Run `holdfast host install-service`'],
   'other-ca': ['the daemon has another CA than a peer', seeStatus],
+  'check-failed': [
+    '`doctor` could not finish a check',
+    'Run `holdfast doctor` on the host, and look for load and hung devices',
+  ],
 
   'kvm-off': [
     'the configuration turns KVM off, so guests are emulated',

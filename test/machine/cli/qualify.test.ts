@@ -81,6 +81,17 @@ it('keeps names out of each form of the report', async () => {
   expect((await run('cluster qualify show')).err).toContain('led by host-3 are missing');
 });
 
+it('prints no warning of its task before the verdict', async () => {
+  const { run, hardware } = await equipped();
+  hardware[2]!.missingVlans.add(21);
+  let said = '';
+  const add = (text: string) => void (said += text);
+  await run('cluster qualify --only networks --network br0:21', { out: add, err: add });
+  const [before, after] = said.split('Holdfast qualification: Failed');
+  expect(before).not.toContain('warning');
+  expect(after).toContain('warning: The cluster has not passed');
+});
+
 it('passes with a warning unless it is strict, and keeps a firmware from controlling the terminal', async () => {
   const { run, manager } = await equipped();
   manager.qualifications.get = async (id) => ({

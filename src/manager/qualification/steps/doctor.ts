@@ -10,7 +10,7 @@ import type { DoctorFinding } from '../../../ports/machine-tests.ts';
 import type { QualificationFinding } from '../../../schema/cluster/qualification-report.ts';
 import type { Member, Run } from '../run.ts';
 
-/** By check, for a finding without a known cause. */
+/** By check, for a finding whose cause is unknown or does not name a subject. */
 const subjects: Readonly<Record<string, readonly [subject: string, advice: string]>> = {
   daemon: ['the daemon or its service', 'Check `holdfast cluster status`'],
   kvm: ['KVM', 'Turn KVM on, in the firmware and in the configuration'],
@@ -95,7 +95,7 @@ function report(run: Run, alike: readonly Seen[]): void {
   const verb = severity === 'failed' ? 'finds a fault in' : 'warns about';
   const known = isDoctorCause(cause) ? cause : undefined;
   const [found, advice] = known ? wordsOfCause(known) : [`\`doctor\` ${verb} ${subject}`, general];
-  const text = `On ${hostsText(hosts)}, ${found}`;
+  const text = `On ${hostsText(hosts)}, ${found}${known === 'check-failed' ? ` of ${subject}` : ''}`;
   const next = `${advice}.${known ? '' : ' `holdfast doctor` on the host has the details.'}`;
   const named = { check, ...(known && { cause: known }) };
   run.find({ code: 'doctor', severity, hosts, text, next, ...named }, ...exactWords(alike));

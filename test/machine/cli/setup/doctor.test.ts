@@ -126,7 +126,14 @@ const withHosts = (...hosts: object[]): Subject => ({
 it('a check that hangs is named', async () => {
   const hang = () => new Promise<never>(() => undefined);
   expect(await runCheck({ name: 'qemu', title: 'the jail', limitMs: 10, run: hang })).toMatchObject(
-    [{ check: 'qemu', status: 'failed', text: 'Cannot check the jail: no result within 0.01 s' }],
+    [
+      {
+        check: 'qemu',
+        status: 'failed',
+        cause: 'check-failed',
+        text: 'Cannot check the jail: no result within 0.01 s',
+      },
+    ],
   );
 });
 

@@ -188,6 +188,15 @@ it('says what doctor has found, once for each cause', async () => {
   ]);
 });
 
+it('names the subject of a check that doctor could not finish', async () => {
+  const site = await qualifiable();
+  const hung = { check: 'mtu', status: 'failed', text: 'No result', fix: null } as const;
+  site.hardware(2).findings.push({ ...hung, cause: 'check-failed' });
+  expect((await site.qualify({ only: ['doctor'] })).report.findings).toMatchObject([
+    { cause: 'check-failed', text: 'On host 2, `doctor` could not finish a check of the MTU.' },
+  ]);
+});
+
 it.each([
   [600, []],
   [2000, ['lease-short 2']],
