@@ -7,6 +7,7 @@ import { timings as defaultTimings } from '../../model/limits.ts';
 import { type BondFault, bondDiagnosis } from '../../model/monitoring/redundancy.ts';
 import type { DoctorCause } from '../../model/qualification/doctor-causes.ts';
 import { fastTimings } from '../../model/settings/timing-profile.ts';
+import { readKept } from '../network/kept-layout.ts';
 import { findOwnAddress, type MachineNetwork, machineLocal } from '../setup/machine-network.ts';
 import { bondFault } from '../upkeep/redundancy.ts';
 import { type Finding, findingsOf, type Subject } from './finding.ts';
@@ -103,7 +104,8 @@ async function judgeBond(
   const ports = option('slaves').split(' ').filter(Boolean);
   const bond = `${name}, for ${what},`;
   const inStanza = 'in /etc/network/interfaces';
-  const fault = await bondFault(files, name);
+  const wanted = (await readKept(files.root)).layout?.[name];
+  const fault = await bondFault(files, name, wanted?.type === 'bond' ? wanted.ports.length : 0);
   if (fault !== null) {
     const { state, fix } = bondDiagnosis(fault);
     return warning(`${bond} ${state}`, `${fix}.`, causeOf(fault));
@@ -141,7 +143,8 @@ async function judgeBond(
   return ok(`${bond} has ${ports.join(', ')}, and leaves a dead port within ${failoverMs} ms`);
 }
 
-function causeOf({ down, unanswered }: BondFault): DoctorCause {
+function causeOf({ missing, down, unanswered }: BondFault): DoctorCause {
+  if (missing > 0) return 'bond-port-missing';
   if (down.length > 0) return 'bond-link-down';
   return unanswered.length > 0 ? 'no-lacp-partner' : 'lacp-port-unused';
 }

@@ -4,20 +4,20 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export class SystemFiles {
-  readonly #root: string;
+  readonly root: string;
 
   constructor(root = '/') {
-    this.#root = root;
+    this.root = root;
   }
 
   has(path: string): boolean {
-    return existsSync(join(this.#root, path));
+    return existsSync(join(this.root, path));
   }
 
   /** Trimmed; null if it cannot be read. */
   text(path: string): string | null {
     try {
-      return readFileSync(join(this.#root, path), 'utf8').trim();
+      return readFileSync(join(this.root, path), 'utf8').trim();
     } catch {
       return null;
     }
@@ -26,7 +26,7 @@ export class SystemFiles {
   /** Sorted; empty if the folder cannot be read. */
   names(path: string): string[] {
     try {
-      return readdirSync(join(this.#root, path)).sort();
+      return readdirSync(join(this.root, path)).sort();
     } catch {
       return [];
     }

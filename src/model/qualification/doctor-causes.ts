@@ -177,6 +177,10 @@ const causes = {
     'a network depends on one port, and does not survive the loss of its cable',
     'Bond two ports on different switches',
   ],
+  'bond-port-missing': [
+    'a bond lacks a port that its network file names',
+    "Look for the network card in `ip link`, and for its driver's errors in `dmesg`",
+  ],
   'bond-link-down': ['a port of a bond has no link', 'Check the cable and the switch port'],
   'no-lacp-partner': [
     'a port of a bond has no LACP partner',

@@ -12,6 +12,7 @@ import {
   checkWatchdog,
 } from '../../../../src/daemon/doctor/system-checks.ts';
 import { SystemFiles } from '../../../../src/daemon/doctor/system-files.ts';
+import { currentLink, writeChange } from '../../../../src/daemon/network/kept-layout.ts';
 import { testFolder } from '../run-cli.ts';
 import { link, machine } from './fixture.ts';
 
@@ -33,7 +34,7 @@ const on = (check, files) => said(check(new SystemFiles(rootWith(files))));
 
 describe('bonds', () => {
   /** Storage is on a VLAN of bond0, HA on eno3, and the guests on a bridge with bond0 and a tap. */
-  async function bonds(bonding = {}, more = {}, timingProfile?: string) {
+  async function bonds(bonding = {}, more = {}, timingProfile?: string, layout = {}) {
     const options = { slaves: 'eno1 eno2', mode: 'active-backup 1', miimon: '100', downdelay: '0' };
     const net = {
       ...below('bond0/bonding', { ...options, arp_interval: '0', lacp_rate: 'slow 0', ...bonding }),
@@ -53,6 +54,8 @@ describe('bonds', () => {
     };
     const links = machine([link('bond0.5', '10.0.0.1'), link('eno3', '10.0.1.1')]);
     const files = new SystemFiles(rootWith(below('sys/class/net', net)));
+    await writeChange(files.root, 'a', layout, []);
+    symlinkSync('a', join(files.root, currentLink));
     return said(await checkBonds({ config, status: { timingProfile } } as never, links, files));
   }
 
@@ -95,6 +98,17 @@ describe('bonds', () => {
       expect(await bonds(bonding, ports)).toMatch(text);
     },
   );
+
+  it('lack a port that the network file names', async () => {
+    const ports = ['eno1', 'eno2', 'eno5'];
+    const layout = {
+      ...Object.fromEntries(ports.map((name) => [name, { type: 'port', mac: null }])),
+      bond0: { type: 'bond', mode: 'active-backup', ports },
+    };
+    expect(await bonds({}, {}, undefined, layout)).toMatch(
+      /^warning: bond0.* lacks 1 of its ports/,
+    );
+  });
 
   it('are asked for on each network, but not for virtual ports', async () => {
     const more = { 'br1/bridge': '', 'br1/lower_eno4': '', 'eno4/device': '' };
