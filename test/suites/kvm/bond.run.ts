@@ -140,7 +140,10 @@ it('runs a guest on an active-backup bond, which uses its primary port', async (
       cloudInit: { ip: { nic0: { address: `${guest}/24` } } },
     },
   });
-  await api.call('POST /v1/vms/:vm/start', { vm: 'web', body: {} });
+  await machine.until('the guest has started', async () => {
+    if ((await api.vm('web')).host === 'h1') return true;
+    return api.call('POST /v1/vms/:vm/start', { vm: 'web', body: {} });
+  });
   await untilAnswers(guest);
 });
 
