@@ -12,7 +12,7 @@ const reportEveryMs = 100;
 /** After each report. So a fill keeps a fifth of its time, however long guests wait. */
 const maxPauseMs = 400;
 const cleanUpMs = 5000;
-/** The daemon comes first. For the guests, see docs/internals/protocols/cgroups.md. */
+/** Guests and the daemon come first. */
 const niceness = 5;
 
 let running: AbortController | null = null;
