@@ -108,8 +108,9 @@ export class BlankMachine extends Machine {
       await here.sh(`ip tuntap add ${tap} mode tap; ip link set ${tap} master lan up`);
       // OVMF has a driver of its own, and Secure Boot refuses iPXE's.
       const rom = mayBoot && this.#hardware.firmware === 'bios' ? '' : ',romfile=';
+      // An 802.3ad bond does not use a port whose speed is unknown.
       options.push(`-netdev tap,id=${tap},ifname=${tap},script=no,downscript=no
-        -device virtio-net-pci,netdev=${tap},mac=${mac}${rom}${mayBoot ? `,bootindex=${30 + port}` : ''}`);
+        -device virtio-net-pci,netdev=${tap},mac=${mac},speed=10000,duplex=full${rom}${mayBoot ? `,bootindex=${30 + port}` : ''}`);
     }
     return options;
   }
