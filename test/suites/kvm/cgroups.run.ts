@@ -3,6 +3,7 @@
 import { afterAll, afterEach, expect, it } from 'vitest';
 import type { Finding } from '../../../src/daemon/doctor/finding.ts';
 import { KvmMachine } from './kvm-machine.ts';
+import { multibootKernel } from './multiboot.ts';
 
 const MiB = 2 ** 20;
 const machine = new KvmMachine();
@@ -13,15 +14,8 @@ const dropIns = '/etc/systemd/system/holdfast.service.d';
 const disks = [{ sizeBytes: 8 * MiB }];
 const ids: Record<string, string> = {};
 
-/** A Multiboot kernel whose only instruction jumps to itself. */
-function spinningKernel(): string {
-  const [magic, hasAddresses, at] = [0x1badb002, 1 << 16, MiB];
-  const header = [magic, hasAddresses, -(magic + hasAddresses), at, at, 0, 0, at + 32];
-  const kernel = Buffer.alloc(8192);
-  for (const [index, word] of header.entries()) kernel.writeInt32LE(word, 4 * index);
-  kernel.set([0xeb, 0xfe], 32);
-  return kernel.toString('base64');
-}
+/** Its only instruction jumps to itself. */
+const spinningKernel = multibootKernel([0xeb, 0xfe]);
 
 const pidOf = (vm: string): Promise<string> => machine.sh(`pgrep -x holdfast:${vm}`);
 const daemonPid = (): Promise<string> => machine.sh('systemctl show -P MainPID holdfast');
@@ -85,7 +79,7 @@ it('starts a guest without cgroups, and says so', async () => {
   await restartDaemon(`systemctl stop holdfast
     printf '[Service]\\nDelegate=\\nExecStartPre=\\n' >${dropIns}/old.conf
     printf '[Service]\\nCPUAffinity=0\\n' >${dropIns}/nice.conf
-    echo ${spinningKernel()} | base64 -d >/boot/spin
+    echo ${spinningKernel} | base64 -d >/boot/spin
     sed -i -e '/guestSilentAfter/d' -e 's|^  images:|&\\n    spin: {kernel: /boot/spin}|' /var/lib/holdfast/config.yaml`);
   await start('a', { maxCpus: 2 });
   expect((await set('a', { cpuLimit: 0.5 })).warning).toContain('cannot use cgroups');

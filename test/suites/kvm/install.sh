@@ -11,11 +11,12 @@
 # `devices` is like `shared`, with the boot image `devices` that /usr/local/sbin/device-guest builds. In `managed`, h2 is
 # the container of /usr/local/sbin/managed-host. In `separate`, three machines boot copies of this root, and
 # /usr/local/sbin/separate-host makes each of them one full host, with the package's own service. `two-nodes` is like
-# `shared`, on a machine with two NUMA nodes, of which h2 has one.
+# `shared`, on a machine with two NUMA nodes, of which h2 has one; its guests are emulated, and boot /boot/fill.
 #
 # Usage: install.sh ACCELERATOR LAYOUT
 set -euo pipefail
 accelerator=$1 layout=$2
+[ "$layout" != two-nodes ] || accelerator=tcg
 heartbeat=5s lease=60s suspect=40s fail=50s
 
 configure() {
@@ -135,6 +136,8 @@ fi
 
 if [ "$layout" = two-nodes ]; then
     printf '[Service]\nCPUAffinity=0\n' | install -D -m 644 /dev/stdin /etc/systemd/system/holdfast-h2.service.d/node.conf
+    sed -i -e '/^  workers:/d' -e 's/^storage:/&\n  workers: 0/' -e 's|^  images:|&\n    fill: {kernel: /boot/fill}|' \
+        /var/lib/holdfast{,-h2}/config.yaml
 fi
 
 # At their usual priority, three daemons on one slow CPU keep QEMU from starting in time.

@@ -160,18 +160,16 @@ export class KvmMachine extends Machine {
   async boot(): Promise<void> {
     rmSync(this.#file('console'), { force: true });
     this.#port = await freePort();
-    // With two emulated CPUs on two threads, QEMU 7.2 has hung or aborted while the machine's guests were booting.
-    const [thread, cpus] = this.#hasTwoNodes
-      ? [',thread=single', `2,sockets=2 ${twoNodes}`]
-      : ['', this.isEmulated ? 1 : 2];
-    const processor = this.isEmulated
-      ? `-accel tcg${thread} -cpu EPYC,check=off -smp ${cpus}`
-      : `-accel kvm -cpu host -smp ${cpus}`;
+    // With two emulated CPUs, QEMU 7.2 has hung or aborted while the machine's guests were booting on its KVM.
+    const cpus = this.#hasTwoNodes ? `2,sockets=2 ${twoNodes}` : this.isEmulated ? 1 : 2;
+    const accelerator = this.isEmulated ? 'tcg -cpu EPYC,check=off' : 'kvm -cpu host';
+    const processor = `-accel ${accelerator} -smp ${cpus}`;
     const options = `-machine q35 ${processor} -m 4G -nodefaults -display none -no-reboot
       -serial file:console -drive file=disk,format=raw,if=virtio,cache=unsafe -device virtio-rng-pci
       -nic user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${this.#port}-10.0.2.15:22${await this.#extraHardware()}`;
     const line = [kernelLine];
     if (this.passable.length > 0) line.push('intel_iommu=on iommu=pt');
+    if (this.#hasTwoNodes) line.push('numa_balancing=disable');
     if (this.#slot) line.push(`systemd.hostname=${this.#slot.hostName}`);
     const kernel = [
       '-kernel',

@@ -3,11 +3,21 @@
 
 import { afterAll, afterEach, expect, it } from 'vitest';
 import { KvmMachine } from './kvm-machine.ts';
+import { multibootKernel } from './multiboot.ts';
 
 const MiB = 2 ** 20;
 const machine = new KvmMachine();
 const { api } = machine;
 const vms = { narrow: {}, wide: { cpus: 2, numaNodes: 2 } };
+
+/** Writes to each page from 2 to 56 MiB, prints `F`, and halts. */
+const fillingKernel = multibootKernel([
+  ...[0xbf, 0, 0, 0x20, 0], // mov edi, 2 MiB
+  ...[0x89, 0x3f, 0x81, 0xc7, 0, 0x10, 0, 0], // mov [edi], edi; add edi, 4 KiB
+  ...[0x81, 0xff, 0, 0, 0x80, 0x03, 0x72, 0xf0], // cmp edi, 56 MiB; jb -16
+  ...[0x66, 0xba, 0xf8, 0x03, 0xb0, 0x46, 0xee], // mov dx, 0x3f8; mov al, 'F'; out dx, al
+  ...[0xf4, 0xeb, 0xfd], // hlt; jmp -3
+]);
 
 const pidOf = async (vm: string) => (await machine.sh(`pgrep -x holdfast:${vm}`)).trim();
 
@@ -29,17 +39,14 @@ async function memoryOf(vm: string) {
   });
 }
 
-/** Waits until the guest runs there, and has flushed another write. */
-async function untilWritesOn(vm: string, host: string): Promise<void> {
-  const id = await machine.until(`${vm} is protected on ${host}`, async () => {
-    const now = await api.vm(vm);
-    return now.host === host && now.protection.status === 'protected' && now.id;
-  });
+/** Waits until the guest runs there, and has booted this often on that host. */
+async function untilRunsOn(vm: string, host: string, boots: number): Promise<void> {
   const folder = host === 'h1' ? 'holdfast' : `holdfast-${host}`;
-  const said = () => machine.sh(`cat /run/${folder}/${id}/serial.log`);
-  const writes = async () => (await said()).match(/wrote /g)?.length ?? 0;
-  const before = await writes();
-  await machine.until(`${vm} writes`, async () => (await writes()) > before);
+  await machine.until(`${vm} is protected on ${host}, after ${boots} boots`, async () => {
+    const now = await api.vm(vm);
+    if (now.host !== host || now.protection.status !== 'protected') return false;
+    return (await machine.sh(`cat /run/${folder}/${now.id}/serial.log`)) === 'F'.repeat(boots);
+  });
 }
 
 async function migrate(vm: string, to: string): Promise<void> {
@@ -53,7 +60,7 @@ async function migrate(vm: string, to: string): Promise<void> {
 async function expectHomes(): Promise<void> {
   const wide = await machine.until('the vCPUs are bound', async () => {
     const threads = await threadsOf('wide');
-    const cpus = [threads['CPU 0/KVM'], threads['CPU 1/KVM']];
+    const cpus = [threads['CPU 0/TCG'], threads['CPU 1/TCG']];
     return !cpus.includes('0-1') && cpus;
   });
   expect(wide.toSorted((a, b) => a.localeCompare(b))).toEqual(['0', '1']);
@@ -70,7 +77,9 @@ async function expectHomes(): Promise<void> {
 
 afterEach(async ({ task }) => {
   if (task.result?.state !== 'fail') return;
-  const logs = await machine.run('journalctl -o cat | tail -n 60; tail /run/holdfast*/*/*.log');
+  const logs = await machine.run(
+    `journalctl -o cat | grep -v '^error: connect to' | tail -n 60; tail /run/holdfast*/*/*.log`,
+  );
   console.error(`${machine.console().slice(-1500)}\n${logs.out}`);
 });
 afterAll(() => machine.remove());
@@ -78,19 +87,22 @@ afterAll(() => machine.remove());
 it('gives guests home nodes', async () => {
   await machine.install('two-nodes');
   await machine.boot();
+  // Until the last step the CPUs' times stand still, because every start of QEMU would crowd a node with one slow CPU.
+  await machine.sh(`echo ${fillingKernel} | base64 -d >/boot/fill
+    cp /proc/stat /run/stat; mount --bind /run/stat /proc/stat`);
   await machine.until('the hosts are connected', async () => {
     const hosts = (await api.hosts()).filter(({ name }) => name !== 'h3');
     return hosts.every((it) => it.storage === 'reachable' && it.capabilities?.machineTypes.length);
   });
   for (const [name, more] of Object.entries(vms)) {
-    const body = { name, memoryBytes: 128 * MiB, disks: [{ sizeBytes: 8 * MiB }], ...more };
-    await machine.createVm({ body });
+    const body = { name, memoryBytes: 64 * MiB, disks: [{ sizeBytes: 8 * MiB }], boot: 'fill' };
+    await machine.createVm({ body: { ...body, ...more } });
     await machine.until(`${name} has started`, async () => {
       if ((await api.vm(name)).power === 'running') return true;
       await api.call('POST /v1/vms/:vm/start', { vm: name, body: { on: 'h1' } });
       return false;
     });
-    await untilWritesOn(name, 'h1');
+    await untilRunsOn(name, 'h1', 1);
   }
   await expectHomes();
 });
@@ -98,7 +110,7 @@ it('gives guests home nodes', async () => {
 it('migrates both to a host with one node', async () => {
   for (const name of Object.keys(vms)) {
     await migrate(name, 'h2');
-    await untilWritesOn(name, 'h2');
+    await untilRunsOn(name, 'h2', 0);
     expect((await api.vm(name)).restart).toBeNull();
     expect(new Set(Object.values(await threadsOf(name)))).toEqual(new Set(['0']));
     expect(new Set((await memoryOf(name)).map((it) => it.policy))).toEqual(new Set(['default']));
@@ -109,8 +121,18 @@ it('fails both over to the host with two', async () => {
   await machine.sh(`echo 1 >/sys/fs/cgroup/system.slice/holdfast-h2.service/cgroup.kill
     systemctl stop holdfast-h2`);
   for (const name of Object.keys(vms)) {
-    await untilWritesOn(name, 'h1');
+    await untilRunsOn(name, 'h1', 2);
     expect(await api.vm(name)).toMatchObject({ restart: { host: 'h2' } });
   }
   await expectHomes();
+});
+
+it('lets a guest leave a crowded node', async () => {
+  const [home] = Object.values(await threadsOf('narrow'));
+  await machine.sh(`umount /proc/stat
+    systemd-run --property CPUAffinity=${home} --nice 19 sh -c 'while :; do :; done'`);
+  await machine.until('its threads may use both CPUs', async () =>
+    Object.values(await threadsOf('narrow')).every((cpus) => cpus === '0-1'),
+  );
+  expect(await api.vm('narrow')).toMatchObject({ power: 'running' });
 });
