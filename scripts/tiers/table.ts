@@ -450,6 +450,6 @@ export const suites: readonly Suite[] = [
     env: { REPORTER: 'verbose' },
     hasOwnNetwork: true,
     paths: installer,
-    rotation: [fileOf('installer', 'unattended', 83), fileOf('installer', 'console', 14)],
+    rotation: [fileOf('installer', 'unattended', 83), fileOf('installer', 'console', 30)],
   },
 ];

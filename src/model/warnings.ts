@@ -68,6 +68,7 @@ export const warningCodes = [
   'vm-lacks-device',
   'vm-path-lost',
   'vm-watchdog-off',
+  'vm-cpu-unlimited',
   'vm-service-failing',
   'vm-service-unknown',
   'vm-degraded',

@@ -55,8 +55,8 @@ export class GuestEvents {
   attach(entry: LocalVm, guest: Guest): void {
     entry.guest = guest;
     entry.service.followDefinition();
-    if (guest.qemuVersion) this.#parts.vms.changed(entry);
     const { devices, cpu } = guest;
+    if (guest.qemuVersion || cpu?.canShare === false) this.#parts.vms.changed(entry);
     const isOver = (): boolean => entry.guest !== guest || guest.state === 'exited';
     const isInOperation = (): boolean => entry.operation !== null;
     entry.cpuShare =

@@ -346,6 +346,7 @@ export class LocalVms {
       ...(hang.isDownAfterPanic && { isDownAfterPanic: true }),
       ...((entry.waitsForSpace || entry.guest?.isOutOfSpace) && { isOutOfSpace: true }),
       ...(entry.guest?.isWatchdogOff && { isWatchdogOff: true }),
+      ...(entry.guest?.cpu?.canShare === false && { lacksCgroup: true }),
       ...(entry.guest?.thawProblem && { thawProblem: entry.guest.thawProblem }),
       ...(entry.lackedNics.length > 0 && { lackedNics: entry.lackedNics }),
       ...(entry.pathProblem !== null && { pathProblem: entry.pathProblem }),

@@ -3,6 +3,7 @@
 import { readJoinCode } from '../../model/join-code.ts';
 import { parseInterfaceAddress } from '../../model/network/address-range.ts';
 import type { BondSettings } from '../../model/network/bond-settings.ts';
+import { ipVersion } from '../../model/network/ip.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { YamlFile } from '../../yaml/documents.ts';
 import type { Place } from '../../yaml/place.ts';
@@ -176,8 +177,6 @@ function checkValues(root: Place, answers: Answers): void {
     if (sshKeys.length > 0) root.child('sshKeys').note(locked);
     else root.report('nobody could log in; give sshKeys, rootPassword or rootPasswordHash');
   }
-  const macProblem: values.Rule = (text) =>
-    values.readMac(text) === null ? 'expected a MAC address, such as 52:54:00:12:34:56' : null;
   for (const [index, host] of answers.hosts.entries()) {
     const place = root.at(['hosts', index]);
     check(place.child('name'), host.name, values.nameProblem);
@@ -186,8 +185,8 @@ function checkValues(root: Place, answers: Answers): void {
     check(place.child('token'), host.token, values.tokenProblem);
     check(place.at(['storage', 'address']), host.storage?.address, values.addressProblem);
     checkEach(place.child('drives'), host.drives, values.serialProblem);
-    checkEach(place.child('ports'), host.ports, macProblem);
-    checkEach(place.at(['storage', 'ports']), host.storage?.ports, macProblem);
+    checkEach(place.child('ports'), host.ports, values.macProblem);
+    checkEach(place.at(['storage', 'ports']), host.storage?.ports, values.macProblem);
   }
 }
 
@@ -262,7 +261,9 @@ function checkBonds(root: Place, { bond, hosts }: Answers): void {
       if (ports.length === 0) inner.child('bond').report('needs ports beside it');
       else if (own.primary !== undefined && !ports.map(macOf).includes(macOf(own.primary)))
         inner.at(['bond', 'primary']).report(`expected one of the ports: ${ports.join(', ')}`);
-      checkSettings(inner.child('bond'), own);
+      if (own.mode === undefined && bond?.mode === '802.3ad')
+        inner.child('bond').report("replaces the file's bond, which has LACP, so it needs a mode");
+      else checkSettings(inner.child('bond'), own);
     }
   }
 }
@@ -300,7 +301,10 @@ function checkReach(root: Place, answers: Answers): void {
   for (const key of ['dns', 'timeServers'] as const)
     for (const [at, ip] of (answers[key] ?? []).entries())
       checkRoute(root.at([key, at]), ip, false);
-  const odd = hosts.find(({ network }) => values.gatewayEnd(network) === 'first');
+  const named = answers.timeServers?.findIndex((server) => ipVersion(server) === null) ?? -1;
+  if (named >= 0 && !answers.dns?.length)
+    root.at(['timeServers', named]).note('is a name, and the file has no dns to look it up');
+  const odd = hosts.find(({ network }) => values.isGatewayFirst(network));
   if (odd === undefined) return;
   const text = `${odd.network.gateway} is the network address of ${odd.host.address}, which few routers use`;
   (odd.host.gateway === undefined ? root : odd.place).child('gateway').note(text);

@@ -90,6 +90,12 @@ export function readMac(text: string): string | null {
     .replace(/..(?!$)/g, '$&:');
 }
 
+/** The lowest bit of the first byte marks a multicast address. */
+export const macProblem = expecting(
+  'the MAC address of a port, such as 52:54:00:12:34:56',
+  (text) => /^.[02468ace]/.test(readMac(text) ?? ''),
+);
+
 /** What is wrong with the settings of a bond, whatever its ports are. */
 export function bondProblems(bond: BondSettings): { key: string; text: string }[] {
   const port = bond.primary === undefined ? {} : { primary: 'port' };
@@ -99,11 +105,11 @@ export function bondProblems(bond: BondSettings): { key: string; text: string }[
   }).map(({ path: [, key = 'mode'], text }) => ({ key, text }));
 }
 
-/** Which end of the main IPv4 subnet the gateway is; null if neither. */
-export function gatewayEnd({ main, gateway = '' }: NetworkPlan): 'first' | 'last' | null {
+/** Whether the gateway is the network address of the main IPv4 subnet. */
+export function isGatewayFirst({ main, gateway = '' }: NetworkPlan): boolean {
   const [subnet, range] = [parseInterfaceAddress(main.address)?.subnet, parseRange(gateway)];
-  if (subnet?.version !== 4 || range?.version !== 4 || subnet.prefixLength > 30) return null;
-  return (['first', 'last'] as const).find((end) => subnet[end] === range.first) ?? null;
+  if (subnet?.version !== 4 || range?.version !== 4 || subnet.prefixLength > 30) return false;
+  return subnet.first === range.first;
 }
 
 export interface NetworkProblem {
@@ -113,9 +119,7 @@ export interface NetworkProblem {
 
 /** What is wrong with values that are each valid. */
 export function networkProblems(network: NetworkPlan): NetworkProblem[] {
-  const { main, storage, gateway } = network;
-  if (gatewayEnd(network) === 'last')
-    return [{ about: 'gateway', text: `${gateway} is the broadcast address of ${main.address}` }];
+  const { storage } = network;
   if (storage?.ports.length === 0) {
     if (storage.vlan === undefined)
       return [{ about: 'storage', text: 'needs ports of its own, or a VLAN' }];

@@ -61,6 +61,7 @@ const ofSeveralVms: Readonly<Record<string, string>> = {
   'vm-frozen': 'may be frozen',
   'vm-out-of-space': 'wait for space on their storage',
   'vm-watchdog-off': 'have watchdogs that are off',
+  'vm-cpu-unlimited': 'run without their CPU weight and limit',
   'vm-lacks-device': 'lack a disk or a network card',
   'vm-service-failing': 'fail their service checks',
   'vm-service-unknown': 'have service checks that cannot run',

@@ -1,5 +1,6 @@
 // The lasting faults of a guest that runs, for the VM's note, the cluster's status and `vm why`.
 
+import { hasCpuShare } from '../../model/vm/settings/values.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 
@@ -11,7 +12,8 @@ export interface GuestFault {
     | 'out-of-space'
     | 'lacks-device'
     | 'path-lost'
-    | 'watchdog-off';
+    | 'watchdog-off'
+    | 'cpu-unlimited';
   /** A clause. */
   readonly text: string;
 }
@@ -19,6 +21,9 @@ export interface GuestFault {
 export function hangEvidence({ hungBecause }: RunningVm): string {
   return hungBecause ?? 'no heartbeat and no disk I/O';
 }
+
+export const lacksCpuShare = ({ spec }: VmView, guest: RunningVm): boolean =>
+  guest.lacksCgroup === true && hasCpuShare(spec);
 
 export function guestFaults(view: VmView, guest: RunningVm): GuestFault[] {
   if (guest.state !== 'running') return [];
@@ -42,5 +47,9 @@ export function guestFaults(view: VmView, guest: RunningVm): GuestFault[] {
   if (guest.pathProblem !== undefined) faults.push({ kind: 'path-lost', text: guest.pathProblem });
   if (guest.isWatchdogOff)
     faults.push({ kind: 'watchdog-off', text: 'its watchdog expired in a pause, and is off' });
+  if (lacksCpuShare(view, guest)) {
+    const text = 'its CPU weight and limit have no effect, because its host cannot use cgroups';
+    faults.push({ kind: 'cpu-unlimited', text });
+  }
   return faults;
 }

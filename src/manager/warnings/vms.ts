@@ -139,6 +139,7 @@ function ofFaults({ name: vm, faults = [] }: VmInfo): Warning[] {
     'lacks-device': advise`${why} says when the guest gets the device back.`,
     'out-of-space': advise`Free space on the storage that has its disks. The guest then continues by itself.`,
     'watchdog-off': advise`The guest arms it again when it boots: ${action('POST /v1/vms/:vm/reboot', { vm })}.`,
+    'cpu-unlimited': advise`Run \`holdfast doctor\` on its host, which says how to enable cgroups.`,
   };
   return faults.map(({ kind, text }) =>
     warning(`vm-${kind}`, `VM ${vm} is not healthy: ${text}`, fixes[kind]),

@@ -20,6 +20,7 @@ import { settingValue } from '../../model/vm/settings/values.ts';
 import { hardDisks, isObjectDisk } from '../../model/vm/vm.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { remedySentences } from '../readiness/remedies.ts';
+import { lacksCpuShare } from '../vm/guest-faults.ts';
 import { becauseOf } from './absence.ts';
 import { byHand, finding, inspectHosts, named, run } from './finding.ts';
 import { networkRisk } from './guest-networks.ts';
@@ -344,7 +345,7 @@ function placement(facts: VmFacts): Risk[] {
   });
 }
 
-function guestFaults({ place, ref }: VmFacts): Risk[] {
+function guestFaults({ view, place, ref }: VmFacts): Risk[] {
   const { thawProblem, isOutOfSpace, isWatchdogOff, lackedNics = [] } = place?.guest ?? {};
   const panicked = (): Risk[] =>
     risk('its guest has panicked', 'panicked', 'Its guest has panicked, and has not rebooted yet', {
@@ -392,12 +393,23 @@ function guestFaults({ place, ref }: VmFacts): Risk[] {
         actions: [run('Reboot it', 'POST /v1/vms/:vm/reboot', { vm: ref })],
       },
     );
+  const unlimited = (): Risk[] =>
+    risk(
+      'its CPU weight and limit have no effect',
+      'cpu-unlimited',
+      'Its CPU weight and limit have no effect, because its host cannot use cgroups',
+      {
+        next: 'They hold again when the guest runs on a host that can.',
+        actions: [byHand('Run `holdfast doctor` on its host, which says how to enable cgroups')],
+      },
+    );
   return [
     ...(place?.guest.hasPanicked && !place.guest.hung ? panicked() : []),
     ...(thawProblem === undefined ? [] : frozen(thawProblem)),
     ...(place?.guest.pathProblem === undefined ? [] : pathLost(place.guest.pathProblem)),
     ...(isOutOfSpace ? waiting() : []),
     ...(isWatchdogOff ? unwatched() : []),
+    ...(place && lacksCpuShare(view, place.guest) ? unlimited() : []),
     ...lackedNics.flatMap(lacking),
   ];
 }

@@ -62,6 +62,7 @@ export const vmReasons = [
   'out-of-space',
   'path-lost',
   'watchdog-off',
+  'cpu-unlimited',
   'device-absent',
   'network-faulty',
   'storage-link-lost',

@@ -151,12 +151,20 @@ function* addresses(layout: HostLayout, name: string, it: HostInterface): Found 
   }
 }
 
+function isBroadcastOf(address: string, ip: string): boolean {
+  const [subnet, range] = [parseInterfaceAddress(address)?.subnet, parseRange(ip)];
+  if (subnet?.version !== 4 || range?.version !== 4) return false;
+  return subnet.prefixLength < 31 && subnet.last === range.first;
+}
+
 function* routing(layout: HostLayout, name: string, it: HostInterface): Found {
   const { gateways = [], routes = [], dns = [] } = it;
   const unusable = (via: string): string | null => {
     if (ipVersion(via) === null) return `${via} is no IP address`;
     if (it.addresses?.some((own) => parseInterfaceAddress(own)?.ip === via))
       return `${via} is the host's own address`;
+    const broadcaster = it.addresses?.find((own) => isBroadcastOf(own, via));
+    if (broadcaster !== undefined) return `${via} is the broadcast address of ${broadcaster}`;
     const isNear = it.dhcp === true || /^fe80:/i.test(via) || isNeighbour(it, via);
     return isNear ? null : `${via} is in no subnet of ${name}`;
   };

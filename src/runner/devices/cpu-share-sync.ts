@@ -5,7 +5,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { leastCpuLimit } from '../../model/vm/settings/cpu-share.ts';
-import { settingValue, usedKeys } from '../../model/vm/settings/values.ts';
+import { hasCpuShare, settingValue } from '../../model/vm/settings/values.ts';
 import type { CpuShare, GuestCpu } from '../../ports/hypervisor/cpu-share.ts';
 import type { RunnerContext } from '../context.ts';
 
@@ -46,7 +46,7 @@ export class CpuShareSync {
       if (view === null) return [];
       const { spec, activeSpec } = view;
       if (!cpu.canShare) {
-        if (usedKeys(spec, ['cpuWeight', 'cpuLimit']).length === 0) return [];
+        if (!hasCpuShare(spec)) return [];
         return [
           'The CPU weight and limit have no effect on its present host, which cannot use cgroups. `holdfast doctor` there says why.',
         ];

@@ -196,6 +196,7 @@ export const VmInfoSchema = closed({
             'lacks-device',
             'path-lost',
             'watchdog-off',
+            'cpu-unlimited',
             'stuck',
           ]),
           'Kind of the fault.',

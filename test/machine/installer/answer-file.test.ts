@@ -94,7 +94,7 @@ describe('a machine', () => {
   it("gets the file's bond, even on one port with LACP, unless it has its own", () => {
     const text = `bond: {mode: 802.3ad, lacpRate: slow}\n${sample}`.replace(
       '.11/24',
-      '$&\n    bond: {primary: 5254.0000.010a, upDelayMs: 35000}',
+      '$&\n    bond: {mode: active-backup, primary: 5254.0000.010a, upDelayMs: 35000}',
     );
     const bond0 = (hardware: Hardware) =>
       layoutOf(read(text).forMachine(hardware).plan.network)['bond0'];
@@ -135,7 +135,7 @@ it.each([
   ['.12/24', '.12', ':12: hosts[1].address: expected an IP address with the prefix length'],
   ['.12/24', '.255/24', ':12: hosts[1].address: 192.0.2.255/24 is the first or last address'],
   ['192.0.2.12', '198.51.100.12', ':3: gateway: for h2, 192.0.2.1 is in no subnet of br0'],
-  ['5254.0000.0201', 'eno1', ':11: hosts[1].ports[0]: expected a MAC address'],
+  ['5254.0000.0201', 'eno1', ':11: hosts[1].ports[0]: expected the MAC address of a port'],
   ['.12/24', '$&\n    storage: {address: 10.0.0.2/24, vlan: 2}', ':9: hosts[1]: either all hosts'],
   ['firstHost: h1', 'firstHost: h9', ':1: cluster.firstHost: no entry of hosts has this name'],
   [`, code: ${code}`, '', ':1: cluster.code: is missing'],
@@ -159,6 +159,12 @@ it.each([
   ],
   ['192.0.2.12/24', '224.0.0.12/24', ':12: hosts[1].address: expected an IP address'],
   ['.12/24', '$&\n    gateway: 192.0.2.255', ':13: hosts[1].gateway: 192.0.2.255 is the broadcast'],
+  ['[5254.0000.0201]', '[ffff.ffff.ffff]', ':11: hosts[1].ports[0]: expected the MAC address'],
+  [
+    /192.0.2.12\/24/,
+    '$&\n    bond: {upDelayMs: 1000}\nbond: {mode: 802.3ad}',
+    ":13: hosts[1].bond: replaces the file's bond, which has LACP",
+  ],
   ['gateway:', 'bond: {mode: lacp}\n$&', ':3: bond.mode: expected one of active-backup, 802.3ad'],
   ['gateway:', 'bond: {lacpRate: slow}\n$&', ':3: bond.lacpRate: only a bond with `mode: 802.3ad`'],
   ['gateway:', 'bond: {upDelayMs: 35}\n$&', ':3: bond.upDelayMs: expected milliseconds in steps'],
@@ -247,6 +253,14 @@ hosts:
     expect(read(twoHosts(cluster, h1, h2)).warnings()).toEqual(
       expected === null ? [] : [expect.stringContaining(expected)],
     );
+  });
+
+  it('get a warning if they cannot look up a time server', () => {
+    const top = `${cluster}\ntimeServers: [192.0.2.1, ntp.example.com]`;
+    expect(read(twoHosts(top, one, two)).warnings()).toEqual([
+      'a.yaml:2: timeServers[1]: is a name, and the file has no dns to look it up',
+    ]);
+    expect(read(twoHosts(`${top}\ndns: [192.0.2.1]`, one, two)).warnings()).toEqual([]);
   });
 
   it('get a warning if they cannot reach a name server', () => {

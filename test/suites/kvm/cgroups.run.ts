@@ -63,6 +63,8 @@ async function doctorSays(): Promise<string[]> {
   return texts.filter((text) => text.includes('cgroup'));
 }
 
+const faultsOf = async (vm: string) => ((await api.vm(vm)).faults ?? []).map(({ kind }) => kind);
+
 afterEach(async ({ task }) => {
   if (task.result?.state !== 'fail') return;
   const logs =
@@ -82,7 +84,12 @@ it('starts a guest without cgroups, and says so', async () => {
     echo ${spinningKernel} | base64 -d >/boot/spin
     sed -i -e '/guestSilentAfter/d' -e 's|^  images:|&\\n    spin: {kernel: /boot/spin}|' /var/lib/holdfast/config.yaml`);
   await start('a', { maxCpus: 2 });
+  expect(await faultsOf('a')).toEqual([]);
   expect((await set('a', { cpuLimit: 0.5 })).warning).toContain('cannot use cgroups');
+  await machine.until('the status says so', async () =>
+    JSON.stringify((await api.call('GET /v1/cluster')).warnings).includes('cannot use cgroups'),
+  );
+  expect(await faultsOf('a')).toEqual(['cpu-unlimited']);
   expect(await doctorSays()).toEqual([expect.stringContaining('not started by the service')]);
 });
 
@@ -91,6 +98,7 @@ it('holds an adopted guest to half a core, and leaves its guard outside', async 
   await restartDaemon(`rm ${dropIns}/old.conf`);
   await untilIs('a', 'vcpus/cpu.max', '50000 100000');
   expect(await doctorSays()).toEqual([]);
+  expect(await faultsOf('a')).toEqual([]);
   const [cores] = await coresOf(pid);
   expect(cores).toBeLessThanOrEqual(0.55);
   expect(cores).toBeGreaterThan(0.25);

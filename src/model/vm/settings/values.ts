@@ -145,6 +145,9 @@ export function usedKeys(vm: AnySettings, keys: readonly SettingKey[] = storedKe
   return keys.filter((key) => ownValue(vm, key) !== undefined);
 }
 
+export const hasCpuShare = (vm: AnySettings): boolean =>
+  usedKeys(vm, ['cpuWeight', 'cpuLimit']).length > 0;
+
 /** What a host must know to run a VM that uses these settings. */
 export function settingNeeds(keys: readonly SettingKey[]): string[] {
   return [...new Set(keys.flatMap((key) => settingOf(key).need ?? []))];
