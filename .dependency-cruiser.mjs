@@ -34,6 +34,7 @@ const mayImport = {
     'ports',
     'runner/heartbeat.ts',
     'runner/life-cycle.ts',
+    'platform/linux/affinity.ts',
     'platform/linux/flock.ts',
     'platform/linux/boot-id.ts',
     'platform/linux/link-socket.ts',

@@ -1,14 +1,11 @@
 // Converts a foreign VM's disks, CD-ROMs and firmware state, and lists the files that their content comes from.
 
+import { bandwidthRange, iopsKeys, limitKeys, maxIops } from '../model/disk-limits.ts';
 import { diskBytesFor, limits } from '../model/limits.ts';
 import {
-  bandwidthRange,
   type DiskBus,
   type DiskSettings,
   diskSettingsOf,
-  iopsKeys,
-  limitKeys,
-  maxIops,
   serialPattern,
 } from '../model/vm/disk-settings.ts';
 import { efivarsName, tpmName } from '../model/vm/firmware.ts';

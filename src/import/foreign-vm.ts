@@ -1,10 +1,10 @@
 // A VM as another product defines it, in terms that the readers share. A reader takes text and opens no file.
 
+import type { DiskLimits } from '../model/disk-limits.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { CardSecurity } from '../model/network/card-security.ts';
 import type { DeviceBus } from '../model/passthrough/host-device.ts';
 import { printable } from '../model/text/printable.ts';
-import type { DiskLimits } from '../model/vm/disk-settings.ts';
 import type { GuestSystem, Topology } from '../model/vm/machine-settings.ts';
 import type { Omission } from '../schema/vm/conversion.ts';
 

@@ -2,7 +2,7 @@
 // from its policy.
 
 import type { DeviceClass } from './device.ts';
-import { type DiskLimits, limitsText, storedLimits } from './vm/disk-settings.ts';
+import { type DiskLimits, limitsText, storedLimits } from './disk-limits.ts';
 
 export interface StoragePolicy {
   /** Number of hosts (f) that may fail without loss of data or accessibility; 2f+1 hosts are needed. */

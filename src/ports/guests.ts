@@ -1,6 +1,7 @@
 // The hypervisor port: the guests of one machine, each a process under its own guard. The guard outlives the daemon. It
 // pauses the guest when the latest deadline set by the daemon has passed; only `resume` undoes that.
 
+import type { DiskLimits } from '../model/disk-limits.ts';
 import type { MigrationLimits } from '../model/ha/migration.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { PassedDevice } from '../model/passthrough/requests.ts';
@@ -8,7 +9,7 @@ import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
-import type { DiskAttachment, DiskLimits } from '../model/vm/disk-settings.ts';
+import type { DiskAttachment } from '../model/vm/disk-settings.ts';
 import type { UefiBuild } from '../model/vm/firmware.ts';
 import type { Hardware } from '../model/vm/hardware.ts';
 import type { Nic } from '../model/vm/nic.ts';

@@ -1,11 +1,11 @@
 // The plan of `apply` as text, with the keys and values of the VM file.
 
+import { limitsText } from '../../model/disk-limits.ts';
 import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
 import { ruleText } from '../../model/network/rule-text.ts';
 import { deviceBuses } from '../../model/passthrough/host-device.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatDuration, formatSize } from '../../model/quantities.ts';
-import { limitsText } from '../../model/vm/disk-settings.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
 import { fileKeyOf, wordOf } from '../../model/vm/settings/words.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';

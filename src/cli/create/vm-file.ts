@@ -4,12 +4,12 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { OfflineCheck } from '../../manager/definition/offline-check.ts';
+import { bandwidthKeys, bandwidthRange, type DiskLimits } from '../../model/disk-limits.ts';
 import { isHostSource } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
 import { foldName } from '../../model/names.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import { formatDuration } from '../../model/quantities.ts';
-import { bandwidthKeys, bandwidthRange, type DiskLimits } from '../../model/vm/disk-settings.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
 import type { SettingType } from '../../model/vm/settings/setting.ts';
 import { settingKeys, settingOf } from '../../model/vm/settings/values.ts';

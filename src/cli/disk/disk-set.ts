@@ -1,7 +1,8 @@
 // `holdfast disk set`: a disk's I/O limits, label, bus and serial number.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { diskBuses, type LimitKey, limitsText } from '../../model/vm/disk-settings.ts';
+import { type LimitKey, limitsText } from '../../model/disk-limits.ts';
+import { diskBuses } from '../../model/vm/disk-settings.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';

@@ -2,8 +2,8 @@
 
 import { Command, Option } from '@commander-js/extra-typings';
 import { deviceClasses } from '../../model/device.ts';
+import { type LimitKey, storedLimits } from '../../model/disk-limits.ts';
 import { limits } from '../../model/limits.ts';
-import { type LimitKey, storedLimits } from '../../model/vm/disk-settings.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';

@@ -1,7 +1,7 @@
 // Writes an imported VM as a VM file, for `--dry-run`.
 
+import { bandwidthKeys } from '../../model/disk-limits.ts';
 import { formatSize } from '../../model/quantities.ts';
-import { bandwidthKeys } from '../../model/vm/disk-settings.ts';
 import type { VmSource } from '../images/import.ts';
 import { defined } from '../shell/settings.ts';
 import { yamlText } from '../shell/yaml-text.ts';

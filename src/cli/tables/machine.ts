@@ -1,7 +1,8 @@
 // A VM's machine settings, labels and disk settings, as text for people.
 
+import { limitsText } from '../../model/disk-limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
-import { type DiskSettings, limitsText } from '../../model/vm/disk-settings.ts';
+import { type DiskSettings } from '../../model/vm/disk-settings.ts';
 import { limitsBySource } from '../../model/vm/effective-limits.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
 import { basicSettings } from '../../model/vm/settings/basics.ts';

@@ -1,11 +1,11 @@
 // Storage objects as text: a table of their health, and the layout of one as a tree.
 
+import { limitsText } from '../../model/disk-limits.ts';
 import { replicaCount } from '../../model/policy.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { isWholeReplica } from '../../model/storage/whole-replica.ts';
 import { placesText } from '../../model/text/unreadable-text.ts';
-import { limitsText } from '../../model/vm/disk-settings.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf } from '../shell/tables.ts';

@@ -1,7 +1,7 @@
 // Storage policies as text.
 
+import { limitsText } from '../../model/disk-limits.ts';
 import { replicaCount } from '../../model/policy.ts';
-import { limitsText } from '../../model/vm/disk-settings.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';

@@ -1,17 +1,19 @@
 // The settings of a disk as option values.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
-import { deviceLabelRule, isDeviceLabel } from '../../model/vm/device-labels/labels.ts';
 import {
   bandwidthRange,
-  type DiskSettings,
-  diskBuses,
-  diskSettingsOf,
   isBandwidth,
   type LimitKey,
   limitKeys,
   limitName,
   maxIops,
+} from '../../model/disk-limits.ts';
+import { deviceLabelRule, isDeviceLabel } from '../../model/vm/device-labels/labels.ts';
+import {
+  type DiskSettings,
+  diskBuses,
+  diskSettingsOf,
   serialPattern,
 } from '../../model/vm/disk-settings.ts';
 import { wholeNumber } from '../shell/arguments.ts';

@@ -1,6 +1,6 @@
 // The disks and CD-ROM drives of a libvirt domain.
 
-import type { DiskLimits, LimitKey } from '../../model/vm/disk-settings.ts';
+import type { DiskLimits, LimitKey } from '../../model/disk-limits.ts';
 import {
   type Content,
   type ForeignDisk,

@@ -1,6 +1,6 @@
 // The drives of a Proxmox VM, and where their volumes lie within a storage.
 
-import type { LimitKey } from '../../model/vm/disk-settings.ts';
+import type { LimitKey } from '../../model/disk-limits.ts';
 import {
   type Content,
   type ForeignDisk,

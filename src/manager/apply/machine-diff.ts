@@ -2,9 +2,10 @@
 // default, except for what Holdfast has chosen for the VM.
 
 import { autoCpuModel } from '../../model/cpu/cpu.ts';
+import { limitKeys } from '../../model/disk-limits.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { matchDisks } from '../../model/vm/device-labels/labels.ts';
-import { type DiskSettings, diskSettingsOf, limitKeys } from '../../model/vm/disk-settings.ts';
+import { type DiskSettings, diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import {
   type AnySettings,
   byKey,

@@ -1,6 +1,7 @@
 // The beginning of a new VM's definition, as far as it needs no cluster: its settings and disks. Omitted values get their
 // defaults; an invalid one is refused with `bad-request`, naming its key.
 
+import { limitsProblem } from '../../model/disk-limits.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
 import { diskBytesFor, inBlocks, limits } from '../../model/limits.ts';
@@ -8,7 +9,7 @@ import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { assertDistinctLabels } from '../../model/vm/device-labels/labels.ts';
-import { type DiskSettings, diskSettingsOf, limitsProblem } from '../../model/vm/disk-settings.ts';
+import { type DiskSettings, diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { completeSettings } from '../../model/vm/settings/values.ts';

@@ -5,6 +5,7 @@
 // See docs/internals/decisions/0009.
 
 import { deviceClasses, isDeviceClass } from '../../model/device.ts';
+import { limitsProblem, storedLimits } from '../../model/disk-limits.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { limits } from '../../model/limits.ts';
@@ -18,7 +19,6 @@ import {
   replicasProblem,
   type StoragePolicy,
 } from '../../model/policy.ts';
-import { limitsProblem, storedLimits } from '../../model/vm/disk-settings.ts';
 import type { Log } from '../../ports/log.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import { compareNames } from '../name-order.ts';

@@ -4,6 +4,15 @@
 // release has added is lost.
 
 import { isDeviceClass } from '../../model/device.ts';
+import {
+  bandwidthRange,
+  type DiskLimits,
+  isBandwidth,
+  limitKeys,
+  limitsProblem,
+  maxIops,
+  storedLimits,
+} from '../../model/disk-limits.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
@@ -15,15 +24,6 @@ import {
   isAncestry,
   type Version,
 } from '../../model/settings/lost-changes.ts';
-import {
-  bandwidthRange,
-  type DiskLimits,
-  isBandwidth,
-  limitKeys,
-  limitsProblem,
-  maxIops,
-  storedLimits,
-} from '../../model/vm/disk-settings.ts';
 import type { MergeRules } from '../../peer/replicated-map.ts';
 import { compareTexts } from '../name-order.ts';
 

@@ -1,14 +1,8 @@
 // The I/O limits that a guest gets for a disk. Both the disk and its storage policy may have some, and the lower one wins.
 
+import { bandwidthKeys, type DiskLimits, iopsKeys, type LimitKey } from '../disk-limits.ts';
 import type { StoragePolicy } from '../policy.ts';
-import {
-  bandwidthKeys,
-  type DiskLimits,
-  type DiskSettings,
-  diskSettingsOf,
-  iopsKeys,
-  type LimitKey,
-} from './disk-settings.ts';
+import { type DiskSettings, diskSettingsOf } from './disk-settings.ts';
 
 interface LimitedDisk extends DiskSettings {
   readonly policy?: StoragePolicy;

@@ -1,7 +1,7 @@
 // Changes to a running guest that follow its VM's definition: its size, disk limits and network cards. Each call
 // can be repeated. After `guest-failed` or `path-unusable` that is of no use.
 
-import type { DiskLimits } from '../../model/vm/disk-settings.ts';
+import type { DiskLimits } from '../../model/disk-limits.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import type { PortRulesByCard } from '../../model/vm/port-rules.ts';

@@ -2,9 +2,9 @@
 // The desired state is written to the launch record first, and reconciled whenever the monitor connects. So a new daemon completes what an
 // earlier one was doing when it died.
 
+import type { DiskLimits } from '../../model/disk-limits.ts';
 import { isError } from '../../model/errors.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
-import type { DiskLimits } from '../../model/vm/disk-settings.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import type { PortRulesByCard } from '../../model/vm/port-rules.ts';

@@ -1,7 +1,7 @@
 // Limits a disk's I/O. Each disk is a throttle group of its own, at its device and above all block nodes. So the limits
 // hold for every kind of storage, stay when the disk moves, and do not slow down the copying of a move.
 
-import type { DiskLimits } from '../../model/vm/disk-settings.ts';
+import type { DiskLimits } from '../../model/disk-limits.ts';
 import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
 import { deviceId } from './queries.ts';
 

@@ -2,12 +2,12 @@
 // its USB devices, its network cards and their rules. It compares states and does not replay requests, so it also completes a change that a
 // dead daemon, a partition or a migration has interrupted.
 
+import type { DiskLimits } from '../../model/disk-limits.ts';
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { withoutSecurity } from '../../model/network/card-security.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
-import type { DiskLimits } from '../../model/vm/disk-settings.ts';
 import { limitsByDisk } from '../../model/vm/effective-limits.ts';
 import { withCards } from '../../model/vm/hardware.ts';
 import type { Nic } from '../../model/vm/nic.ts';

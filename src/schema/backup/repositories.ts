@@ -2,8 +2,8 @@
 
 import { Type } from 'typebox';
 import { defaultRegion, keyBytes, maxLockDays } from '../../model/backup/named-repository.ts';
+import { bandwidthRange } from '../../model/disk-limits.ts';
 import { limits } from '../../model/limits.ts';
-import { bandwidthRange } from '../../model/vm/disk-settings.ts';
 import {
   between,
   boolean,

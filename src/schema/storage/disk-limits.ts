@@ -1,7 +1,7 @@
 // Schemas of the I/O limits of a disk or a storage policy.
 
 import { type TSchema, Type } from 'typebox';
-import { bandwidthRange, maxIops } from '../../model/vm/disk-settings.ts';
+import { bandwidthRange, maxIops } from '../../model/disk-limits.ts';
 import { between, closed, optional } from '../common.ts';
 
 export const Iops = between(1, maxIops);

@@ -152,9 +152,8 @@ it('shares a busy processor by weight, after the daemon', async () => {
   const loop =
     await machine.sh(`echo $$ >/sys/fs/cgroup$(cut -c4- /proc/${daemon}/cgroup)/cgroup.procs
     taskset 1 nice -n $(ps -o nice= ${daemon}) sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`);
-  const [ofLoop = 0, ofA = 0, ofB = 0] = await coresOf(loop, ...pids).finally(() =>
-    machine.sh(`kill ${loop}`),
-  );
+  const [ofLoop = 0, ofA = 0, ofB = 0] = await coresOf(loop, ...pids);
+  await machine.sh(`kill ${loop}`);
   expect(ofLoop).toBeGreaterThan(6 * (ofA + ofB));
 });
 

@@ -15,7 +15,7 @@ import { Sampler } from '../../../src/lab/observe/sampler.ts';
 import { Tail } from '../../../src/lab/observe/tail.ts';
 import { holdfast } from '../../../src/lab/program.ts';
 import { waitUntil } from '../../../src/lab/waiting.ts';
-import { bandwidthRange } from '../../../src/model/vm/disk-settings.ts';
+import { bandwidthRange } from '../../../src/model/disk-limits.ts';
 import { testKernelLine } from '../../../src/model/vm/test-kernel-line.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 import type { TaskReply } from '../../../src/schema/tasks.ts';

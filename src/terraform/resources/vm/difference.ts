@@ -2,10 +2,10 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { autoCpuModel } from '../../../model/cpu/cpu.ts';
+import { limitKeys } from '../../../model/disk-limits.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import { type Card } from '../../../model/vm/device-labels/cards.ts';
 import { withoutLabel } from '../../../model/vm/device-labels/labels.ts';
-import { limitKeys } from '../../../model/vm/disk-settings.ts';
 import { vmSettings } from '../../../model/vm/settings/table.ts';
 import { cdromNames } from '../../../model/vm/vm.ts';
 import type { VmCheckBody } from '../../../schema/vm/plan.ts';

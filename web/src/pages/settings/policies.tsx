@@ -1,9 +1,9 @@
 // The named storage policies.
 
 import { Plus, Trash2 } from 'lucide-preact';
+import { storedLimits } from '../../../../src/model/disk-limits.ts';
 import { limits } from '../../../../src/model/limits.ts';
 import { hostsNeeded } from '../../../../src/model/policy.ts';
-import { storedLimits } from '../../../../src/model/vm/disk-settings.ts';
 import type { PolicyReply } from '../../../../src/schema/storage/storage.ts';
 import { call } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';

@@ -1,7 +1,7 @@
 // Between the API and the texts that show and change a disk.
 
+import type { DiskLimits, LimitKey } from '../../../../../src/model/disk-limits.ts';
 import { roundSize } from '../../../../../src/model/quantities.ts';
-import type { DiskLimits, LimitKey } from '../../../../../src/model/vm/disk-settings.ts';
 import { limitsBySource } from '../../../../../src/model/vm/effective-limits.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';

@@ -1,6 +1,6 @@
 // The fields for the I/O limits of a disk or a storage policy.
 
-import type { LimitKey } from '../../../../../src/model/vm/disk-settings.ts';
+import type { LimitKey } from '../../../../../src/model/disk-limits.ts';
 import { type Bound, NumberField } from '../../../components/fields.tsx';
 import { isIops, limitKeys, limitLabels } from './disk-values.ts';
 
