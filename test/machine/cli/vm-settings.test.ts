@@ -36,6 +36,7 @@ const samples: Partial<Record<SettingKey, Sample>> = {
     value: '3f2504e0-4f89-41d3-9a0c-0305e82c3301',
   },
   topology: { option: 'cores=2', value: { sockets: 1, cores: 2, threads: 1 } },
+  numaNodes: { option: '2', value: 2 },
   maxCpus: { option: '4', value: 4 },
   cpuWeight: { option: '250', value: 250 },
   cpuLimit: { option: '0.35', value: 0.35 },
@@ -90,12 +91,15 @@ it.each(keys)('%s follows from its declaration', async (key) => {
     expect(result.status, result.err).toBe(0);
     return result.out;
   };
+  // Each NUMA node needs a vCPU.
+  const cpus = key === 'numaNodes' ? { cpus: 2 } : {};
   const apply = (more: object) => {
-    const vm = { name: 'db', memory: '96MiB', disks: ['1MiB'], ...more };
+    const vm = { name: 'db', memory: '96MiB', disks: ['1MiB'], ...cpus, ...more };
     return run('apply', '-f', host.file('db.yaml', stringify(vm)));
   };
 
   const given = setting.default === false ? [flag] : [flag, option];
+  if (cpus.cpus) given.push('--cpus', '2');
   if (onlyInVmSet.includes(key)) await apply({ [fileKeyOf(key)]: file });
   else await run('vm', 'create', 'db', '--memory', '96MiB', '--disk', '1MiB', ...given);
   expect(stored()).toEqual(value);

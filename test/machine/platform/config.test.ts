@@ -96,6 +96,7 @@ describe('a configuration', () => {
         accelerator: 'auto',
         jail: true,
         networkProbes: true,
+        numa: true,
         firstUid: 2113929216,
         images: {},
       },

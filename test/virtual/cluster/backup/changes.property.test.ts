@@ -66,7 +66,7 @@ it('is incremental after each event that keeps the changes, and says why after e
     if (effect !== 'any') expect(found, name).toBe(effect);
     if (found === 'kept') expect(copies.skippedBlocks, name).toBeGreaterThan(skippedBefore);
   }
-}, 120_000);
+});
 
 it.each(seeds)('each backup equals its disks, seed %d', async (seed) => {
   const { web, happen, backUp } = await history(seed);
