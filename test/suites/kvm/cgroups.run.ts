@@ -132,7 +132,10 @@ it('limits only the vCPUs while memory is saved, and all again afterwards', asyn
   );
   await api.call('POST /v1/vms/:vm/suspend', { vm: 'a' });
   expect(await lifted).toBe('20000 100000');
-  await machine.until('the VM is suspended', async () => Boolean((await api.vm('a')).suspended));
+  await machine.until('the VM is suspended', async () => {
+    const { suspended, power } = await api.vm('a');
+    return Boolean(suspended) && power === 'off';
+  });
   await patiently('a');
   await untilIs('a', 'cpu.max', '24000 100000');
 });

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { afterEach, expect, it, vi } from 'vitest';
 import { type JobSpec, Jobs } from '../../../../src/ports/jobs.ts';
 import { VirtualHistoryFiles } from '../../../../src/simulator/world/disk/history-files.ts';
+import { Hypervisor } from '../../../../src/simulator/world/guest/hypervisor.ts';
 import { VirtualHardware } from '../../../../src/simulator/world/hardware/hardware.ts';
 import { virtualSoftware } from '../../../../src/simulator/world/software.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
@@ -82,7 +83,22 @@ function overhearJobs() {
   };
 }
 
+/** Simulated hosts have neither cgroups nor NUMA nodes, and so no jobs for them. */
+function addCgroupsAndNodes(): void {
+  const { driver } = Hypervisor.prototype;
+  const cpu = { canShare: true, setShare: async () => true, pace: () => 1 };
+  vi.spyOn(Hypervisor.prototype, 'driver').mockImplementation(function (this: Hypervisor, daemon) {
+    const own = driver.call(this, daemon);
+    return {
+      ...own,
+      reviewNodes: async () => [],
+      recover: async () => (await own.recover()).map((guest) => Object.assign(guest, { cpu })),
+    };
+  });
+}
+
 it('keeps all daemons and guests running while every job throws', async () => {
+  addCgroupsAndNodes();
   const jobs = overhearJobs();
   const cluster = new Cluster({ hosts: 3, ceph: true, writeIntervalMs: 1000 });
   addBridge(cluster);
