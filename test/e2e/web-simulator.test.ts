@@ -1,4 +1,5 @@
 // The simulator page runs a scenario in Chromium and plays it.
+// @longRun
 
 import { expect, it } from 'vitest';
 import { bareWebUi } from './support/bare-web-ui.ts';

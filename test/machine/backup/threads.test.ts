@@ -1,4 +1,5 @@
 // A pool of threads writes and reads the same backups as one thread, and an unchanged segment keeps its frame.
+// @longRun
 
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { Worker } from 'node:worker_threads';

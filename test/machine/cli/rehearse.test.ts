@@ -1,4 +1,5 @@
 // `cluster rehearse` finds planted weaknesses, and the commands that it suggests cure them.
+// @longRun
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // vCPUs and memory that are added to a real guest.
+// @longRun
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';

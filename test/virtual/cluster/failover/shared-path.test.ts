@@ -53,12 +53,12 @@ describe('a VM whose only disk is a path', () => {
         .status()
         .warnings.map(({ code }) => code);
     hide('host-1');
-    await cluster.until(() => codes().includes('vm-path-lost'), 65_000);
+    await cluster.until(() => codes().includes('vm-path-lost'), 65_000, 1000);
     expect(JSON.stringify(await cluster.wait(manager().why.vm('web')))).toContain(
       `its disk0, /mnt/nfs/web.img, cannot be opened again: ${unseen}`,
     );
     hide('host-1', null);
-    await cluster.until(() => codes().length === 0, 65_000);
+    await cluster.until(() => codes().length === 0, 65_000, 1000);
     expect(cluster.boots('web')).toBe(1);
   });
 

@@ -1,4 +1,5 @@
 // Another policy is followed at once, whatever became of the one before.
+// @longRun
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
