@@ -604,10 +604,10 @@ export class QemuGuest implements Guest {
   }
 
   /** Updates the launch record; rejects if the write fails or hangs. */
-  #saveOrThrow(change: LaunchChange): Promise<void> {
+  #saveOrThrow(change: LaunchChange, limitMs = filesTimeoutMs): Promise<void> {
     const { files, clock } = this.#context;
     const late = () => deviceTimeout(this.name, files);
-    return inTime(clock, filesTimeoutMs, this.#launch.update(change), late);
+    return inTime(clock, limitMs, this.#launch.update(change), late);
   }
 
   /** Updates the launch record in the background; a failure is only logged. */
@@ -648,7 +648,8 @@ export class QemuGuest implements Guest {
       isMigrating: () => this.#migration.isActive,
       qmp: () => this.#requireQmp(),
       record: () => this.#launch.record,
-      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
+      save: (change, limitMs) =>
+        this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change, limitMs),
       betweenChanges: (task) => this.#devices.betweenChanges(task),
     };
   }

@@ -89,6 +89,8 @@ const monitorTimeoutMs = 2000;
 const refusalTimeoutMs = 10_000;
 /** A QEMU that hangs before it has begun would keep its VM in `starting` for ever. */
 const beginTimeoutMs = 30_000;
+/** For the launch record of a guest whose memory exists only here. A host that is merely slow must not lose the guest. */
+const activationTimeoutMs = 60_000;
 
 export class GuestMigration {
   readonly #options: GuestMigrationOptions;
@@ -328,13 +330,8 @@ export class GuestMigration {
       throw new HoldfastError('conflict', `VM ${vm} has no received state to activate`);
     }
     await setDeadline(deadlineMs);
-    await save({
-      migration: 'stopped',
-      activatedEpoch: epoch,
-      heard,
-      mute,
-      ...toLaunchChange(pending, clock.now()),
-    });
+    const arrived = { activatedEpoch: epoch, heard, mute, ...toLaunchChange(pending, clock.now()) };
+    await save({ migration: 'stopped', ...arrived }, activationTimeoutMs);
     this.#incoming = null;
     this.#end();
     await this.#run();

@@ -1,6 +1,8 @@
 // The driver's part of live migration, with process guests. test/machine/qemu/migration.test.ts has what depends on QEMU.
 
+import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { expect, test, vi } from 'vitest';
 import { epoch } from '../../../src/model/ids.ts';
 import { createProcessDriver } from '../../../src/process-guest/driver.ts';
@@ -65,6 +67,24 @@ test('activation replaces the deadline by an earlier one', async () => {
   await guest.kill();
   await incoming.activate(epoch(5), clock.now() + 500);
   await until(() => typed(seen, 'paused'));
+});
+
+test('a guest survives an activation whose launch record is written after its deadline', async () => {
+  const { two, launch, guest, begin } = await running();
+  const { arrived, incoming, transfer } = await begin();
+  const seen = events(arrived);
+  await transfer();
+  await guest.kill();
+  // A write to a FIFO waits for its reader. The deadline lies beyond the limit of other writes.
+  const draft = `${runFiles(two.runDir, launch.vm).launch}.new`;
+  execFileSync('mkfifo', [draft]);
+  const activated = incoming.activate(epoch(5), clock.now() + 4000);
+  await until(() => typed(seen, 'paused'));
+  await readFile(draft);
+  await activated;
+  expect(numbers(seen)).toEqual([]);
+  await arrived.resume(clock.now() + farMs);
+  await untilItCounts(seen);
 });
 
 test('after an abort at any step the guest runs at its source, and can migrate again', async () => {
