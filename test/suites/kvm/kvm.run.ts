@@ -71,12 +71,13 @@ async function resultOf(id: string): Promise<unknown> {
   return ended.result;
 }
 
-/** Has a second try if the emulated machine was too slow for the daemon's limit on a start of QEMU. */
-function patiently<T>(start: () => Promise<T>): Promise<T> {
+/** Tries again if the emulated machine was too slow for the daemon's limit on a start of QEMU. */
+function patiently<T>(start: () => Promise<T>, attemptsLeft = 4): Promise<T> {
   return start().catch((error: Error) => {
-    if (!machine.isEmulated || !error.message.includes('QEMU did not respond within')) throw error;
+    const wasSlow = machine.isEmulated && error.message.includes('QEMU did not respond within');
+    if (!wasSlow || attemptsLeft === 1) throw error;
     console.log(`Trying again: ${error.message}`);
-    return start();
+    return patiently(start, attemptsLeft - 1);
   });
 }
 
