@@ -168,6 +168,11 @@ it('manages a VM through a migration and a failover', {
     await page.getByLabel('New size (GiB)').fill('0.002');
     await submit();
     await see('Resized old/disk1 to 3 MiB');
+    await holdfast(h1, 'policy', 'create', 'bronze', '--failures-to-tolerate', '1', '--iops', '50');
+    await button('Edit disk1').click();
+    await page.getByLabel('Storage policy').selectOption('bronze');
+    await submit();
+    await see('50 IOPS (from its policy)');
     await inspect('hardware');
     expect((await h1.client.vm('old')).spec).toMatchObject({
       tags: ['prod'],

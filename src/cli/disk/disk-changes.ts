@@ -7,6 +7,7 @@ import { addWithImage, planImport } from '../images/import.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
+import { policyLimitsText } from '../tables/machine.ts';
 import { resultOf, resultOrCancel } from '../tasks/wait-for-task.ts';
 import { type DiskSource, diskArguments } from '../values/disk-argument.ts';
 import { parseDiskName } from '../values/disk-name.ts';
@@ -34,7 +35,8 @@ export function addDiskChanges(disk: Command, session: Session): void {
     .action(async (vm, source) => {
       const added = await add(session, vm, source);
       const state = added.isAttached ? 'Its guest has the disk.' : await laterText(session, vm);
-      session.print({ vm, ...added }, () => `Added ${added.disk} to VM ${vm}. ${state}\n`);
+      const text = `Added ${added.disk} to VM ${vm}. ${state}${await limitsNote(session, vm, added)}`;
+      session.print({ vm, ...added }, () => `${text}\n`);
     });
   disk
     .command('remove')
@@ -60,6 +62,14 @@ async function laterText(session: Session, vm: string): Promise<string> {
   return found?.power === 'off'
     ? 'The VM is off, and has the disk when it starts.'
     : 'Its guest does not have it yet.';
+}
+
+/** Without `policy=`, a disk takes its policy's limits from another disk. */
+async function limitsNote(session: Session, vm: string, { disk }: Added): Promise<string> {
+  const found = await session.call('GET /v1/vms/:vm', { vm }).catch(() => null);
+  const added = found?.spec.disks.find(({ name }) => name === disk);
+  const text = added && policyLimitsText(added);
+  return text ? ` Its limits: ${text}.` : '';
 }
 
 async function add(session: Session, vm: string, source: DiskSource): Promise<Added> {

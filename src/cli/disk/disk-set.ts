@@ -2,7 +2,9 @@
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import { type LimitKey, limitsText } from '../../model/disk-limits.ts';
+import { sameJson } from '../../model/json.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
+import { limitsBySource } from '../../model/vm/effective-limits.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
@@ -54,9 +56,14 @@ export function addDiskSet(disks: Command, session: Session): void {
       });
       const changed = info.spec.disks.find((one) => one.name === disk);
       const now = (changed && (policyLimitsText(changed) || limitsText(changed.limits))) || 'none';
+      const isOverridden = changed && !sameJson(limitsBySource(changed).own, changed.limits ?? {});
+      const own =
+        isOverridden && changed.limits
+          ? ` The disk keeps its own, ${limitsText(changed.limits)}, but lower ones win.`
+          : '';
       session.print(info, () =>
         (label ?? bus ?? serial) === undefined
-          ? `Limits of ${info.name}/${disk}: ${now}.\n`
+          ? `Limits of ${info.name}/${disk}: ${now}.${own}\n`
           : changedText(info),
       );
       warnOfLag(session, info);

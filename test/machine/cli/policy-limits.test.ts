@@ -32,11 +32,13 @@ it('change without a copy, show their source, and stay with snapshots, clones an
   expect([applied('web'), replicas()]).toEqual([{ disk0: limits }, before]);
 
   const shown = 'bandwidth=50MiB/s from its storage policy, iops=100 from the disk';
-  expect(await ok('disk set web/disk0 --iops 100 --bandwidth 1GiB')).toContain(shown);
+  expect(await ok('disk set web/disk0 --iops 100 --bandwidth 1GiB')).toContain(
+    `${shown}. The disk keeps its own, iops=100,bandwidth=1GiB/s,`,
+  );
   expect(await ok('vm show web')).toContain(shown);
   await ok('disk set web/disk0 --iops none --bandwidth none');
   await ok('snapshot revert web before');
-  await ok('disk add web 4MiB');
+  expect(await ok('disk add web 4MiB')).toContain('iops=500,bandwidth=50MiB/s from its storage');
   await ok('vm clone web copy');
   await crash('host-2');
   for (const vm of ['web', 'copy']) expect(applied(vm)).toEqual({ disk0: limits, disk1: limits });

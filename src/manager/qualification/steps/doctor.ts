@@ -83,7 +83,7 @@ export async function runDoctor(run: Run): Promise<void> {
   }
   for (const alike of byCause.values()) report(run, alike);
   run.explain(exactWords(others));
-  const skipped = counts.skipped > 0 ? `, and ${counts.skipped} could not be made` : '';
+  const skipped = counts.skipped > 0 ? `, and ${counts.skipped} skipped` : '';
   run.note(`${counted(counts.ok, 'check')} found nothing${skipped}`);
 }
 

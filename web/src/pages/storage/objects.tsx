@@ -16,6 +16,7 @@ import { openDialog } from '../../components/dialog.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { EmptyState, Loaded, Paragraphs, Sentence } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
+import { ratesText } from '../vms/hardware/disk-values.ts';
 import { AcceptDialog } from './accept-dialog.tsx';
 import { ObjectTree, Resync } from './object-tree.tsx';
 import './storage.css';
@@ -48,6 +49,7 @@ function ObjectFacts({ object }: { object: ObjectReply }) {
     plural(new Set(object.components.map(({ stripe }) => stripe)).size || policy.stripes, 'stripe'),
     policy.thick ? 'thick' : 'thin',
     policy.deviceClass && `on ${policy.deviceClass} devices`,
+    policy.limits && `limited to ${ratesText(policy.limits)}`,
   ];
   return (
     <Facts

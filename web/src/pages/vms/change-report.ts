@@ -18,6 +18,7 @@ const fieldNames: Readonly<Record<string, string>> = {
   pci: 'PCI devices',
   os: 'operating system',
   uuid: 'UUID',
+  numaNodes: 'NUMA nodes',
 };
 
 /** The settings that the running guest does not have yet; empty if there are none. */

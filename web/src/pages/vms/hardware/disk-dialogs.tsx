@@ -13,6 +13,7 @@ import {
   TextField,
   useForm,
 } from '../../../components/fields.tsx';
+import { toast } from '../../../components/toast.tsx';
 import { given } from '../../../given.ts';
 import { reportChange, reportTask } from '../change-report.ts';
 import { defaultPlacement, PlacementFields, PolicyField, useStorages } from '../storage-fields.tsx';
@@ -23,6 +24,7 @@ import {
   diskBytes,
   diskChange,
   diskFormOf,
+  isScratch,
   ratesText,
 } from './disk-values.ts';
 import { LimitFields } from './limit-fields.tsx';
@@ -70,7 +72,7 @@ export function AddDiskDialog({ vm }: { vm: VmReply }) {
           <PlacementFields
             value={placement}
             onChange={setPlacement}
-            defaultPolicyLabel="Same as the VM"
+            defaultPolicyLabel="That of its best-protected disk, with its I/O limits"
           />
         </div>
       )}
@@ -160,19 +162,27 @@ export function MoveDiskDialog({ vm, disk }: DiskDialogProps) {
 export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   const [old] = useState(diskFormOf(disk));
   const [form, bind] = useForm(old);
+  const [policy, setPolicy] = useState('');
   const ofPolicy = 'policy' in disk && ratesText(disk.policy.limits);
   const name = `${vm.name}/${disk.name}`;
   async function save(): Promise<void> {
     const change = diskChange(old, form);
-    if (Object.keys(change).length === 0) return;
-    const body = { disks: { [disk.name]: change } };
-    reportChange(`Changed ${name}`, await call('PATCH /v1/vms/:vm', { vm: vm.id, body }));
+    if (Object.keys(change).length > 0) {
+      const body = { disks: { [disk.name]: change } };
+      reportChange(`Changed ${name}`, await call('PATCH /v1/vms/:vm', { vm: vm.id, body }));
+    }
+    if (policy === '') return;
+    await call('POST /v1/vms/:vm/disks/:disk/policy', { ...placeOf(vm, disk), body: { policy } });
+    toast(`Set the policy of ${name} to ${policy}`);
   }
   return (
     <Dialog title={`Edit ${name}`} onSubmit={save}>
       <p>I/O limits apply at once. Limit either the total, or reads and writes.</p>
       {ofPolicy && <p>Its storage policy limits it to {ofPolicy}. The lower limit wins.</p>}
       <LimitFields bind={bind} />
+      {'policy' in disk && !isScratch(disk) && (
+        <PolicyField defaultLabel="Unchanged" value={policy} onChange={setPolicy} />
+      )}
       <div class="grid fields">
         <SelectField label="Bus" options={busNames} {...bind('bus')} />
         <TextField label="Serial number" placeholder={disk.name} {...bind('serial')} />

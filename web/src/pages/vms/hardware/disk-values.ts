@@ -25,7 +25,7 @@ export const mediaOf = (disk: Disk) => ('media' in disk ? disk.media : undefined
 /** A hard disk or a CD-ROM, and not the firmware's state. */
 export const isDrive = (disk: Disk): boolean => (mediaOf(disk) ?? 'cdrom') === 'cdrom';
 
-const isScratch = (disk: Disk): boolean => 'scratch' in disk && disk.scratch === true;
+export const isScratch = (disk: Disk): boolean => 'scratch' in disk && disk.scratch === true;
 
 /** Rounds up to whole MiB. */
 export const diskBytes = (bytes: number): number => Math.ceil(bytes / mebibyte) * mebibyte;
