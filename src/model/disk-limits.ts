@@ -20,7 +20,7 @@ export function storedLimits(limits: DiskLimits = {}): { readonly limits?: DiskL
   return set.length === 0 ? {} : { limits: Object.fromEntries(set) };
 }
 
-/** QEMU limits either the total or the two directions. Returns what is wrong; null if nothing is. */
+/** QEMU cannot limit the total together with reads or writes. Returns such a conflict as text; null if there is none. */
 export function limitsProblem(limits: DiskLimits = {}): string | null {
   for (const [total, ...directions] of [iopsKeys, bandwidthKeys]) {
     const other = directions.find((one) => limits[one] !== undefined);
@@ -30,13 +30,13 @@ export function limitsProblem(limits: DiskLimits = {}): string | null {
   return null;
 }
 
-/** `read-iops` for `readIops`. */
+/** A limit's name on the command line: `readIops` becomes `read-iops`. */
 export const limitName = (key: LimitKey): string =>
   key.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`);
 
 export const isBandwidth = (key: LimitKey): boolean => bandwidthKeys.some((one) => one === key);
 
-/** In the syntax of `--disk`; empty if there are none. */
+/** The limits as `--disk` takes them, such as `iops=500`; empty if there are none. */
 export function limitsText(limits: DiskLimits = {}): string {
   const parts = limitKeys.flatMap((key) => {
     const value = limits[key];

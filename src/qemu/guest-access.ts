@@ -19,7 +19,8 @@ export interface GuestAccess {
   /** Throws if the guest is not running or its monitor is not connected. */
   qmp(): QmpClient;
   record(): LaunchRecord | null;
-  /** Does nothing once the guest was killed, powered off or detached. `limitMs` replaces the usual time limit. */
+  /** Updates the launch record, and rejects if that takes longer than `limitMs` (by default a few seconds). Does nothing once
+   * the guest was killed, powered off or detached. */
   save(change: LaunchChange, limitMs?: number): Promise<void>;
   /** Runs the task when no device is being changed. */
   betweenChanges<T>(task: () => Promise<T>): Promise<T>;

@@ -69,7 +69,7 @@ export interface RunningVm extends Sizing {
   readonly thawProblem?: string;
   readonly isOutOfSpace?: true;
   readonly isWatchdogOff?: true;
-  /** Its host cannot use cgroups, so a CPU weight or limit has no effect. */
+  /** The guest's host cannot use cgroups, so a CPU weight or limit has no effect. */
   readonly lacksCgroup?: true;
   /** The network cards of its definition that the guest has let go of, and cannot get back while it runs. */
   readonly lackedNics?: readonly string[];

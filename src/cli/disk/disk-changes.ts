@@ -64,7 +64,7 @@ async function laterText(session: Session, vm: string): Promise<string> {
     : 'Its guest does not have it yet.';
 }
 
-/** Without `policy=`, a disk takes its policy's limits from another disk. */
+/** Names the limits of the new disk's policy, which the user may not have chosen; empty if there are none. */
 async function limitsNote(session: Session, vm: string, { disk }: Added): Promise<string> {
   const found = await session.call('GET /v1/vms/:vm', { vm }).catch(() => null);
   const added = found?.spec.disks.find(({ name }) => name === disk);

@@ -90,7 +90,7 @@ export function readMac(text: string): string | null {
     .replace(/..(?!$)/g, '$&:');
 }
 
-/** The lowest bit of the first byte marks a multicast address. */
+/** Also refuses a multicast or broadcast address, whose first byte is odd. */
 export const macProblem = expecting(
   'the MAC address of a port, such as 52:54:00:12:34:56',
   (text) => /^.[02468ace]/.test(readMac(text) ?? ''),

@@ -89,7 +89,7 @@ const monitorTimeoutMs = 2000;
 const refusalTimeoutMs = 10_000;
 /** A QEMU that hangs before it has begun would keep its VM in `starting` for ever. */
 const beginTimeoutMs = 30_000;
-/** For the launch record of a guest whose memory exists only here. A host that is merely slow must not lose the guest. */
+/** How long an arriving guest's launch record may take to write. It is generous, because a timeout kills the guest. */
 const activationTimeoutMs = 60_000;
 
 export class GuestMigration {
