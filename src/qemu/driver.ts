@@ -22,7 +22,7 @@ import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { RuleCounts } from '../model/vm/port-rules.ts';
 import { type Clock } from '../ports/clock.ts';
 import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../ports/guests.ts';
-import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';
+import { type LayerFormat, layersOfDisks } from '../ports/hypervisor/disk-layers.ts';
 import type { IncomingRequest, MachineState } from '../ports/hypervisor/migration.ts';
 import type { Passthrough } from '../ports/hypervisor/passthrough.ts';
 import { targetFiles } from './block-copy/target-files.ts';
@@ -194,13 +194,14 @@ class QemuDriver implements GuestDriver {
   }
 
   async #receive(
-    launch: GuestLaunch,
+    wanted: GuestLaunch,
     source: HostId | MemoryLoader,
     state: MachineState,
   ): Promise<Guest> {
     const { host } = this.#options;
     const here = { host, accelerator: this.accelerator };
-    const machine = readMachineState(state, launch.name, here);
+    const machine = readMachineState(state, wanted.name, here);
+    const launch = { ...wanted, layers: layersOfDisks(machine.disks, wanted.layers) };
     // Snapshots are taken and merged between a save and its resume. The guest cannot tell.
     const same =
       typeof source === 'string' ? machine : { ...machine, layers: layerNamesOf(launch) };

@@ -11,6 +11,13 @@ export interface ServedObject {
   readonly socket: string;
 }
 
+type LayersByDisk = Readonly<Record<string, readonly ServedObject[]>>;
+
+/** A guest resumes with the disks that it had when its memory was saved. Any other disk gets its layers when it is hot-plugged. */
+export function layersOfDisks(disks: readonly string[], all: LayersByDisk = {}): LayersByDisk {
+  return Object.fromEntries(Object.entries(all).filter(([disk]) => disks.includes(disk)));
+}
+
 export interface MergeProgress {
   readonly copiedBytes: number;
   readonly totalBytes: number;

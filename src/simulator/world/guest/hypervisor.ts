@@ -6,6 +6,7 @@ import type { HostId, VmId } from '../../../model/ids.ts';
 import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
 import type { RuleCounts } from '../../../model/vm/port-rules.ts';
 import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../../../ports/guests.ts';
+import { layersOfDisks } from '../../../ports/hypervisor/disk-layers.ts';
 import type { IncomingRequest, OutgoingRequest } from '../../../ports/hypervisor/migration.ts';
 import { virtualLayerFormat } from '../layers/format.ts';
 import type { Process } from '../process.ts';
@@ -101,8 +102,9 @@ export class Hypervisor {
     const { time, streams } = this.#world;
     const saved = await readSavedMemory({ time, streams, daemon }, from);
     const disks = launch.disks.filter(({ name }) => saved.disks.includes(name));
+    const layers = layersOfDisks(saved.disks, launch.layers);
     const request = { source: this.#host.name, machine: saved.hardware };
-    const handle = await this.#start({ ...launch, disks }, request, daemon);
+    const handle = await this.#start({ ...launch, disks, layers }, request, daemon);
     const receiver = [...this.#host.incoming].find(([{ vm }]) => vm === launch.vm)?.[1];
     time.after(loadMs(launch.memoryBytes), () => receiver?.load(saved.memory), daemon);
     return handle;

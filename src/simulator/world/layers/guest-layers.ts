@@ -123,6 +123,10 @@ export class VirtualLayers {
 
   #prepare(layers: Readonly<Record<string, ServedObject>>): void {
     this.#begin({ kind: 'hold' });
+    const lacking = Object.keys(layers).find((disk) => !this.#with.guest.diskNames.includes(disk));
+    if (lacking !== undefined) {
+      throw new HoldfastError('guest-failed', `the guest does not have ${lacking}`);
+    }
     this.#prepared = new Map(Object.entries(layers).map(([disk, it]) => [disk, this.#link(it)]));
   }
 

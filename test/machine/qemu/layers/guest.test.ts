@@ -5,10 +5,13 @@ import { existsSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/storage/layer-image.ts';
+import { newHardware } from '../../../../src/model/vm/hardware.ts';
 import { patience } from '../../../support/guest-conformance.ts';
 import { migrate, twoHosts } from '../../../support/guest-migration.ts';
 import {
+  clock,
   events,
+  farMs,
   launchOf,
   lines,
   needGuestImage,
@@ -24,10 +27,10 @@ const sizeBytes = 64 * 2 ** 20;
 beforeAll(needGuestImage);
 
 /** A raw base and empty layers, each served from a file of fixed size. */
-function chainOf(layers: number) {
+function chainOf(layers: number, disk = 'disk0') {
   const folder = tempFolder();
   const objects = Array.from({ length: layers + 1 }, async (_, index) => {
-    const name = index === 0 ? 'disk0' : `disk0-s${index}`;
+    const name = index === 0 ? disk : `${disk}-s${index}`;
     const [path, socket] = [join(folder, name), join(folder, `${name}.sock`)];
     writeFileSync(path, index === 0 ? '' : emptyLayerImage(sizeBytes));
     truncateSync(path, index === 0 ? sizeBytes : layerObjectBytes(sizeBytes));
@@ -101,6 +104,34 @@ describe('layers', { timeout: patience }, () => {
     await untilItCounts(again);
     expect(numbers(again)[0]).toBeGreaterThan(numbers(seen).at(-1));
     expect(lines(again).filter((line) => /^(error|verify.*bad)/.test(line))).toEqual([]);
+  });
+
+  test('of a disk that the guest was suspended without are plugged in after the resume', async () => {
+    const driver = await qemuDriver({ host: 'host-1', runDir: tempFolder() });
+    const [[disk0], [disk1, layer]] = await Promise.all([chainOf(0), chainOf(1, 'disk1')]);
+    const memory = { name: 'memory', socket: join(tempFolder(), 'memory.sock') };
+    run('nbdkit', ['--foreground', '--unix', memory.socket, 'memory', '1G']);
+    await until(() => isListening(memory.socket));
+    const diskOrder = ['disk0', 'disk1'];
+    const hardware = newHardware('pc-q35-7.2', 'qemu64', { disks: diskOrder, nics: [] });
+    const launch = launchOf(disk0.socket, { diskOrder, hardware });
+    const saved = await driver.start({ ...launch, absentDisks: ['disk1'] });
+    await untilItCounts(events(saved));
+    const saving = await saved.saveMemory(memory);
+    await saving.converged();
+    await saving.finish();
+    await saved.kill();
+
+    const whole = { ...launch, disks: [disk0, disk1], layers: { disk1: [layer] } };
+    const guest = await driver.startFromSavedMemory(whole, memory);
+    const seen = events(guest);
+    await guest.incoming.received();
+    await guest.incoming.activate(whole.epoch, clock.now() + farMs);
+    await untilItCounts(seen);
+    expect(guest.disks).toEqual(['disk0']);
+    await guest.hotplug.plug({ name: 'disk1', sizeBytes }, disk1.socket, [layer]);
+    expect(await guest.layers.chains()).toEqual({ disk1: ['disk1-s1'] });
+    await guest.kill();
   });
 
   test('are served as one disk, and merged, without a guest', async () => {

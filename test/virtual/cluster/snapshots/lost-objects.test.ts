@@ -9,6 +9,9 @@ import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
 const single = { failuresToTolerate: 0, stripes: 1 };
 
+const guestOf = ({ owner }: Awaited<ReturnType<typeof webWithSnapshots>>) =>
+  [...owner.guests.values()][0];
+
 /** It is off, has the snapshots `a` and `b`, and the only host of its disk1 is down. */
 async function withLostDisk() {
   const web = await webWithSnapshots(true, {
@@ -42,6 +45,33 @@ it('starts without a disk that is made optional, and plugs in its whole chain la
   await web.remove('a');
   await web.create('c');
   await web.revert('b');
+  await web.writes();
+});
+
+it('resumes a guest that was suspended without the disk, and plugs in its whole chain then', async () => {
+  const web = await withLostDisk();
+  const { cluster, manager } = web;
+  await cluster.wait(manager.setRequired('web', 'disk1', false));
+  await web.start();
+  expect(await web.outcome(manager.suspendVm('web', null))).toBeNull();
+  await web.lost.boot();
+  await cluster.run(10_000);
+  await cluster.wait(manager.startVm('web', { on: web.owner.name, onlyIfSuspended: true }));
+  await cluster.until(() => guestOf(web).diskNames.includes('disk1'), 20_000);
+  expect(guestOf(web).layers.names.disk1).toHaveLength(2);
+  await web.writes();
+});
+
+it('takes no snapshot of a guest that has just let go of a required disk', async () => {
+  const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }, { sizeBytes: MiB }] });
+  guestOf(web).os.keepDisks(Number.POSITIVE_INFINITY);
+  expect(await web.outcome(web.owner.manager.removeDisk('web', 'disk1', null))).not.toBeNull();
+  guestOf(web).os.endDelays();
+  await web.cluster.until(() => !guestOf(web).diskNames.includes('disk1'), 5000, 1);
+  const snapshot = web.snapshots().create('web', { name: 'a' }, null);
+  expect(await web.outcome(snapshot)).toContain('the guest does not have disk1');
+  await web.cluster.until(() => guestOf(web).diskNames.includes('disk1'), 20_000);
+  await web.create('a');
   await web.writes();
 });
 
