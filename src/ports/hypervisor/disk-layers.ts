@@ -13,7 +13,10 @@ export interface ServedObject {
 
 type LayersByDisk = Readonly<Record<string, readonly ServedObject[]>>;
 
-/** A guest resumes with the disks that it had when its memory was saved. Any other disk gets its layers when it is hot-plugged. */
+/**
+ * The layers of `disks` alone. A guest that is resumed or migrated starts with only the disks that it
+ * had before. Any other disk gets its layers when it is hot-plugged.
+ */
 export function layersOfDisks(disks: readonly string[], all: LayersByDisk = {}): LayersByDisk {
   return Object.fromEntries(Object.entries(all).filter(([disk]) => disks.includes(disk)));
 }
