@@ -25,7 +25,7 @@ import { median, round, spread } from './harness/statistics.ts';
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    release: { type: 'string', default: 'd83886bd' },
+    release: { type: 'string', default: '0b117d693' },
     checkout: { type: 'string' },
     defined: { type: 'string', default: '2000' },
     running: { type: 'string', default: '100' },

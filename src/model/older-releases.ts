@@ -156,6 +156,8 @@ export const features = {
   bondOptions: { level: 6, subject: "Setting a bond's primary port, delays or LACP rate" },
   siteMaintenance: { level: 6, subject: 'The maintenance of a site' },
   policyLimits: { level: 6, subject: 'A storage policy with I/O limits' },
+
+  // Release 0.8.0
 } as const;
 
 export type Feature = keyof typeof features;

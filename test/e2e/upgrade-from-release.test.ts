@@ -6,4 +6,4 @@
 import { isLongRun } from '../support/effort.ts';
 import { testUpgradeFrom } from './support/upgrade-steps.ts';
 
-testUpgradeFrom({ commit: 'd83886bd', version: '0.6.0', level: 5 }, { isSample: !isLongRun });
+testUpgradeFrom({ commit: '0b117d693', version: '0.7.0', level: 6 }, { isSample: !isLongRun });
