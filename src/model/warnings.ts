@@ -85,6 +85,7 @@ export const warningCodes = [
   'backup-failed',
   'backup-missed',
   'standby-failed',
+  'standby-incomplete',
   'standby-late',
   'standby-missing',
   'ldap-bind-refused',

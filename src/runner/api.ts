@@ -217,6 +217,8 @@ export interface NextPoint {
   readonly notes: readonly string[];
   /** The disks whose content the backup has. */
   readonly disks: readonly string[];
+  /** Those of them in which it may lack blocks. */
+  readonly incompleteDisks: readonly string[];
   /** `base` is that of a `TargetDisk`. */
   write(disk: ServedObject, base: string | null | undefined): RepositoryJob<unknown>;
 }

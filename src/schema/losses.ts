@@ -8,14 +8,17 @@ export const skipUnreadable = optional(
   '`false`',
 );
 
-export const lacks = optional(
-  closed({
-    bytes: integer('How much in all.'),
-    ranges: objects('The first 100.', {
-      disk: text('Name of the disk.'),
-      offsetBytes: integer('Offset on the disk, as the guest sees it.'),
-      lengthBytes: integer('Length of the range.'),
+export const lacksWith = (maxRanges: number) =>
+  optional(
+    closed({
+      bytes: integer('How much in all.'),
+      ranges: objects(`The first ${maxRanges}.`, {
+        disk: text('Name of the disk.'),
+        offsetBytes: integer('Offset on the disk, as the guest sees it.'),
+        lengthBytes: integer('Length of the range.'),
+      }),
     }),
-  }),
-  'The blocks that no replica could read. It has zeros there.',
-);
+    'The blocks that no replica could read. It has zeros there.',
+  );
+
+export const lacks = lacksWith(100);

@@ -1,7 +1,8 @@
 // Standby VMs as tables and sentences.
 
-import { formatDuration } from '../../model/quantities.ts';
+import { formatDuration, roundSize } from '../../model/quantities.ts';
 import { mappingText } from '../../model/standby/mappings.ts';
+import { incompleteText } from '../../model/standby/recovery-points.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type {
   StandbyReply,
@@ -15,9 +16,10 @@ import { timeText } from '../shell/texts.ts';
 export const ageText = ({ ageMs }: StandbyReply): string =>
   ageMs === null ? '-' : roughDuration(ageMs);
 
-function stateText(io: Io, { isLate, problem }: StandbyReply): string {
+function stateText(io: Io, { isLate, problem, points }: StandbyReply): string {
   if (isLate) return io.style('red', 'late');
-  return problem === null ? io.style('green', 'ok') : io.style('yellow', 'failing');
+  if (problem !== null) return io.style('yellow', 'failing');
+  return points.at(-1)?.lacks ? io.style('yellow', 'incomplete') : io.style('green', 'ok');
 }
 
 /** A host of release 0.4.0 sends no such list. */
@@ -53,7 +55,11 @@ export function standbyTable(
       ? 'There are no standby VMs. Add one with `holdfast standby add`.\n'
       : columns(io, ['NAME', 'STATE', 'AGE', 'RPO', 'POINTS', 'CLUSTER', 'REPOSITORY'], rows);
   const notes = [
-    ...all.flatMap(({ name, problem }) => (problem === null ? [] : `${name}: ${problem}`)),
+    ...all.flatMap(({ name, problem, points }) =>
+      [problem, incompleteText(points)].flatMap((text) =>
+        text === null ? [] : `${name}: ${text}`,
+      ),
+    ),
     ...missing.map(({ name, reason }) => `${name}: ${reason}`),
     ...tags.map(tagText),
   ];
@@ -65,6 +71,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
     Name: one.name,
     State: stateText(io, one),
     Problem: one.problem ?? '',
+    Incomplete: incompleteText(one.points) ?? '',
     Age: ageText(one),
     RPO: formatDuration(one.rpoMs),
     Repository: one.repository,
@@ -76,12 +83,20 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
     Storage: one.storage ?? '',
     Differences: orNone(one.notes).join('. '),
   }).filter(([, value]) => value !== '');
-  const rows = one.points.map(({ backup, createdAt, cluster }) => [
+  const isAnyIncomplete = one.points.some(({ lacks }) => lacks !== undefined);
+  const headers = [
+    'RECOVERY POINT',
+    'TIME (UTC)',
+    'CLUSTER',
+    ...(isAnyIncomplete ? ['LACKS'] : []),
+  ];
+  const rows = one.points.map(({ backup, createdAt, cluster, lacks }) => [
     backup,
     timeText(createdAt),
     cluster,
+    ...(isAnyIncomplete ? [lacks ? roundSize(lacks.bytes) : '-'] : []),
   ]);
-  return `${pairs(io, facts)}\n${columns(io, ['RECOVERY POINT', 'TIME (UTC)', 'CLUSTER'], rows)}`;
+  return `${pairs(io, facts)}\n${columns(io, headers, rows)}`;
 }
 
 export function addedText({ added }: StandbysAdded, tag: string | undefined): string {

@@ -1,8 +1,9 @@
-// Warnings about standby VMs that miss their recovery point objective, or are about to.
+// Warnings about standby VMs that miss their recovery point objective or are about to, and those that lack blocks.
 
 import { action, advise } from '../../model/facts/action.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
 import { formatDuration } from '../../model/quantities.ts';
+import { incompleteText } from '../../model/standby/recovery-points.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { StandbyReply, StandbyTagReply } from '../../schema/standby/standbys.ts';
@@ -10,13 +11,17 @@ import { ownerships, supersededWarning } from '../records/ownership.ts';
 import type { VmContext } from '../vm/context.ts';
 import { firstFew } from './vms.ts';
 
-const codes = ['standby-missing', 'standby-failed', 'standby-late'] as const;
+const codes = ['standby-missing', 'standby-failed', 'standby-late', 'standby-incomplete'] as const;
 
 export function standbyWarnings(
   standbys: readonly StandbyReply[],
   tags: readonly StandbyTagReply[],
 ): Warning[] {
-  const all = [...standbys.flatMap(warningsOf), ...tags.flatMap(gapWarnings)];
+  const all = [
+    ...standbys.flatMap(warningsOf),
+    ...standbys.flatMap(lackWarning),
+    ...tags.flatMap(gapWarnings),
+  ];
   return codes.flatMap((code) => firstFew(code, all, action('GET /v1/standbys')));
 }
 
@@ -55,6 +60,21 @@ function warningsOf({ vm, name, ageMs, rpoMs, isLate, problem }: StandbyReply): 
     vmSubject({ vm, name }),
   );
   return [...(problem === null ? [] : [failed]), ...(isLate ? [late] : [])];
+}
+
+function lackWarning({ vm, name, points }: StandbyReply): Warning[] {
+  const text = incompleteText(points);
+  if (text === null) return [];
+  const fix =
+    'Repair the unreadable blocks of its original, as `holdfast cluster status` says in that cluster. The next whole backup then completes the standby VM.';
+  return [
+    warning(
+      'standby-incomplete',
+      `Standby VM ${name} is incomplete. ${text}`,
+      fix,
+      vmSubject({ vm, name }),
+    ),
+  ];
 }
 
 export function supersededWarnings(context: VmContext): Warning[] {

@@ -15,6 +15,9 @@ export type Losses = {
   readonly ranges: readonly LostRange[];
 };
 
+/** How many ranges a sentence names. */
+export const namedRanges = 3;
+
 /** Replies and the results of tasks must be small. */
 export function abridged({ bytes, ranges }: Losses, maxRanges = 100): Losses {
   return { bytes, ranges: ranges.slice(0, maxRanges) };
@@ -30,6 +33,12 @@ export function rangesOn(losses: Losses | undefined, disk: string): LostRange[] 
   return losses?.ranges.filter((one) => one.disk === disk) ?? [];
 }
 
+/** A range that is not listed may be on any disk. */
+export function mayLackOn(losses: Losses | undefined, disk: string): boolean {
+  if (losses === undefined) return false;
+  return rangesOn(losses, disk).length > 0 || lossesOf(losses.ranges)?.bytes !== losses.bytes;
+}
+
 export function overlaps(
   { offsetBytes, lengthBytes }: LostRange,
   start: number,
@@ -40,8 +49,13 @@ export function overlaps(
 
 /** Continues "The backup ...". */
 export function lackText(lacks: Losses): string {
-  const places = lossLines(abridged(lacks, 3)).join('; ');
+  const places = lossLines(abridged(lacks, namedRanges)).join('; ');
   return `lacks ${roundSize(lacks.bytes)} that no replica could read, and has zeros there: ${places}`;
+}
+
+/** The note about a VM that gets its disks from this backup. */
+export function lackNotes({ lacks }: { readonly lacks?: Losses }): string[] {
+  return lacks === undefined ? [] : [`Its backup ${lackText(lacks)}`];
 }
 
 export function lossText({ bytes }: Losses): string {

@@ -1,11 +1,15 @@
 // The recovery points of a standby VM. Each is a snapshot that was taken after a backup had been applied in full.
 
+import { lackText } from '../backup/losses.ts';
 import { HoldfastError } from '../errors.ts';
 import { withRevertBegun } from '../snapshots/edits.ts';
 import { withNextGeneration } from '../vm/generation.ts';
 import { type RecoveryPoint } from '../vm/standby-mark.ts';
 import type { VmSpec } from '../vm/vm.ts';
 import { standbyOf } from './standby.ts';
+
+/** With `maxRecoveryPoints`, this leaves free snapshots for an update. */
+const maxFullerPoints = 4;
 
 /** `snapshot` is null while only the present disks have it. */
 export type KeptPoint = RecoveryPoint & { readonly snapshot: string | null };
@@ -19,11 +23,39 @@ export function recoveryPoints({ snapshots = [], standby }: VmSpec): KeptPoint[]
   return at && at.backup !== kept.at(-1)?.backup ? [...kept, { ...at, snapshot: null }] : kept;
 }
 
+const lackedBytes = ({ lacks }: RecoveryPoint): number => lacks?.bytes ?? 0;
+
+/** The points that lack less than every later one, the most complete first. They may have the last copy of a block, so no
+ * later point displaces them. `points` are oldest first. */
+export function fullerPoints<Point extends RecoveryPoint>(points: readonly Point[]): Point[] {
+  const isFuller = (point: Point, at: number): boolean =>
+    points.slice(at + 1).every((later) => lackedBytes(later) > lackedBytes(point));
+  return points.slice(0, -1).filter(isFuller).slice(0, maxFullerPoints);
+}
+
+/** The sentences for whoever uses this point: what it lacks, and which of `points` has more. None if it is whole. */
+export function lacksOfPoint(point: RecoveryPoint, points: readonly RecoveryPoint[]): string[] {
+  if (point.lacks === undefined) return [];
+  const leastBytes = Math.min(...points.map(lackedBytes));
+  const best = points.findLast((one) => lackedBytes(one) === leastBytes);
+  const own = `Recovery point ${point.backup} ${lackText(point.lacks)}`;
+  if (best === undefined || leastBytes >= point.lacks.bytes) return [own];
+  return [own, `Recovery point ${best.backup} ${leastBytes === 0 ? 'is whole' : 'lacks less'}`];
+}
+
+/** `lacksOfPoint` for the newest of these points, as one text; null if that is whole. */
+export function incompleteText(points: readonly RecoveryPoint[]): string | null {
+  const newest = points.at(-1);
+  return newest?.lacks === undefined ? null : lacksOfPoint(newest, points).join('. ');
+}
+
 /** Whether an update has left its snapshot to take, or old points to remove. A VM that was just demoted is left alone. */
 export function isUnfinished(vm: string, spec: VmSpec): boolean {
   const { at, keep } = standbyOf(spec);
   const points = recoveryPoints(spec);
-  return at !== null && at.vm !== vm && (points.length > keep || points.at(-1)?.snapshot === null);
+  const fuller = fullerPoints(points);
+  const hasOld = points.slice(0, -keep).some((point) => !fuller.includes(point));
+  return at !== null && at.vm !== vm && (hasOld || points.at(-1)?.snapshot === null);
 }
 
 export function withContent(spec: VmSpec, at: RecoveryPoint | null): VmSpec {
@@ -58,7 +90,7 @@ export function pointName(
   return snapshots.some(({ name }) => name === backup) ? `${backup}-${id}` : backup;
 }
 
-/** Gives up all but the newest recovery points, and resumes the removals that a full device has stopped. While the
+/** Gives up all but the newest recovery points and the `fullerPoints`, and resumes the removals that a full device has stopped. While the
  * snapshot with the id `read` is being read, the points up to it stay, and the newest. */
 export function withOldPointsRemoving(spec: VmSpec, read?: number): VmSpec {
   const ready =
@@ -67,9 +99,11 @@ export function withOldPointsRemoving(spec: VmSpec, read?: number): VmSpec {
     read === undefined
       ? ready.slice(0, -standbyOf(spec).keep)
       : ready.slice(0, -1).filter(({ id }) => id > read);
+  const fuller = fullerPoints(recoveryPoints(spec)).map(({ snapshot }) => snapshot);
   const snapshots = spec.snapshots?.map((one) => {
     const { stopped: _, ...resumed } = one;
-    if (old.includes(one)) return { ...one, state: 'removing' as const };
+    if (old.includes(one) && !fuller.includes(one.name))
+      return { ...one, state: 'removing' as const };
     return one.recovery ? resumed : one;
   });
   return snapshots === undefined ? spec : { ...spec, snapshots };

@@ -3,6 +3,7 @@
 // docs/internals/protocols/standby.md.
 
 import { momentOf } from '../backup/handover.ts';
+import { abridged, namedRanges } from '../backup/losses.ts';
 import { HoldfastError } from '../errors.ts';
 import type { RecoveryPoint, Standby, StandbyMark, StandbySettings } from '../vm/standby-mark.ts';
 
@@ -62,7 +63,8 @@ export function originOf(vm: string, { origin }: StandbyMark): string {
 }
 
 export function pointOf(backup: Omit<RecoveryPoint, 'backup'> & { id: string }): RecoveryPoint {
-  return { backup: backup.id, cluster: backup.cluster, ...momentOf(backup) };
+  const lacks = backup.lacks && { lacks: abridged(backup.lacks, namedRanges) };
+  return { backup: backup.id, cluster: backup.cluster, ...momentOf(backup), ...lacks };
 }
 
 type Named = StandbyMark & { readonly name: string };

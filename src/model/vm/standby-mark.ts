@@ -1,5 +1,6 @@
 // What a standby VM has in its definition. The rules for standby VMs are in src/model/standby/.
 
+import type { Losses } from '../backup/losses.ts';
 import type { JsonValue } from '../json.ts';
 import type { Moment } from './moment.ts';
 
@@ -23,7 +24,12 @@ export type StandbySettings = {
 };
 
 /** A backup, as the content of a standby VM. `cluster` and `vm` have made it. */
-export type RecoveryPoint = Moment & { readonly backup: string; readonly cluster: string };
+export type RecoveryPoint = Moment & {
+  readonly backup: string;
+  readonly cluster: string;
+  /** What the backup lacks, with its first ranges. The disks have zeros there. */
+  readonly lacks?: Losses;
+};
 
 export type Standby = StandbySettings & {
   /** The backup that the VM's present disks equal. Null: they are being written, or their content is unknown. */

@@ -5,6 +5,7 @@ import { sameJson } from '../../model/json.ts';
 import { coveredDisks, withoutSnapshots } from '../../model/snapshots/chain.ts';
 import { newSnapshot, withRevertBegun } from '../../model/snapshots/edits.ts';
 import {
+  fullerPoints,
   pointName,
   recoveryPoints,
   withContent,
@@ -22,7 +23,7 @@ import {
 } from '../../model/standby/reshape.ts';
 import { standbyOf } from '../../model/standby/standby.ts';
 import { type RecoveryPoint, type Standby } from '../../model/vm/standby-mark.ts';
-import { isScratch, type VmSpec } from '../../model/vm/vm.ts';
+import { type DiskSpec, isScratch, type VmSpec } from '../../model/vm/vm.ts';
 import type { NextPoint } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
@@ -84,15 +85,19 @@ export class StandbyUpdate {
     await this.#prune().catch(() => this.#held.assertWanted());
     if (needsNewDisks(this.#spec, next.definition)) return this.#replaceDisks(next);
     await this.#snapshot();
-    const base = standbyOf(this.#spec).at?.backup ?? null;
+    const { at } = standbyOf(this.#spec);
+    const base = at?.backup ?? null;
+    // A rollback does not restore a CD-ROM, and a backup that lacks blocks may have been kept from it.
+    const areMediaKnown = wasClean && at?.lacks === undefined;
     await this.#setContent(null);
     try {
       const created = await this.#reshape(next.definition);
       for (const disk of this.#spec.disks.filter(({ name }) => next.disks.includes(name))) {
-        // A rollback does not restore a CD-ROM.
-        const known = 'media' in disk && !wasClean ? null : base;
+        const isNew = created.includes(disk.name);
+        if (!isNew && isCdrom(disk) && next.incompleteDisks.includes(disk.name)) continue;
+        const known = 'media' in disk && !areMediaKnown ? null : base;
         await writeDisk(this.#context, this.#parts.backendOf, this.#held, disk, (served) =>
-          next.write(served, created.includes(disk.name) ? undefined : known),
+          next.write(served, isNew ? undefined : known),
         );
       }
       this.#held.objects.assertWanted();
@@ -174,6 +179,13 @@ export class StandbyUpdate {
         `its disks must be replaced, and the backup has no ${missing.name}`,
       );
     }
+    const [fuller] = fullerPoints([...recoveryPoints(this.#spec), next.point]);
+    if (fuller !== undefined) {
+      const why = `backup ${next.point.backup} lacks blocks that its recovery point ${fuller.backup} may have`;
+      throw new HoldfastError('conflict', `its disks must be replaced, and ${why}`, {
+        hint: 'The next whole backup is applied. To give up the recovery points instead, remove the standby VM and add it again.',
+      });
+    }
     await this.#reopen();
     await diskSets.change(this.#held, {
       create: definition.disks,
@@ -236,6 +248,9 @@ export class StandbyUpdate {
     };
   }
 }
+
+/** No recovery point keeps the former content of a CD-ROM. */
+const isCdrom = (disk: DiskSpec): boolean => 'media' in disk && disk.media === 'cdrom';
 
 function reached(spec: VmSpec, { point: at, schedules, notes }: NextPoint): VmSpec {
   return { ...spec, standby: { ...standbyOf(spec), at, schedules, notes } };

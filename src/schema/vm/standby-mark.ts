@@ -1,8 +1,10 @@
 // Schemas of what a standby VM has in its definition.
 
 import { Type } from 'typebox';
+import { namedRanges } from '../../model/backup/losses.ts';
 import { maxRecoveryPoints, standbyDefaults } from '../../model/standby/standby.ts';
 import { between, closed, field, Name, nullable, number, optional, text } from '../common.ts';
+import { lacksWith } from '../losses.ts';
 import { position } from './position.ts';
 
 export const recoveryPoint = {
@@ -13,6 +15,7 @@ export const recoveryPoint = {
   cluster: text('The cluster that has made the backup.'),
   vm: text('Id of the VM in that cluster.'),
   position,
+  lacks: lacksWith(namedRanges),
 };
 
 const mapping = { additionalProperties: false, maxProperties: 64 };

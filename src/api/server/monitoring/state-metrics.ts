@@ -460,6 +460,11 @@ const standbyMetrics: readonly StateMetric[] = [
     'Whether the newest backup cannot be applied to the standby VM.',
     (it) => it.problem !== null,
   ),
+  perStandby(
+    'standby_lacked_bytes',
+    "What the standby VM's newest recovery point lacks, because its original could not read it.",
+    (it) => it.points.at(-1)?.lacks?.bytes ?? 0,
+  ),
 ];
 
 function channelMetrics(channel: string, label: string, key: 'webhooks' | 'emails'): StateMetric[] {

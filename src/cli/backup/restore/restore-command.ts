@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../../api/client/client.ts';
 import { restoresPerHost } from '../../../model/backup/backup.ts';
+import { lackText } from '../../../model/backup/losses.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { parsePools } from '../../../model/standby/mappings.ts';
@@ -181,7 +182,8 @@ async function beginReplacement(
       : `backup ${body.backup}`;
     const risk = body.salvage ? ', however little of the backup can be salvaged' : '';
     const when = body.live ? ' when the restore has ended' : '';
-    const question = `Replace the disks of VM ${vm} with those of ${source}? Their present content is lost${when}${risk}.`;
+    const lack = found?.lacks ? `The backup ${lackText(found.lacks)}. ` : '';
+    const question = `${lack}Replace the disks of VM ${vm} with those of ${source}? Their present content is lost${when}${risk}.`;
     await assertConfirmed(session.io, inline(question), 'The restore', 'Nothing was replaced.');
   }
   return session.call('POST /v1/vms/:vm/restore', { vm, body });

@@ -3,6 +3,7 @@
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import { lineageIdOf } from '../../../model/backup/lineage.ts';
+import { lackNotes } from '../../../model/backup/losses.ts';
 import { savedCards, savedRules } from '../../../model/backup/saved-cards.ts';
 import { withTest } from '../../../model/backup/status.ts';
 import { asHoldfastError, HoldfastError, withHint } from '../../../model/errors.ts';
@@ -60,8 +61,12 @@ export class BackupTests {
     const title = `Test backup ${backup.id} of VM ${backup.vmName}`;
     const spec = { kind: 'backup.test', title, user, bytesVerb: 'restored' };
     return tasks.begin(spec, async (task) => {
-      if (problem !== null) task.warn(`${problem}. The test takes ${id}.`);
-      for (const note of order.copy.notes) task.warn(`${note}.`);
+      // A task has one warning.
+      const notes = [
+        ...(problem === null ? [] : [problem, `The test takes ${id}`]),
+        ...order.copy.notes,
+      ];
+      if (notes.length > 0) task.warn(`${notes.join('. ')}.`);
       const timeoutMs = request.timeoutMs ?? defaultBootTimeoutMs;
       return this.#reporting(order, () => this.#test(order, task, timeoutMs));
     });
@@ -115,7 +120,7 @@ export class BackupTests {
     const wanted = { ...request, name, allowDegraded: true, ...(isJoined && { testNetwork }) };
     const origin = isJoined ? 'networkTest' : 'test';
     const copy = planRestore(this.#context, detail, wanted, this.#check, origin);
-    const notes = testNotes(detail.definition as DeviceSettings);
+    const notes = [...lackNotes(backup), ...testNotes(detail.definition as DeviceSettings)];
     const { checks, ...spec } = savedRules(detail.definition);
     const member = { vm: backup.vm as VmId, name: backup.vmName, spec, checks };
     return { ...member, at, backup, copy: { ...copy, notes }, renewed: null };

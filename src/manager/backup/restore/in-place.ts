@@ -3,7 +3,7 @@
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import { assertRestored } from '../../../model/backup/live-restore.ts';
-import type { Losses } from '../../../model/backup/losses.ts';
+import { type Losses, lackNotes } from '../../../model/backup/losses.ts';
 import {
   keptDisks,
   type Replacement,
@@ -214,7 +214,7 @@ async function replace(
   }
   const { liveRestores } = context.runner;
   const source = { at, backup: backup.id };
-  const notes = [...result.notes, ...(await pinFor(context, vm, source))];
+  const notes = [...lackNotes(backup), ...result.notes, ...(await pinFor(context, vm, source))];
   try {
     await repositoriesOf(context).read(at, backup.id); // a prune may have come before the pin
     await liveRestores.replacements.begin(vm, replacement, source, control, fill);

@@ -1,7 +1,7 @@
 // The definition of a restored VM: that of the backup, without what this cluster cannot offer.
 
 import type { BackupDetail } from '../../../model/backup/backup.ts';
-import { lackText } from '../../../model/backup/losses.ts';
+import { lackNotes } from '../../../model/backup/losses.ts';
 import { cpuChoiceOf } from '../../../model/cpu/cpu.ts';
 import { backingOf, namedStorageOf } from '../../../model/storage/backing.ts';
 import { unmetText } from '../../../model/vm/capabilities.ts';
@@ -35,7 +35,7 @@ export function planRestore(
   const copy = planCopy(context, origin, source, { ...wanted, name });
   let { request } = copy;
   const notes = [
-    ...(backup.lacks ? [`Its backup ${lackText(backup.lacks)}`] : []),
+    ...lackNotes(backup),
     ...storageNotes(context, source.spec, copy, wanted),
     ...deviceNotes(request, context.settings),
     ...copy.notes,

@@ -1,6 +1,7 @@
 // Has the runner apply one backup to a standby VM, with the repository's worker as the writer.
 
 import type { BackupDetail } from '../../../model/backup/backup.ts';
+import { mayLackOn } from '../../../model/backup/losses.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import { coveredDisks } from '../../../model/snapshots/chain.ts';
@@ -51,6 +52,7 @@ export async function applyBackup(
     schedules: schedulesIn(detail),
     notes: copy.notes,
     disks: sources.map(({ name }) => name),
+    incompleteDisks: sources.flatMap(({ name }) => (mayLackOn(backup.lacks, name) ? name : [])),
     write({ name, socket }, base) {
       const sizeBytes = sources.find((one) => one.name === name)?.sizeBytes ?? 0;
       const target = {

@@ -3,6 +3,7 @@
 import type { LabelledBackup } from '../../../model/backup/backup.ts';
 import { isSameSite } from '../../../model/backup/handover.ts';
 import { isCalled, type Listing } from '../../../model/backup/lineage.ts';
+import { lackNotes } from '../../../model/backup/losses.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import {
@@ -117,5 +118,5 @@ export async function createStandby(
   // If this fails, the first update takes the snapshot.
   const mark = { ...standby, ...newer.point };
   await runner.snapshots.updateStandby(vm, mark, null, control.step()).catch(() => false);
-  return { vm, name, backup: newer.backup.id, notes: copy.notes };
+  return { vm, name, backup: newer.backup.id, notes: [...lackNotes(newer.backup), ...copy.notes] };
 }

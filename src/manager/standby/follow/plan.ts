@@ -44,9 +44,11 @@ export async function planStandby(
     ? withSettings(detail.definition, ownDevices, deviceBuses)
     : detail.definition;
   const wanted = { repository, name, ...(storage && { storage }), ...(pools && { pools }) };
+  // The notes hold for all recovery points, and each point has its own `lacks`.
+  const { lacks: _, ...backup } = detail.backup;
   const { request, ...copy } = planRestore(
     context,
-    { ...detail, definition },
+    { backup, definition },
     wanted,
     checkVmRequest,
     'standby',

@@ -9,7 +9,11 @@ import {
 import { type Listing, lineageIn, maxClockLeadMs } from '../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { nextBackup, pointStatusOf } from '../../../model/standby/choice.ts';
-import { type KeptPoint, recoveryPoints } from '../../../model/standby/recovery-points.ts';
+import {
+  type KeptPoint,
+  lacksOfPoint,
+  recoveryPoints,
+} from '../../../model/standby/recovery-points.ts';
 import { originOf, pointOf, standbyOf } from '../../../model/standby/standby.ts';
 import { roughDuration } from '../../../model/text/rough-duration.ts';
 import { type RecoveryPoint } from '../../../model/vm/standby-mark.ts';
@@ -95,7 +99,7 @@ export function planOf(
   if (point === undefined) return impossible(view, choice);
   const isLast = release === null && point === points.at(-1);
   const lossMs = isLast ? 0 : lossOf(point, release?.at ?? now);
-  const notes = [...planned.notes, ...discardedOf(points, point)];
+  const notes = [...lacksOfPoint(point, points), ...planned.notes, ...discardedOf(points, point)];
   return { ...planned, backup: point.backup, createdAt: point.createdAt, lossMs, notes };
 }
 
@@ -130,7 +134,11 @@ function forcedPlan(view: VmView, evidence: Evidence, choice: Choice, text: stri
   const newer = next?.backup ? pointOf(next.backup) : undefined;
   const point = isChosen ? present : (newer ?? present);
   if (point === undefined) return impossible(view, choice);
-  const notes = [...changesOf(view), ...(next?.problem ? [next.problem] : [])];
+  const notes = [
+    ...lacksOfPoint(point, points),
+    ...changesOf(view),
+    ...(next?.problem ? [next.problem] : []),
+  ];
   const last =
     typeof listing === 'string' ? null : lastHandover(listing.handovers, originOf(vm, spec));
   if (

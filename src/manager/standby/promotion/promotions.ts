@@ -4,12 +4,17 @@
 import type { RepositoryAddress } from '../../../model/backup/backup.ts';
 import { forcedSkip, momentOf } from '../../../model/backup/handover.ts';
 import { lineageIn } from '../../../model/backup/lineage.ts';
+import { lackText } from '../../../model/backup/losses.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
 import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import { assertSameDemotion, type Demotion } from '../../../model/standby/demotion.ts';
-import { type KeptPoint, recoveryPoints } from '../../../model/standby/recovery-points.ts';
+import {
+  type KeptPoint,
+  lacksOfPoint,
+  recoveryPoints,
+} from '../../../model/standby/recovery-points.ts';
 import { originOf, settingsOf } from '../../../model/standby/standby.ts';
 import { type RecoveryPoint } from '../../../model/vm/standby-mark.ts';
 import type {
@@ -197,6 +202,8 @@ export class Promotions {
     if (mode === 'planned' && standby === undefined) return;
     const point = await this.#reach(group, view, decision.plan, report);
     report.point = point;
+    if (point !== null)
+      report.notes.push(...lacksOfPoint(point, recoveryPoints(context.views.find(vm).spec)));
     const backup = point?.backup ?? null;
     group.step(`Promoting ${name}`);
     await this.#claim(view, decision, point);
@@ -211,9 +218,11 @@ export class Promotions {
     }
     await this.#unmark(group, view, backup);
     const how = `${mode === 'forced' ? ' by force' : ''}${point === null ? '' : `, with its data of ${utcText(point.createdAt)}`}`;
-    context.emit('standby.promoted', `VM ${name} was promoted${how}`, view, {
+    const lack = point?.lacks ? `. It ${lackText(point.lacks)}` : '';
+    context.emit('standby.promoted', `VM ${name} was promoted${how}${lack}`, view, {
       backup,
       forced: mode === 'forced',
+      ...(point?.lacks && { lackedBytes: point.lacks.bytes }),
     });
   }
 

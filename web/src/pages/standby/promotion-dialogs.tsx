@@ -1,6 +1,7 @@
 // The buttons and dialogs that test and promote standby VMs, and demote others.
 
 import { ArrowDownToLine, ArrowUpFromLine, MonitorCheck } from 'lucide-preact';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import { forcedWarning, lossText, missingText } from '../../../../src/model/standby/loss-text.ts';
 import type { PlanRequest } from '../../../../src/schema/standby/promotion.ts';
 import type { StandbyReply } from '../../../../src/schema/standby/standbys.ts';
@@ -48,9 +49,9 @@ function requestOf({ vms, backup }: Choice): PlanRequest {
 
 function ChoiceFields({ standbys, value, onChange }: Props & Bound<Choice>) {
   const points = standbys.find(({ vm }) => value.vms === `vm ${vm}`)?.points ?? [];
-  const earlier = points.map(({ backup, createdAt }) => ({
+  const earlier = points.map(({ backup, createdAt, lacks }) => ({
     value: backup,
-    label: formatTime(createdAt),
+    label: formatTime(createdAt) + (lacks ? ` (lacks ${roundSize(lacks.bytes)})` : ''),
   }));
   return (
     <>

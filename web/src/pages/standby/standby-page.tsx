@@ -1,6 +1,7 @@
 // The standby VMs, with the age of each against its recovery point objective.
 
 import { DatabaseBackup, Pencil, Plus, RefreshCw, Trash2 } from 'lucide-preact';
+import { incompleteText } from '../../../../src/model/standby/recovery-points.ts';
 import type { StandbyReply, StandbyTagReply } from '../../../../src/schema/standby/standbys.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -17,9 +18,10 @@ import { reportTask } from '../vms/change-report.ts';
 import { PromotionButtons } from './promotion-dialogs.tsx';
 import { AddDialog, askToRemove, SettingsDialog, type Subject } from './standby-dialogs.tsx';
 
-function stateOf({ isLate, problem }: StandbyReply): Word {
+function stateOf({ isLate, problem, points }: StandbyReply): Word {
   if (isLate) return ['Late', 'danger'];
-  return problem === null ? ['Within RPO', 'good'] : ['Failing', 'warning'];
+  if (problem !== null) return ['Failing', 'warning'];
+  return points.at(-1)?.lacks ? ['Incomplete', 'warning'] : ['Within RPO', 'good'];
 }
 
 const settingColumns: readonly Column<Subject>[] = [
@@ -37,7 +39,8 @@ const columns: readonly Column<StandbyReply>[] = [
     header: 'State',
     cell: (one) => (
       <>
-        {badge(stateOf(one))} <small class="muted">{one.problem}</small>
+        {badge(stateOf(one))}{' '}
+        <small class="muted">{one.problem ?? incompleteText(one.points)}</small>
       </>
     ),
   },

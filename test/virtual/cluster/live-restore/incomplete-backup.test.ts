@@ -1,0 +1,28 @@
+// Whatever makes a VM from a backup that lacks blocks says so.
+
+import { expect, it } from 'vitest';
+import { ended } from '../tasks/support.ts';
+import { RestoredWeb } from './restored-web.ts';
+
+it('says so in a test, in a live restore, and in a live restore over a VM', async () => {
+  const web = await RestoredWeb.backedUp();
+  const { cluster, manager, kept } = web;
+  cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
+  cluster.allowViolation('no-lost-write'); // it does not know the content of a test's temporary VM
+  const lacks = { bytes: 4096, ranges: [{ disk: 'disk0', offsetBytes: 81920, lengthBytes: 4096 }] };
+  Object.assign(web.backup.backup, { lacks });
+  const request = { repository: kept.path, backup: kept.newestOf('web') };
+  const told = expect.arrayContaining([expect.stringContaining('Its backup lacks 4 KiB')]);
+  kept.blockMs = 10;
+  const tested = await ended(
+    cluster,
+    manager,
+    manager.backupTests.start({ ...request, timeoutMs: 1000 }, null),
+  );
+  expect(tested.warning).toContain('Its backup lacks 4 KiB');
+  expect((await ended(cluster, manager, await web.begin())).result).toMatchObject({ notes: told });
+  await web.merged();
+  await web.stop();
+  const replaced = manager.restores.inPlace('web', { ...request, live: true }, () => null, null);
+  expect((await ended(cluster, manager, replaced)).result).toMatchObject({ notes: told });
+});
