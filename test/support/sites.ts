@@ -16,6 +16,7 @@ export function sitesOf(sites: Readonly<Record<string, string>> = {}): Sites {
     isAvailable: () => true,
     mayMoveForMajority: () => true,
     settledMs: 0,
+    goneMs: 0,
   });
   watch.refresh();
   return watch;

@@ -42,6 +42,7 @@ interface VmCreatorOptions {
   readonly remover: VmRemover;
   readonly images: VmImages | undefined;
   readonly placementHosts: () => PlanContext['hosts'];
+  readonly absentVoters?: () => PlanContext['hosts'];
   readonly exclusions?: Exclusions;
   readonly members: () => PlanContext['members'];
   readonly marksPins?: () => boolean;
@@ -185,6 +186,7 @@ export class VmCreator {
       self: peer.self,
       random,
       hosts: placementHosts(),
+      absent: this.#options.absentVoters?.() ?? [],
       members: members(),
       marksPins: this.#options.marksPins?.() ?? false,
       isProven: this.#options.mayConvert?.() ?? false,

@@ -25,7 +25,13 @@ import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
 import { devicesAt, isNearlyFull, type ReplicaShape } from '../placement/offers.ts';
 import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
-import { blueprint, type Placed, type PlacementHost, placeObject } from '../placement/placement.ts';
+import {
+  blueprint,
+  type Placed,
+  type PlacementHost,
+  placeObject,
+  voterCount,
+} from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
 import { replicaRole, type Sites, siteCost } from '../placement/sites.ts';
 import { stripesFor } from '../placement/stripes.ts';
@@ -42,6 +48,8 @@ export interface PlanContext {
   readonly random: Random;
   /** Hosts on which objects can be placed now. */
   readonly hosts: readonly PlacementHost[];
+  /** Members that can be named as voters although they are down. */
+  readonly absent?: readonly PlacementHost[];
   readonly members: readonly { readonly host: HostId; readonly kind: HostKind }[];
   /** Members that are not in `hosts` for lack of encryption. Unlike hosts that are down, they are not expected back. */
   readonly excluded?: ReadonlySet<HostId> | undefined;
@@ -147,7 +155,7 @@ class Planner {
   }
 
   namespace(spec: VmSpec, disks: readonly DiskRecord[]): NamespaceRecord {
-    const { self, random, hosts } = this.#context;
+    const { self, random, hosts, absent = [] } = this.#context;
     // The namespace object survives whatever any of the disks survives.
     const ofDisks = Math.max(0, ...disks.map((disk) => disk.policy.failuresToTolerate));
     const pin = this.#pinOf(namespaceName);
@@ -157,7 +165,8 @@ class Planner {
         : namespaceFailures(pin, ofDisks);
     const policy: StoragePolicy = { failuresToTolerate, stripes: 1 };
     // If too few hosts are reachable, repair adds the other voters once they are.
-    const possible = Math.max(ofDisks, Math.floor((hosts.length - 1) / 2));
+    const voters = voterCount(hostsNeeded(policy), hosts.length, absent.length);
+    const possible = Math.max(ofDisks, Math.floor((voters - 1) / 2));
     const now = pin === null ? Math.min(failuresToTolerate, possible) : failuresToTolerate;
     const label = isImageName(spec.name) ? 'the image' : 'the VM';
     const placed = this.#place(namespaceName, { ...policy, failuresToTolerate: now }, 0, label);
@@ -246,13 +255,15 @@ class Planner {
 
   #place(name: string, policy: DiskShape, sizeBytes: number, label = name): Placed {
     const hosts = this.#hosts();
-    const { members, excluded } = this.#context;
+    const { members, excluded, absent } = this.#context;
     const pin = this.#pinOf(name);
     if (pin === null) {
       const { allowDegraded, toleratesOutage, offersDegraded = true } = this.#placement;
       const isOutage = lacksHosts(policy, hosts, this.#usableMembers());
       const isTolerated = isOutage && hosts.length > policy.failuresToTolerate;
-      const isDegraded = allowDegraded === true || (toleratesOutage === true && isTolerated);
+      // An outage is a reason to refuse only a disk. The namespace object is placed after the disks.
+      const mayLack = toleratesOutage === true || name === namespaceName;
+      const isDegraded = allowDegraded === true || (mayLack && isTolerated);
       if (isOutage && !isDegraded) {
         const option =
           ', or use `--allow-degraded`: the VM then gets the rest of its replicas and votes when they return';
@@ -264,7 +275,7 @@ class Planner {
         );
       }
       const shape = allowDegraded || toleratesOutage ? withinDevices(policy, hosts) : policy;
-      return placeObject(shape, sizeBytes, hosts, this.#preferred, label, isDegraded);
+      return placeObject(shape, sizeBytes, hosts, this.#preferred, label, isDegraded, absent);
     }
     return placePinned(name, pin, policy, sizeBytes, hosts, members, excluded);
   }

@@ -54,6 +54,8 @@ export interface PlacementHost
   readonly votes?: number;
   /** The host is in maintenance, with or without the evacuation of its data. Others are preferred to it. */
   readonly maintenance?: 'on' | 'evacuate';
+  /** The host cannot vote now, and nothing is known of its space. Repair replaces the voters on a host that is `gone`. */
+  readonly absence?: 'away' | 'gone';
   /** All usable devices, the main one included; absent: there is only the main one, which is of the default class. */
   readonly devices?: readonly PlacementDevice[];
   /** The host has data devices, even if `devices` leaves them out because they are drained or have failed. */

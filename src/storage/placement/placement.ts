@@ -8,13 +8,14 @@
 // are still at different ones, and the prevailing site gets the odd vote. Each choice thus has the lowest `siteCost`.
 // Among equal hosts, replicas go where the smallest share of the capacity is provisioned, and votes to the host that has
 // the fewest. The devices for a replica are chosen after the host: see offers.ts.
-// A policy with `replicas` gives some or all of the witnesses a replica too.
+// A policy with `replicas` gives some or all of the witnesses a replica too. An absent host gets a vote that no other host
+// can take, or that belongs at its site, as long as a majority of the voters is present.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { componentId, type HostId, type ObjectId, type StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/policy.ts';
-import { type Blueprint, joinedAtCreation, type Voter } from '../../model/record.ts';
+import { type Blueprint, joinedAtCreation, majority, type Voter } from '../../model/record.ts';
 import { type Offer, offerOf, type PlacementHost, type ReplicaShape } from './offers.ts';
 import { tooFewHosts, tooLittleSpace } from './shortage.ts';
 import { type Role, replicaRole } from './sites.ts';
@@ -36,12 +37,13 @@ export function placeObject(
   preferred: readonly HostId[] = [],
   name = 'the disk',
   allowDegraded = false,
+  absent: readonly PlacementHost[] = [],
 ): Placed {
   // A degraded object does without hosts that are missing, but not without those that lack space.
   const upTo = (wanted: number, present: number) =>
     allowDegraded ? Math.max(1, Math.min(wanted, present)) : wanted;
-  const needed = upTo(hostsNeeded(policy), hosts.length);
-  if (hosts.length < needed) throw tooFewHosts(name, policy, hosts);
+  if (hosts.length < upTo(hostsNeeded(policy), hosts.length))
+    throw tooFewHosts(name, policy, hosts);
   const replicas = upTo(replicaCount(policy), hosts.filter(({ kind }) => kind === 'full').length);
   const able = offersOf(hosts, policy, sizeBytes);
   // An object without bytes has voters only, and any host can be one.
@@ -55,18 +57,23 @@ export function placeObject(
   };
   const measures = [...drawbacks, rank, lacksSite, ...bySpace(sizeBytes)];
   const data = roundRobin(replicas, able, [], replicaRole(policy), measures);
-  const others = hosts.filter(({ host }) => !data.some((one) => one.host === host));
-  return placedOn(
-    data,
-    roundRobin(needed - data.length, others, data, 'votes', [
-      rank,
-      fullness,
-      withoutSite,
-      avoidedVoter,
-      voteCount,
-      lessFree,
-    ]),
-  );
+  const voters: PlacementHost[] = [...data];
+  const addVoters = (total: number, from: readonly PlacementHost[]) => {
+    const others = from.filter(({ host }) => !voters.some((one) => one.host === host));
+    const byVotes = [rank, fullness, withoutSite, avoidedVoter, voteCount, lessFree];
+    voters.push(...roundRobin(total - voters.length, others, voters, 'votes', byVotes));
+  };
+  const count = voterCount(hostsNeeded(policy), hosts.length, absent.length);
+  addVoters(majority(count), hosts);
+  addVoters(count, [...hosts, ...absent]);
+  return placedOn(data, voters.slice(data.length));
+}
+
+/** How many of the `wanted` voters an object can get. Absent hosts stay a minority, and never make the number even: such a
+ * group would need one more vote, and survive no more. */
+export function voterCount(wanted: number, present: number, absent: number): number {
+  const most = Math.min(present + absent, 2 * present - 1);
+  return Math.min(wanted, Math.max(present, most % 2 === 0 ? most - 1 : most));
 }
 
 interface AnotherPlace {
@@ -169,8 +176,10 @@ function roundRobin<Host extends PlacementHost>(
     host.prevails === true && atSite.has(siteOf(host)) && canVote(host);
   const all: readonly Measure<Host>[] = [
     evacuated,
+    ({ absence }) => Number(absence === 'gone'),
     (host) => atSite.get(siteOf(host)) ?? 0,
     (host) => Number(role !== 'replicas' && !makesMajority(host)),
+    ({ absence }) => Number(absence !== undefined),
     inMaintenance,
     ...measures,
   ];

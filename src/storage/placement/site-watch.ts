@@ -21,6 +21,8 @@ interface SiteWatchOptions {
   readonly isAvailable: (host: HostId) => boolean;
   /** How long a host must have been available. */
   readonly settledMs: number;
+  /** After an absence this long, repair has moved the host's replicas and votes elsewhere. */
+  readonly goneMs: number;
   /** A replica may move only for the majority of the prevailing site. Older releases would balance it away again. */
   readonly mayMoveForMajority: () => boolean;
 }
@@ -29,6 +31,8 @@ export function createSites(options: SiteWatchOptions): Sites {
   const { clock, settledMs } = options;
   const listeners: (() => void)[] = [];
   const availableSinceMs = new Map<HostId, number>();
+  /** When each host left that had been available for `settledMs`. */
+  const leftAtMs = new Map<HostId, number>();
   let members = options.members();
   let current = siteMapOf(members);
   let steady: ReadonlySet<HostId> = new Set();
@@ -63,7 +67,21 @@ export function createSites(options: SiteWatchOptions): Sites {
     const forMs = (host: HostId): number => clock.now() - (availableSinceMs.get(host) ?? 0);
     const there = site.map(({ host }) => host).filter((host) => availableSinceMs.has(host));
     const neededMs = there.every((host) => forMs(host) >= settledMs) ? settledMs : 2 * settledMs;
-    return there.filter((host) => steady.has(host) || forMs(host) >= neededMs);
+    return there.filter((host) => steady.has(host) || isBackSoon(host) || forMs(host) >= neededMs);
+  }
+
+  /** A host that returns from one short absence still has its replicas. It lacks only those of the objects that were made
+   * meanwhile, and these should not be less safe than the others for long. */
+  function isBackSoon(host: HostId): boolean {
+    return (availableSinceMs.get(host) ?? 0) - (leftAtMs.get(host) ?? -Infinity) < options.goneMs;
+  }
+
+  function noteAbsent(host: HostId): void {
+    const sinceMs = availableSinceMs.get(host);
+    if (sinceMs === undefined) return;
+    availableSinceMs.delete(host);
+    if (clock.now() - sinceMs >= settledMs) leftAtMs.set(host, clock.now());
+    else leftAtMs.delete(host);
   }
 
   function refresh(): void {
@@ -76,11 +94,12 @@ export function createSites(options: SiteWatchOptions): Sites {
     // Hosts get their sites one by one.
     if (isNewMap && all.some(isRenamed)) {
       availableSinceMs.clear();
+      leftAtMs.clear();
       steady = new Set();
     }
     if (seen.map.members.size < 2) return;
     for (const { host } of members) {
-      if (!options.isAvailable(host)) availableSinceMs.delete(host);
+      if (!options.isAvailable(host)) noteAbsent(host);
       else if (!availableSinceMs.has(host)) availableSinceMs.set(host, clock.now());
     }
     steady = new Set([...seen.map.members.values()].flatMap(steadyOf));

@@ -57,6 +57,7 @@ function watched(names: string, mayMoveForMajority = true) {
     members: () => state.members,
     isAvailable: (host) => !state.away.includes(host),
     settledMs: 10,
+    goneMs: 100,
     mayMoveForMajority: () => mayMoveForMajority,
   });
   const pass = (ms: number, ...away: string[]): void => {
@@ -81,6 +82,19 @@ it('spreads to the steady host of a site whose other host keeps coming and going
   pass(4, 'x1');
   expect(hosts('b1 b2').map(sites.isSteady)).toEqual([true, false]);
   expect(sites.canSpread(atOneSite, 'replicas')).toBe(true);
+});
+
+it('spreads at once to a host that returns from one short absence', () => {
+  const { sites, pass } = watched('a1 a2 b1 w');
+  const canSpreadAfter = (presentMs: number, awayMs: number): boolean => {
+    pass(presentMs);
+    pass(awayMs, 'b1');
+    pass(0);
+    return sites.canSpread(atOneSite, 'replicas');
+  };
+  expect(canSpreadAfter(10, 99)).toBe(true);
+  expect(canSpreadAfter(9, 1), 'it keeps coming and going').toBe(false);
+  expect(canSpreadAfter(10, 100), 'it was gone').toBe(false);
 });
 
 it('waits until most hosts have a site, and none has got one lately', () => {

@@ -51,6 +51,7 @@ export interface ClusterView {
   readonly relocations: Relocations;
   readonly failingReplicas: FailingReplicas;
   readonly placementHosts: () => PlacementHost[];
+  readonly absentVoters: () => PlacementHost[];
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
 }
 
@@ -233,6 +234,7 @@ export function targetVoters(
     isReachable: ({ host, store }) => view.isStoreReachable(host, store),
     isLeaving: (host) => view.relocations.losesVotes(host),
     hosts: view.placementHosts(),
+    absent: view.absentVoters,
     sites: sitesFor(record, view.sites),
   });
 }

@@ -22,6 +22,8 @@ interface Wanted {
   /** The host is evacuated or excluded. */
   readonly isLeaving?: (host: HostId) => boolean;
   readonly hosts: readonly PlacementHost[];
+  /** Members that are down. An object with fewer than three voters gives them the votes that none of `hosts` can take. */
+  readonly absent?: () => readonly PlacementHost[];
   readonly sites: Sites;
 }
 
@@ -110,7 +112,10 @@ function bestVoters(wanted: Wanted, mustLeave: (voter: Voter) => boolean): Voter
   const chosen = [...voters.filter((voter) => kept.includes(voter)), ...added];
   const another = () => {
     const taken = new Set(chosen.map(({ host }) => host));
-    return join(placeAnother(hosts, taken, null, {}, preferred));
+    // A group that survives a failure already is not exchanged for one that has no vote to spare.
+    const needsAbsent = voters.length < 3 && hosts.every(({ host }) => taken.has(host));
+    const absent = needsAbsent ? (wanted.absent?.() ?? []) : [];
+    return join(placeAnother([...hosts, ...absent], taken, null, {}, preferred));
   };
   while (chosen.length < count) chosen.push(another());
   return chosen;

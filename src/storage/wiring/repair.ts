@@ -225,6 +225,7 @@ function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
     sites,
     exclusions,
     placementHosts,
+    absentVoters: parts.absentVoters,
     isStoreReachable: parts.isReachable,
   };
   const relocations = new Relocations({

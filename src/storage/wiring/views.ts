@@ -9,6 +9,7 @@ import { ObjectViews } from '../objects/object-views.ts';
 import { RepairObstacles } from '../objects/repair-obstacles.ts';
 import { createResyncReports } from '../objects/resync-progress.ts';
 import { VmViews } from '../objects/vm-views.ts';
+import { absentVoters } from '../placement/absent-voters.ts';
 import { Exclusions } from '../placement/exclusions.ts';
 import { createSites } from '../placement/site-watch.ts';
 import { createAbsence } from '../repair/absence.ts';
@@ -43,6 +44,7 @@ export function addViews(parts: WithDisks) {
       maintenanceOf(options, host) === null &&
       !exclusions.now.hosts.has(host),
     settledMs: timings.repairDelayMs / 10,
+    goneMs: timings.repairDelayMs,
     mayMoveForMajority: () => hasFeature(options.level?.() ?? supportedLevel, 'prevailingSite'),
   });
   const vmViews = new VmViews(directory, isReachable, accessibleVms);
@@ -74,8 +76,13 @@ export function addViews(parts: WithDisks) {
     mayRetire: parts.mayRetire,
     isExpectedBack: (host) => maintenanceOf(options, host) === 'on',
   });
+  const isStaying = ({ host }: { readonly host: HostId }): boolean =>
+    maintenanceOf(options, host) !== 'evacuate' && !exclusions.now.hosts.has(host);
+  const stayingMembers = () => options.members().filter(isStaying);
+  const { isVoterGone } = absence;
   return {
     ...parts,
+    absentVoters: () => absentVoters({ directory, heartbeats, sites, stayingMembers, isVoterGone }),
     accessibleVms,
     resyncReports,
     obstacles: new RepairObstacles(peer, clock, directory),
