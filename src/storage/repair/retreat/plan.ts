@@ -55,7 +55,7 @@ export function planMove(view: RetreatView, record: RepairableRecord, vm: Namesp
     const isSubstitute = home.every((one) => one.host !== host);
     return isSubstitute && view.relocations.losesVotes(host) ? 'away' : state;
   };
-  // A disk that was created during a retreat has no voter that is away, and may have too few.
+  // A disk that was created during a retreat may have no voter that is away.
   const follows = record.kind === 'disk' && vm.retreat !== undefined;
   const hasCause = view.isOn && (follows || home.some((seat) => stateOf(seat) !== 'present'));
   if (!hasCause) {
@@ -77,7 +77,11 @@ export function planMove(view: RetreatView, record: RepairableRecord, vm: Namesp
   const isUnsettled = [...home, ...record.voters].some((seat) => stateOf(seat) === 'unsettled');
   if (isOptional && (isUnsettled || view.isPaused)) return { kind: 'wait' };
   const best = bestGroup(situation);
-  if (best === null) return { kind: 'stay' };
+  if (best === null) {
+    // The voters break rules 1 and 2, so the home voters are better even if their majority includes a host in maintenance.
+    const canReturn = isMajority(home, (it) => situation.isPresent(it) || situation.isStillUp(it));
+    return { kind: record.retreat && !isOptional && canReturn ? 'return' : 'stay' };
+  }
   if (sameHosts(best.seats, record.voters) && renewedSeat(view, record, best.seats) === undefined)
     return { kind: 'stay' };
   return best.seats === home ? { kind: 'return' } : { kind: 'retreat', isOptional, ...best };

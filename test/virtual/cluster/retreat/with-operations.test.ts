@@ -60,3 +60,23 @@ it('pauses a cut-off guest that has a disk on shared storage', async () => {
   await cluster.run(4000);
   expect(cluster.running('web')).toEqual([]);
 });
+
+it.each([
+  { inMaintenance: ['host-2'], isWitnessDown: true },
+  { inMaintenance: ['host-2', 'host-3'], isWitnessDown: false },
+])('returns a lone vote while $inMaintenance are in maintenance', async (row) => {
+  const { cluster, own, other, witness } = await loneNode();
+  for (const host of row.inMaintenance)
+    await cluster.wait(own.manager.maintenance.set(host, { on: true, force: true }));
+  if (row.isWitnessDown) witness.crash();
+  await cluster.run(8000);
+  await other.boot();
+  await untilVoters(cluster, home);
+  await cluster.until(() => cluster.ledger.disks()[0]?.inSync.length === 2, 20_000);
+  await cluster.run(8000);
+  expect(votersOf(cluster)).toEqual([home]);
+  own.crash();
+  if (row.isWitnessDown) await witness.boot();
+  await cluster.wait(other.manager.maintenance.set(other.name, { on: false }));
+  await cluster.until(() => other.isRunning('web'), 40_000);
+});
