@@ -1,5 +1,5 @@
-// Watches the disks that have retired or up-to-date replicas. It has their writers review them, and calls the other two
-// files of this folder for the replicas on this host. docs/internals/protocols/retired-replicas.md.
+// Watches the disks that have retired or up-to-date replicas. It has their writers review them, and calls `Reinstatement`
+// and `RetiredSpace` for the replicas on this host. docs/internals/protocols/retired-replicas.md.
 
 import { asHoldfastError } from '../../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId } from '../../../model/ids.ts';
@@ -18,10 +18,11 @@ import { objectAccessibility, type StoreReachable } from '../../directory/access
 import { isSupported } from '../../directory/needs.ts';
 import type { OpenDisk, RetiredReview } from '../../disk/open-disk.ts';
 import type { ServedDisks } from '../../export/served-disks.ts';
+import { LostDevices, type LostDevicesOptions } from './lost-devices.ts';
 import { Reinstatement, type ReinstatementOptions } from './reinstatement.ts';
 import { RetiredSpace, type RetiredSpaceOptions } from './retired-space.ts';
 
-interface RetirementOptions extends ReinstatementOptions, RetiredSpaceOptions {
+interface RetirementOptions extends ReinstatementOptions, RetiredSpaceOptions, LostDevicesOptions {
   readonly log: Log;
   readonly jobs: Jobs;
   readonly disks: Pick<ServedDisks, 'openDisk'>;
@@ -35,6 +36,7 @@ export class Retirement {
   readonly #options: RetirementOptions;
   readonly #space: RetiredSpace;
   readonly #reinstatement: Reinstatement;
+  readonly #lostDevices: LostDevices;
   readonly #job: Job;
   readonly #watched = new Set<ObjectId>();
   readonly #reviews = new WeakMap<OpenDisk, Promise<void>>();
@@ -47,6 +49,7 @@ export class Retirement {
     this.#options = options;
     this.#space = new RetiredSpace(options);
     this.#reinstatement = new Reinstatement(options);
+    this.#lostDevices = new LostDevices(options);
     this.#job = options.jobs.add('retired-replicas', {
       intervalMs: options.timings.repairIntervalMs,
       isWanted: () => this.#watched.size > 0,
@@ -90,7 +93,8 @@ export class Retirement {
     return review;
   }
 
-  /** A replica that is out of reach stays retired, because its disk may have lost the others by the time it returns. */
+  /** A replica that is out of reach stays retired, because its disk may have lost the others by the time it returns. That ends
+   * when its host is removed or its device is lost. */
   #plan(record: DiskRecord): RetiredReview {
     const { isReachable, isReadable, isMember } = this.#options;
     const { retired = [], blueprint, inSync, policy, unreadable } = record;
@@ -98,16 +102,17 @@ export class Retirement {
     const isHealthy =
       settledMirrors(blueprint).length >= replicaCount(policy) &&
       components(blueprint).every((one) => inSync.includes(one.id) && isHere(one));
-    const isWithinReach = (one: Component): boolean => isHere(one) || !isMember(one.host);
+    const mayGo = (one: Component): boolean =>
+      isHere(one) || !isMember(one.host) || this.#lostDevices.has(one);
     const eligible = unreadable === undefined ? retired : [];
     // Abandoned copies go first, because the others wait until all data has been read.
-    const abandoned = eligible.filter((one) => one.isAbandoned && isWithinReach(one));
+    const abandoned = eligible.filter((one) => one.isAbandoned && mayGo(one));
     const spare =
       abandoned.length > 0 ? abandoned : eligible.filter((one) => isHealthy || one.isInTheWay);
     return {
       inSync,
       sources: idsOf(retired.filter(({ host, store }) => isReadable(host, store))),
-      release: idsOf(spare.filter(isWithinReach)),
+      release: idsOf(spare.filter(mayGo)),
       untrack: idsOf(spare.filter(({ isTracked }) => isTracked)),
     };
   }
@@ -140,6 +145,7 @@ export class Retirement {
         return this.#reinstatement.consider(record);
       });
     });
+    this.#lostDevices.watch(records.flatMap(({ retired = [] }) => retired));
     void job.attempt('', () => this.#space.relieve(records));
   }
 
