@@ -20,7 +20,9 @@ export function causesOf({ self, storage, ha }: ManagerContext, vm: VmId): Subje
   const away = ha.hosts().filter(({ host }) => host !== self && !reachable.includes(host));
   // The wait list comes over the HA network, so it can name a VM that this host has not heard of.
   if (away.length === 0 || storage.vm(vm) === null) return [];
-  const parts = storage.objects(vm).flatMap(({ components, votes }) => [...components, ...votes]);
+  const parts = storage
+    .storedObjects(vm)
+    .flatMap(({ components, votes }) => [...components, ...votes]);
   const used = [storage.vm(vm)?.lock.holder, ...parts.map(({ host }) => host)];
   return away.flatMap(({ host }) => (used.includes(host) ? hostSubject(host) : []));
 }

@@ -250,6 +250,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     siteOf: parts.topology.siteOf,
     hosts: () => hostViews.hosts(),
     objects: (vm) => objectViews.ofVm(requireVm(directory, vm, self)),
+    storedObjects: (vm) => objectViews.storedOf(requireVm(directory, vm, self)),
     object: (object) => objectViews.object(object),
     damagedDisks: () => objectViews.damagedDisks(),
     misplacedDisks: (vm) => misplacedDisks(parts, vm),

@@ -9,7 +9,7 @@ import type { ObjectInfo } from '../replies.ts';
 import type { VmContext } from '../vm/context.ts';
 
 function objectsOf({ storage }: VmContext, { vm, name }: VmView): ObjectInfo[] {
-  return storage.objects(vm).map((view) => objectInfo(view, name));
+  return storage.storedObjects(vm).map((view) => objectInfo(view, name));
 }
 
 /** Of one VM, or of all. The caller may pause in between. */

@@ -94,7 +94,7 @@ export class ClusterHealth {
       damagedOn: ({ id }) =>
         getOrInsert(damaged, id, () =>
           storage
-            .objects(id)
+            .storedObjects(id)
             .flatMap(({ components, votes }) => [...components, ...votes])
             .flatMap(({ host, state }) =>
               state === 'active' || state === 'reachable' ? [] : host,

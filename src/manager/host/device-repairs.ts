@@ -17,11 +17,11 @@ const roles: readonly Role[] = ['incoming', 'outgoing', 'waiting'];
 
 /** Returns the repair of a device; null if it has no part in any. */
 export function* deviceRepairs(
-  storage: Pick<Storage, 'vms' | 'objects'>,
+  storage: Pick<Storage, 'vms' | 'storedObjects'>,
 ): Work<(host: string, device: string) => DeviceRepair | null> {
   const byDevice = new Map<string, Entry[]>();
   yield* forEachOf(storage.vms(), ({ vm, name }) => {
-    for (const object of storage.objects(vm)) {
+    for (const object of storage.storedObjects(vm)) {
       for (const [place, role] of rolesIn(object)) {
         const resync = role === 'waiting' ? null : object.resync;
         getOrInsert(byDevice, place, () => []).push({

@@ -51,7 +51,7 @@ export function evacuationRefusal(context: HostContext, host: HostId): Evacuatio
   const available = countHosts(ready, isWitness);
   const blocked = storedVms(context).flatMap((vm) => {
     const objects = storage
-      .objects(vm.vm)
+      .storedObjects(vm.vm)
       .map((it) => ({ ...it, voters: it.homeVoters ?? it.voters }));
     return objects
       .filter((it) => it.voters.includes(host) || it.components.some((one) => one.host === host))
@@ -120,6 +120,8 @@ function shrinkingHint(blocked: readonly Blocked[], future: HostCount): Hint {
   }
   const { name: vm, spec } = memory.vm;
   const disk = objectDisks(spec.disks).find(({ name }) => name === memory.object.name);
+  if (disk === undefined)
+    return advise`${lead} wait until VM ${vm} no longer keeps its ${memory.object.name}.`;
   const snapshot = spec.snapshots?.find(({ id }) => id === disk?.snapshot)?.name;
   const step =
     disk?.name === memoryName

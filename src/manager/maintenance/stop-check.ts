@@ -59,7 +59,7 @@ function* blockers(
 ): Work<StopBlocker[]> {
   const { storage } = context;
   const all = yield* flatMapOf(storedVms(context), ({ vm, name }) =>
-    (storage.vm(vm) === null ? [] : storage.objects(vm)).flatMap(
+    (storage.vm(vm) === null ? [] : storage.storedObjects(vm)).flatMap(
       (object) =>
         check(object.kind === 'namespace' ? name : `${name}/${object.name}`, object) ?? [],
     ),

@@ -103,7 +103,7 @@ export class HostMonitoring {
     const totals = { byState, resyncing: 0, resyncBytesLeft: 0, resyncBytesPerSecond: 0 };
     yield* forEachOf(this.#context.views.eachInfo(), (vm) => {
       vms.push(vm);
-      for (const { accessible, problems, resync } of this.#context.storage.objects(vm.id)) {
+      for (const { accessible, problems, resync } of this.#context.storage.storedObjects(vm.id)) {
         const compliance = problems.length === 0 ? 'compliant' : 'noncompliant';
         const state = accessible.accessible ? compliance : 'inaccessible';
         byState.set(state, (byState.get(state) ?? 0) + 1);

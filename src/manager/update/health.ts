@@ -57,7 +57,7 @@ export function recoveryObstacle(context: HostContext, order: Rollout): Obstacle
   if (broken !== null) return broken;
   let resync: Obstacle | null = null;
   for (const { vm, name, lifecycle } of storage.vms()) {
-    for (const object of lifecycle === 'ready' ? storage.objects(vm) : []) {
+    for (const object of lifecycle === 'ready' ? storage.storedObjects(vm) : []) {
       const own = object.components.find((it) => it.host === self && it.state !== 'active');
       if (own === undefined) continue;
       const text = `its replica of ${name}/${object.name} is ${own.state}`;

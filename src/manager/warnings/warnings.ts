@@ -119,9 +119,9 @@ function* step(source: () => readonly Warning[]): Work<readonly Warning[]> {
 
 function mayAccept(
   { upgrade, storage }: ManagerContext,
-  { vm, canBeOpened }: DamagedDisk,
+  { vm, canBeOpened, isSpare }: DamagedDisk,
 ): boolean {
   const view = storage.vm(vm);
-  if (view === null || !canBeOpened || !upgrade.has('blockAcceptance')) return false;
+  if (view === null || !canBeOpened || isSpare || !upgrade.has('blockAcceptance')) return false;
   return view.spec.standby === undefined && !temporaryMarks(storage, [vm]).has(vm);
 }

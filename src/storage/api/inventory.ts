@@ -174,6 +174,8 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly stores: readonly StoreId[];
   /** False: its voters or its in-sync replicas are out of reach. */
   readonly canBeOpened: boolean;
+  /** It is a kept spare of its VM, which no command on disks can name. */
+  readonly isSpare: boolean;
   /** The hosts of its replicas, also retired ones, that are out of reach. */
   readonly awayHosts: readonly HostId[];
   /** The hosts of the retired replicas that `disk accept` can read, the oldest first. */
@@ -244,6 +246,8 @@ export interface StorageInventory {
   siteOf(host: HostId): string | null;
   hosts(): StorageHostView[];
   objects(vm: VmId): ObjectView[];
+  /** All that has to be kept: `objects`, and then the VM's kept spares, which it does not need to run. */
+  storedObjects(vm: VmId): ObjectView[];
   object(object: ObjectId): ObjectView | null;
 }
 

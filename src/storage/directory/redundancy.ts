@@ -5,6 +5,7 @@ import type { HostId } from '../../model/ids.ts';
 import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import { type DiskRecord, groupsOf, majority, type NamespaceRecord } from '../../model/record.ts';
 import { partName, type Quorum, type Redundancy } from '../../model/redundancy.ts';
+import { keptName, keptSpares } from '../../model/storage/kept-spares.ts';
 import { type StoreReachable, vmAccessibility } from './accessibility.ts';
 import type { Directory } from './directory.ts';
 
@@ -34,9 +35,14 @@ export function vmRedundancy(
   reachable: StoreReachable,
 ): Redundancy {
   const disks = namespace.disks.flatMap((object) => directory.disk(object) ?? []);
+  const kept = keptSpares(namespace).flatMap((spare): DiskRecord[] => {
+    const record = directory.disk(spare.object.id);
+    return record === null ? [] : [{ ...record, name: keptName(spare) }];
+  });
   // Disks come first, so that of equal margins the one that risks data is reported.
-  const margins = [...disks, namespace].flatMap((record) => marginsOf(record, reachable));
-  const isRequired = ({ record }: Margin): boolean => !namespace.optional?.includes(record.id);
+  const margins = [...disks, ...kept, namespace].flatMap((record) => marginsOf(record, reachable));
+  const isRequired = ({ record }: Margin): boolean =>
+    !namespace.optional?.includes(record.id) && !kept.some((one) => one === record);
   const weakest = margins.filter(isRequired).reduce(smaller);
   if (weakest.spare < 0 || disks.length < namespace.disks.length) {
     const access = vmAccessibility(directory, namespace, reachable);

@@ -8,6 +8,7 @@ import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Component } from '../../model/record.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
+import { keptName, keptSpare } from '../../model/storage/kept-spares.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { diskName, type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -119,8 +120,7 @@ export class DiskOpener {
     openings.count += 1;
     const opening = options.dataPlane.open(record.vm, {
       object,
-      name: `${record.name}/${diskName(record, object)}`,
-      isLayer: baseOfLayer(this.current(record), diskName(record, object)) !== undefined,
+      ...this.identityOf(record, object),
       epoch,
       guestRuns,
       onWritesLost,
@@ -154,6 +154,21 @@ export class DiskOpener {
     });
     opening.catch(() => (openings.count -= 1));
     return opening;
+  }
+
+  /** `record` may list a spare as a disk; see `VmExports.openSpare`. */
+  private identityOf(
+    record: NamespaceRecord,
+    object: ObjectId,
+  ): { name: string; isLayer: boolean } {
+    const kept = record.disks.includes(object) ? undefined : keptSpare(record, object);
+    if (kept !== undefined) {
+      const isLayer = 'media' in kept.disk && kept.disk.media === 'layer';
+      return { name: `${record.name}/${keptName(kept)}`, isLayer };
+    }
+    const name = diskName(record, object);
+    const isLayer = baseOfLayer(this.current(record), name) !== undefined;
+    return { name: `${record.name}/${name}`, isLayer };
   }
 
   /** Opens and exports a disk. If that fails and the VM can run without the disk, returns the reason instead of

@@ -4,6 +4,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
+import { storedDisks } from '../../model/storage/kept-spares.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { OpenDisks } from '../api/disks.ts';
 import type { ParkedDisks } from '../api/lock-transfer.ts';
@@ -157,7 +158,7 @@ export class ServedDisks {
     };
     const request = { epoch, guestRuns: false, isOnlyRepair: true, onWritesLost: () => {} };
     try {
-      for (const object of record.disks) {
+      for (const object of storedDisks(record)) {
         const disk = await this.#opener.open(record, object, request).catch((error: unknown) => {
           // A lost disk must not keep the others from being repaired.
           if (isError(error, 'fenced')) throw error;

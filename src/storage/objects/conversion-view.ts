@@ -2,6 +2,7 @@
 // heartbeats, so that every host gives the same answer without asking the disks' writers.
 
 import { type Component, components, type DiskRecord } from '../../model/record.ts';
+import { storedDisks, storedName } from '../../model/storage/kept-spares.ts';
 import type {
   ComponentState,
   ConversionObstacle,
@@ -27,10 +28,14 @@ export function conversionView(sources: Sources): ConversionView {
   const left: UnconvertedDisk[] = [];
   for (const vm of directory.namespaces()) {
     if (vm.lifecycle !== 'ready') continue;
-    for (const record of vm.disks.flatMap((object) => directory.disk(object) ?? [])) {
-      const { name, sizeBytes, format } = record;
+    for (const record of storedDisks(vm).flatMap((object) => directory.disk(object) ?? [])) {
+      const { sizeBytes, format } = record;
       if (format === undefined) {
-        left.push({ disk: `${vm.name}/${name}`, sizeBytes, obstacle: obstacleOf(sources, record) });
+        left.push({
+          disk: `${vm.name}/${storedName(vm, record)}`,
+          sizeBytes,
+          obstacle: obstacleOf(sources, record),
+        });
         continue;
       }
       converted.disksConverted += 1;

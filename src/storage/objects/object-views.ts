@@ -17,7 +17,8 @@ import {
   votersOf,
 } from '../../model/record.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
-import { hardDisks, specOf } from '../../model/vm/vm.ts';
+import { keptName, keptSpare, keptSpares, storedName } from '../../model/storage/kept-spares.ts';
+import { hardDisks, isObjectDisk, specOf } from '../../model/vm/vm.ts';
 import type {
   ComponentState,
   ComponentView,
@@ -66,9 +67,24 @@ export class ObjectViews {
       if (record !== null) return this.#view(record);
       // A disk that is being created or removed has no record for a moment.
       const isMissing = namespace.lifecycle === 'ready' && !directory.isDeleted(object);
-      return isMissing ? this.#missingDisk(namespace, object) : [];
+      return isMissing
+        ? this.#missingDisk(namespace, object, readDescriptor(namespace, object))
+        : [];
     });
     return [this.#view(namespace), ...disks];
+  }
+
+  /** `ofVm`, and then the VM's kept spares. */
+  storedOf(namespace: NamespaceRecord): ObjectView[] {
+    const { directory } = this.#options;
+    const kept = keptSpares(namespace).flatMap((spare) => {
+      const { disk, object } = spare;
+      const record = directory.disk(object.id);
+      if (record !== null) return this.#view(record);
+      if (!isObjectDisk(disk) || directory.isDeleted(object.id)) return [];
+      return this.#missingDisk(namespace, object.id, { ...disk, ...object, name: keptName(spare) });
+    });
+    return [...this.ofVm(namespace), ...kept];
   }
 
   damagedDisks(): DamagedDisk[] {
@@ -78,7 +94,7 @@ export class ObjectViews {
       if (record.kind !== 'disk' || record.unreadable === undefined) continue;
       const { bytes, stores } = record.unreadable;
       const vm = directory.namespace(record.vm);
-      const disk = vm === null ? record.id : `${vm.name}/${record.name}`;
+      const disk = vm === null ? record.id : `${vm.name}/${storedName(vm, record)}`;
       const canBeOpened = objectAccessibility(record, isReachable).accessible;
       const isHere = ({ host, store }: Component): boolean => isReachable(host, store);
       const retired = record.retired ?? [];
@@ -92,6 +108,7 @@ export class ObjectViews {
         bytes,
         stores,
         canBeOpened,
+        isSpare: vm !== null && keptSpare(vm, record.id) !== undefined,
         inGuest: guestPlaces(record, vm),
       });
     }
@@ -108,11 +125,12 @@ export class ObjectViews {
   #view(record: NamespaceRecord | DiskRecord): ObjectView {
     const unreadable = record.kind === 'disk' ? record.unreadable : undefined;
     const acceptingFrom = record.kind === 'disk' ? record.acceptFrom : undefined;
+    const owner = record.kind === 'disk' ? this.#options.directory.namespace(record.vm) : null;
     const view = {
       object: record.id,
       vm: record.vm,
       kind: record.kind,
-      name: record.name,
+      name: owner === null ? record.name : storedName(owner, record),
       sizeBytes: record.kind === 'disk' ? record.sizeBytes : 0,
       policy: record.policy,
       accessible: objectAccessibility(record, this.#options.isReachable),
@@ -138,7 +156,7 @@ export class ObjectViews {
   }
 
   /** If a client writes to the disk: the hosts of each stripe whose in-sync replicas have no space left. */
-  #hostsWithoutSpace({ vm, name, blueprint, inSync }: DiskRecord): HostId[] {
+  #hostsWithoutSpace({ id: object, vm, name, blueprint, inSync }: DiskRecord): HostId[] {
     const { directory, heartbeats, isReachable } = this.#options;
     const isFull = ({ host, store }: Component): boolean => {
       const report = heartbeats.lastFrom(host)?.store;
@@ -149,6 +167,7 @@ export class ObjectViews {
     if (blueprint.thick === true || !components(blueprint).some(isFull)) return [];
     const namespace = directory.namespace(vm);
     if (!namespace?.lock.holder || namespace.lock.use === 'repair') return [];
+    if (keptSpare(namespace, object) !== undefined) return [];
     const { disks = [] } = specOf(namespace);
     if (!hardDisks(disks).some((one) => chainOf({ disks }, one.name).at(-1) === name)) return [];
     const serving = placedComponents(blueprint).filter(
@@ -160,8 +179,16 @@ export class ObjectViews {
   }
 
   /** The view of a disk whose record no reachable host has: all that is known comes from the namespace object. */
-  #missingDisk(of: NamespaceRecord, object: ObjectId): ObjectView {
-    const { name, sizeBytes, policy, voters } = readDescriptor(of, object);
+  #missingDisk(
+    of: NamespaceRecord,
+    object: ObjectId,
+    {
+      name,
+      sizeBytes,
+      policy,
+      voters,
+    }: Pick<DiskRecord, 'name' | 'sizeBytes' | 'policy' | 'voters'>,
+  ): ObjectView {
     const hosts = voters.map(({ host }) => host);
     const text = `no reachable host has its record; it was on ${hosts.join(', ')}`;
     return {

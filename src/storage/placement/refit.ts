@@ -12,6 +12,7 @@ import {
   type NamespaceRecord,
   stripeCount,
 } from '../../model/record.ts';
+import { keptSpare } from '../../model/storage/kept-spares.ts';
 import { isScratch, objectDisks, specOf } from '../../model/vm/vm.ts';
 import { offerForStripe } from './moved-stripe.ts';
 import {
@@ -41,7 +42,8 @@ export function fillableOf({ mirrors, thick }: Blueprint, spaceOf: SpaceOf): num
 }
 
 /** The name of the hard disk whose guest writes to this object, itself or through a merge; null if no guest does. */
-export function guestDiskOf({ name }: DiskRecord, vm: NamespaceRecord): string | null {
+export function guestDiskOf({ id, name }: DiskRecord, vm: NamespaceRecord): string | null {
+  if (keptSpare(vm, id) !== undefined) return null;
   const { disks = [], template } = specOf(vm);
   const disk = objectDisks(disks).find((one) => one.name === name);
   if (disk === undefined || template === true || !isVmRecord(vm.name)) return null;

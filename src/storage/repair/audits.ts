@@ -14,6 +14,7 @@ import {
   type DiskRecord,
   type NamespaceRecord,
 } from '../../model/record.ts';
+import { storedName } from '../../model/storage/kept-spares.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, settlesWithin } from '../../ports/clock.ts';
@@ -221,7 +222,7 @@ export class Audits {
     try {
       const typed = typedPeer<ComponentMessages>(peer);
       const state = await typed.ask(host, 'component.inspect', { component: id }, patienceMs);
-      const where = `${vm.name}/${record.name} on ${host}`;
+      const where = `${vm.name}/${storedName(vm, record)} on ${host}`;
       if (state.mended !== null) emit('storage.replicaDamaged', `${where}: ${state.mended}`, vm);
       return state;
     } catch (error) {

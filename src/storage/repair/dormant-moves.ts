@@ -1,10 +1,17 @@
-// Opens the dormant objects of this host's guests while their replicas have to move or be repaired. Repair moves only what is open, and
+// Opens the dormant objects and kept spares of this host's guests while their replicas have to move or be repaired. Repair moves only what is open, and
 // offline repair only what belongs to a stopped VM.
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
-import { components, type DiskRecord, type ObjectRecord } from '../../model/record.ts';
+import {
+  components,
+  type DiskRecord,
+  type NamespaceRecord,
+  type ObjectRecord,
+} from '../../model/record.ts';
 import { dormantObjects } from '../../model/snapshots/dependence.ts';
+import { keptSpare, keptSpares, storedDisks } from '../../model/storage/kept-spares.ts';
+import { liveRestoreOf } from '../../model/vm/snapshot.ts';
 import { diskName, specOf } from '../../model/vm/vm.ts';
 import type { Job, Jobs } from '../../ports/jobs.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
@@ -68,6 +75,12 @@ export class DormantMoves {
   }
 
   #onRecord(record: ObjectRecord): void {
+    // The record of a disk does not change when it becomes a spare, or when its VM comes to this host.
+    if (record.kind === 'namespace' && record.lock.holder === this.#options.self)
+      for (const { object } of keptSpares(record)) {
+        const disk = this.#options.directory.disk(object.id);
+        if (disk !== null) this.#onRecord(disk);
+      }
     if (record.kind !== 'disk' || !this.#isMoving(record)) return;
     this.#pending.add(record.id);
     this.job.wake();
@@ -77,10 +90,15 @@ export class DormantMoves {
     const hasSpare = record.blueprint.mirrors.length > replicaCount(record.policy);
     const { relocations, audits, disks, sites } = this.#options;
     // One that was opened for an audit stays open until what that has found is repaired.
-    const isInRepair =
-      this.#pending.has(record.id) && disks.openDisk(record) !== null && isDegraded(record);
+    const isOpen = this.#pending.has(record.id) && disks.openDisk(record) !== null;
+    const isInRepair = (isOpen || this.#isKept(record)) && isDegraded(record);
     if (this.#hasLostReplica(record) || canSpread(sites, record, 'replicas')) return true;
     return hasSpare || relocations.hasLeavingReplica(record) || audits.isDue(record) || isInRepair;
+  }
+
+  #isKept({ vm, id }: DiskRecord): boolean {
+    const owner = this.#options.directory.namespace(vm);
+    return owner !== null && keptSpare(owner, id) !== undefined;
   }
 
   #check(object: ObjectId): void {
@@ -94,13 +112,21 @@ export class DormantMoves {
       disks.closeDormant(object);
       return void this.#pending.delete(object);
     }
-    if (vm.lock.holder !== self || vm.lock.use !== undefined || !isSupported(record)) return;
-    if (!vm.disks.includes(object)) return disks.closeDormant(object);
-    if (!dormantObjects(specOf(vm)).includes(diskName(vm, object))) return;
+    if (vm.lock.holder !== self || !isSupported(record)) return;
+    if (!storedDisks(vm).includes(object)) return disks.closeDormant(object);
+    if (!isDormant(vm, object)) return;
     if (!objectAccessibility(record, isStoreReachable).accessible) return;
     if (hasWork(this.#options, record)) disks.openDormant(vm, object);
     const open = disks.openDisk(record);
     if (open !== null && audits.isDue(record) && !open.isDirty)
       void this.job.contain(vm.vm, () => audits.audit(open));
   }
+}
+
+/** Whether only this job would open the object, while the VM's lock has its present holder. */
+function isDormant(vm: NamespaceRecord, object: ObjectId): boolean {
+  if (keptSpare(vm, object) !== undefined) return true;
+  if (vm.lock.use === undefined) return dormantObjects(specOf(vm)).includes(diskName(vm, object));
+  // The copy of a live restore keeps offline repair from a stopped VM for hours, and opens only what it writes.
+  return vm.lock.use === 'repair' && liveRestoreOf(specOf(vm)) !== null;
 }

@@ -10,6 +10,7 @@ import {
   type DiskRecord,
   type NamespaceRecord,
 } from '../../model/record.ts';
+import { storedDisks } from '../../model/storage/kept-spares.ts';
 import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
@@ -170,8 +171,9 @@ export class OfflineSession {
   }
 }
 
+/** With the VM's kept spares. */
 export function disksOf(directory: Directory, vm: NamespaceRecord): DiskRecord[] {
-  return vm.disks.flatMap((object) => directory.disk(object) ?? []);
+  return storedDisks(vm).flatMap((object) => directory.disk(object) ?? []);
 }
 
 /** Whether the disk's layout differs from its policy, or one of its replicas is out of sync. */

@@ -12,6 +12,7 @@ import {
   type NamespaceRecord,
   type Seat,
 } from '../../model/record.ts';
+import { keptName, keptSpare, storedDisks } from '../../model/storage/kept-spares.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
@@ -37,6 +38,7 @@ import {
 } from '../placement/offers.ts';
 import type { Absence } from './absence.ts';
 import { firstReachableVoter, isProtected, mayResume } from './idle-vms.ts';
+import { disksOf } from './offline-session.ts';
 import { canRebuild, type RepairableRecord } from './targets.ts';
 import { twinStep } from './twins.ts';
 
@@ -106,7 +108,9 @@ export function vmOutlooks(sources: Sources): (vm: VmId) => VmOutlook | null {
       isUnmirrored: records.some(({ policy }) => policy.failuresToTolerate === 0),
       exposures: isAccessible ? exposuresOf(vm, disks, { isReachable, isDead, hasFailed }) : [],
       disks: repairsOf(view, vm),
-      votes: records.flatMap((record) => voteWaitOf(view, vm, record) ?? []),
+      votes: [vm, ...disksOf(directory, vm)].flatMap(
+        (record) => voteWaitOf(view, vm, record) ?? [],
+      ),
     };
   };
 }
@@ -139,7 +143,7 @@ function isLockedByAbsent({ heartbeats, isMember }: View, vm: NamespaceRecord): 
 }
 
 function repairsOf(view: View, vm: NamespaceRecord): DiskRepair[] {
-  return vm.disks.flatMap((object) => repairOf(view, vm, object) ?? []);
+  return storedDisks(vm).flatMap((object) => repairOf(view, vm, object) ?? []);
 }
 
 function repairOf(view: View, vm: NamespaceRecord, object: ObjectId): DiskRepair | null {
@@ -153,8 +157,9 @@ function repairOf(view: View, vm: NamespaceRecord, object: ObjectId): DiskRepair
   const isUsable =
     record !== null &&
     [record, vm].every((one) => objectAccessibility(one, isReachable).accessible);
+  const kept = keptSpare(vm, object);
   return {
-    disk: `${vm.name}/${record?.name ?? diskName(vm, object)}`,
+    disk: `${vm.name}/${kept ? keptName(kept) : (record?.name ?? diskName(vm, object))}`,
     copies: holders.length,
     writer: vm.lock.holder,
     progress: view.resyncReports.of(object),

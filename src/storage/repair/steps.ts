@@ -4,6 +4,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Component, DiskRecord, NamespaceRecord, Voter } from '../../model/record.ts';
+import { storedName } from '../../model/storage/kept-spares.ts';
 import { moveReasons } from '../../model/storage/move-reasons.ts';
 import type { Log } from '../../ports/log.ts';
 import type { LayoutAction, LayoutChange } from './layout-change.ts';
@@ -56,7 +57,7 @@ export function runStep(
 
 /** The object's name for users: `web` or `web/disk0`. */
 export function objectName(record: RepairableRecord, vm: NamespaceRecord): string {
-  return record.kind === 'disk' ? `${vm.name}/${record.name}` : vm.name;
+  return record.kind === 'disk' ? `${vm.name}/${storedName(vm, record)}` : vm.name;
 }
 
 async function changeLayout(

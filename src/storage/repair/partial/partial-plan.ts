@@ -13,6 +13,7 @@ import {
   stripeMoveOf,
 } from '../../../model/record.ts';
 import { dormantObjects } from '../../../model/snapshots/dependence.ts';
+import { keptSpare } from '../../../model/storage/kept-spares.ts';
 import { diskName, specOf } from '../../../model/vm/vm.ts';
 import type { MissingCopy } from '../../api/second-copies.ts';
 import { availableBytesOn, devicesAt, type PlacementHost } from '../../placement/offers.ts';
@@ -111,7 +112,7 @@ export function irreplaceableBase(view: PartialView, record: DiskRecord): Compon
 /** Whether a guest or another client has the disk open. Otherwise its partial replica stays on a device that is drained. */
 export function hasClient(vm: NamespaceRecord | null, { id }: DiskRecord): boolean {
   if (vm === null || vm.lock.holder === null || vm.lock.use === 'repair') return false;
-  return !dormantObjects(specOf(vm)).includes(diskName(vm, id));
+  return !keptSpare(vm, id) && !dormantObjects(specOf(vm)).includes(diskName(vm, id));
 }
 
 /** Why the partial replica should go. Null: it stays. `isReplaceable`: another one can be made. */

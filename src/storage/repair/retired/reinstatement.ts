@@ -13,6 +13,7 @@ import {
   type PlacedComponent,
   placedComponents,
 } from '../../../model/record.ts';
+import { storedName } from '../../../model/storage/kept-spares.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
@@ -93,7 +94,7 @@ export class Reinstatement {
     chosen: readonly PlacedComponent[],
   ): Promise<void> {
     const { peer, clock, timings, records, emit } = this.#options;
-    const name = `${vm.name}/${record.name}`;
+    const name = `${vm.name}/${storedName(vm, record)}`;
     for (const one of chosen) {
       const { facts } = await inspect(typedPeer<SalvageMessages>(peer), record, one);
       const needed = record.upToDate?.find(({ id }) => id === one.id)?.version ?? 0;

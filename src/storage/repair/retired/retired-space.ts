@@ -9,6 +9,7 @@ import { append, getOrInsert } from '../../../model/primitives/multimap.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import { type Component, type DiskRecord, type RetiredReplica } from '../../../model/record.ts';
+import { storedName } from '../../../model/storage/kept-spares.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import { dataPath } from '../../component/layout.ts';
@@ -153,7 +154,7 @@ export class RetiredSpace {
     });
     const vm = directory.namespace(record.vm);
     if (vm !== null) {
-      const what = `a retired replica of ${vm.name}/${record.name} (${roundSize(bytes)})`;
+      const what = `a retired replica of ${vm.name}/${storedName(vm, record)} (${roundSize(bytes)})`;
       const text = `The device ${device} of ${peer.self} is running out of space, and has given up ${what}`;
       emit('storage.retiredGivenUp', text, vm);
     }

@@ -13,6 +13,7 @@ import {
   type Seat,
   type Voter,
 } from '../../../model/record.ts';
+import { storedDisks } from '../../../model/storage/kept-spares.ts';
 import { pause } from '../../../ports/clock.ts';
 import { isBug } from '../../../ports/job-failures.ts';
 import type { Job, Jobs } from '../../../ports/jobs.ts';
@@ -105,7 +106,7 @@ export class Retreats {
 
   #objectsOf(vm: NamespaceRecord): RepairableRecord[] {
     const { directory } = this.#options;
-    return [vm, ...vm.disks.flatMap((disk) => directory.disk(disk) ?? [])];
+    return [vm, ...storedDisks(vm).flatMap((disk) => directory.disk(disk) ?? [])];
   }
 
   #track(record: ObjectRecord): void {

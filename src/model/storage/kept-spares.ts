@@ -1,0 +1,39 @@
+// Spares that hold wanted data, such as the former disks of a live restore. No guest uses them, and repair, maintenance and the
+// status treat them like the disks of a stopped VM. See docs/internals/protocols/disk-changes.md, "Kept spares".
+
+import type { ObjectId } from '../ids.ts';
+import type { DiskRecord, NamespaceRecord } from '../record.ts';
+import { runnerService } from '../vm/vm.ts';
+import { diskMovesKey, readMoveState, type SpareDisk } from './disk-move.ts';
+
+type KeptSpare = SpareDisk & Required<Pick<SpareDisk, 'object'>>;
+
+/** Those in the built-in store. Every role counts but the two of a change that is under way. */
+export function keptSpares({ metadata }: NamespaceRecord): KeptSpare[] {
+  return readMoveState(metadata[runnerService]?.[diskMovesKey]).spares.filter(
+    (one): one is KeptSpare =>
+      one.object !== undefined && one.role !== 'target' && one.role !== 'garbage',
+  );
+}
+
+export function keptSpare(vm: NamespaceRecord, object: ObjectId): KeptSpare | undefined {
+  return keptSpares(vm).find((one) => one.object.id === object);
+}
+
+/** The objects whose data the VM needs: its disks, and then its kept spares. */
+export function storedDisks(vm: NamespaceRecord): readonly ObjectId[] {
+  const kept = keptSpares(vm);
+  return kept.length === 0 ? vm.disks : [...vm.disks, ...kept.map(({ object }) => object.id)];
+}
+
+/** Such as `former-disk0`, because the VM may have a new `disk0`. */
+export const keptName = ({ role, disk }: SpareDisk): string => `${role}-${disk.name}`;
+
+/** The name under which users see one of the VM's objects. */
+export function storedName(
+  vm: NamespaceRecord,
+  { id, name }: Pick<DiskRecord, 'id' | 'name'>,
+): string {
+  const kept = keptSpare(vm, id);
+  return kept === undefined ? name : keptName(kept);
+}
