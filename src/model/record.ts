@@ -197,6 +197,19 @@ export interface RetiredReplica extends PlacedComponent {
   readonly isInTheWay?: true;
   /** It belonged to a target layout that was aborted, and so was never in sync. It is released first, even if the disk lacks a replica. */
   readonly isAbandoned?: true;
+  /** It was a partial replica, and holds only some sectors. From feature level 7. */
+  readonly partial?: PartialContent;
+}
+
+/** What is needed to read the component of a partial replica. */
+export interface PartialContent extends Pick<PartialReplica, 'base' | 'salt'> {
+  /** The size that its stripe had. */
+  readonly dataBytes: number;
+}
+
+/** A partial replica, in use or retired, and which bytes of the disk it is for. */
+export interface PlacedPartial extends PlacedComponent {
+  readonly partial: PartialContent;
 }
 
 /** A component that has left the in-sync set after the disk's last client had gone, and so has missed no write. */
@@ -346,6 +359,24 @@ export function namedComponents(record: DiskRecord): Component[] {
 export function withPartials(record: DiskRecord, partials: readonly PartialReplica[]): DiskRecord {
   const { partials: _, ...rest } = record;
   return partials.length === 0 ? rest : { ...rest, partials };
+}
+
+/** All partial replicas, the oldest first: the retired ones, and then those in use. */
+export function placedPartials({
+  blueprint,
+  partials = [],
+  retired = [],
+}: DiskRecord): PlacedPartial[] {
+  const shape = { stripes: stripeCount(blueprint), stripeBytes: blueprint.stripeBytes };
+  const inUse = partials.map(({ id, host, store, sizeBytes, stripe, base, salt }) => {
+    const dataBytes = blueprint.mirrors[0]?.stripes[stripe]?.sizeBytes ?? 0;
+    return { id, host, store, sizeBytes, stripe, ...shape, partial: { base, salt, dataBytes } };
+  });
+  return [...retired.filter(isRetiredPartial), ...inUse];
+}
+
+export function isRetiredPartial(one: RetiredReplica): one is RetiredReplica & PlacedPartial {
+  return one.partial !== undefined;
 }
 
 /** The stripe's complete partial replica and its base, which together can replace the in-sync replicas. Null: it has none. */

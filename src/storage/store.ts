@@ -221,7 +221,8 @@ function disksApi(parts: StoreParts): StorageDisks {
         throw new HoldfastError('unknown-object', `There is no disk ${name}`);
       const damaged = parts.objectViews.damagedDisks().filter((one) => one.vm === vm);
       const layer = damaged.find(({ inGuest }) => inGuest.disk === disk)?.disk;
-      await acceptBlocks(parts.records, { object, name, layer }, host);
+      const mayUsePartials = parts.mayRetirePartials();
+      await acceptBlocks(parts.records, { object, name, layer, mayUsePartials }, host);
     },
     isGathered: (object) => directory.get(object)?.record.gathered === true,
     checkDiskPolicy: (vm, disk, policy) =>

@@ -32,8 +32,10 @@ import { type Device, type DevicePool, soleDevice } from '../../src/storage/devi
 import { openDisk } from '../../src/storage/disk/disk.ts';
 import { FailingReplicas } from '../../src/storage/disk/failing-replicas.ts';
 import type { OpenDisk } from '../../src/storage/disk/open-disk.ts';
+import { retainingPartials } from '../../src/storage/disk/retire-steps.ts';
 import { RepairBudget } from '../../src/storage/mirror/copy/repair-budget.ts';
 import type { Gate } from '../../src/storage/mirror/mirror.ts';
+import { serveSalvage } from '../../src/storage/salvage/server.ts';
 import { BlockOracle, blockBytes } from './block-oracle.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SilentLog } from './silent-log.ts';
@@ -216,6 +218,7 @@ export class DiskWorld {
       diskOf: () => null,
       freeBytesForReplicas: () => Infinity,
     });
+    serveSalvage(peer, pool, () => null);
     peer.on('component.bad', (_from, body, _payload, reply) => {
       const { component, offset } = body as unknown as BadBlock;
       if (this.session?.host === host) this.session.disk?.verify(component, offset);
@@ -569,7 +572,7 @@ export class DiskWorld {
     const pause = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
     await pause(random.next() * random.pick([2, 5, 300]));
     const apply = () => {
-      const next = change(this.record);
+      const next = retainingPartials(this.record, change(this.record));
       if (next !== this.record)
         this.record = { ...next, revision: revision(this.record.revision + 1) };
       if (!this.#everyStripeCounts()) {

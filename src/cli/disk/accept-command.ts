@@ -20,7 +20,7 @@ export function addAccept(disk: Command, session: Session): void {
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .requiredOption(
       '--from <host>',
-      'the host whose in-sync or retired replica has the bytes to keep',
+      'the host whose in-sync, partial or retired replica has the bytes to keep',
     )
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(

@@ -90,7 +90,7 @@ function partialBranch(io: Io, { partials }: ObjectReply): Branch[] {
 function retiredBranch({ retired }: ObjectReply): Branch[] {
   if (retired === undefined) return [];
   const branches = retired.map((one) => ({
-    text: `${one.component} on ${one.host}${deviceText(one)}: ${one.reachable ? 'kept' : 'absent'}`,
+    text: `${one.component} on ${one.host}${deviceText(one)}: ${one.partial ? 'partial, ' : ''}${one.reachable ? 'kept' : 'absent'}`,
   }));
   return [{ text: 'retired replicas', branches }];
 }

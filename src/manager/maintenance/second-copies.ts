@@ -1,6 +1,7 @@
 // Tells a host that is about to stop whether the writes of running VMs would keep two copies without it.
 
 import { hasPartialReplicas } from '../../model/settings/settings.ts';
+import { isReadOnlyObject } from '../../model/snapshots/dependence.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 
@@ -17,5 +18,9 @@ export function awaitsPartialReplica(context: HostContext, orMissing: boolean): 
     });
   };
   const running = ha.hosts().flatMap((host) => host.running);
-  return running.some(({ vm }) => storage.vm(vm) !== null && storage.objects(vm).some(awaits));
+  return running.some(({ vm }) => {
+    const spec = storage.vm(vm)?.spec;
+    if (spec === undefined) return false;
+    return storage.objects(vm).some((one) => awaits(one) && !isReadOnlyObject(spec, one.name));
+  });
 }

@@ -65,7 +65,7 @@ function acceptRetired(disks: readonly Damaged[]): Hint | string {
   if (found === undefined || host === undefined) return '';
   const [vm, disk] = found.disk.split('/');
   const accept = action('POST /v1/vms/:vm/disks/:disk/accept', { vm, disk, body: { host } });
-  return advise`${host} has an older replica of ${found.disk}. ${accept} takes the blocks from it; they are right unless they were written since. `;
+  return advise`${host} has a retired or partial replica of ${found.disk}. ${accept} takes the blocks from it; they are right unless they were written since. `;
 }
 
 function lastResort({ disk: name, mayAccept }: Damaged): Hint | string {

@@ -2,6 +2,7 @@
 
 import type { StoragePolicy } from '../policy.ts';
 import { isRemovedDisk, type ObjectDisk, objectDisks, type VmSpec } from '../vm/vm.ts';
+import { chainOf } from './chain.ts';
 import { memoryPolicy } from './saved-memory.ts';
 
 type Definition = Partial<Pick<VmSpec, 'disks' | 'snapshots'>>;
@@ -14,6 +15,16 @@ export function dormantObjects({ disks = [] }: Definition): string[] {
   return objectDisks(disks)
     .filter(isDormant)
     .map(({ name }) => name);
+}
+
+/** Whether the object lies below a layer of its disk, and no snapshot is being made or merged. A guest then only reads it. */
+export function isReadOnlyObject(
+  { disks = [], snapshots = [] }: Definition,
+  name: string,
+): boolean {
+  if (snapshots.length === 0 || snapshots.some(({ state }) => state !== 'ready')) return false;
+  const disk = objectDisks(disks).find((one) => one.name === name)?.of ?? name;
+  return chainOf({ disks }, disk).slice(0, -1).includes(name);
 }
 
 /** The names of the objects without which the VM is accessible, and can boot. */

@@ -74,7 +74,10 @@ export type AddedDisk = Infer<typeof AddedDiskSchema>;
 export const RemovedDiskSchema = closed({ disk: text('Name of the disk.') });
 
 export const AcceptRequestSchema = closed({
-  host: field(HostName, 'The host whose in-sync or retired replica has the bytes to keep.'),
+  host: field(
+    HostName,
+    'The host whose in-sync, partial or retired replica has the bytes to keep.',
+  ),
 });
 
 export const AcceptedBlocksSchema = closed({

@@ -64,6 +64,7 @@ export const ObjectViewSchema = closed({
         stripe: integer('Index of its stripe.'),
         device: ComponentSchema.properties.device,
         reachable: field(Type.Boolean(), 'Whether it can be read now.'),
+        partial: Type.Optional(field(Type.Boolean(), 'It was a partial replica.')),
       },
     ),
   ),

@@ -42,6 +42,8 @@ export interface ComponentView {
 
 export interface RetiredView extends Omit<ComponentView, 'mirror' | 'state'> {
   readonly reachable: boolean;
+  /** It was a partial replica. */
+  readonly partial?: true;
 }
 
 export interface PartialView extends Omit<ComponentView, 'mirror' | 'state'> {
@@ -178,7 +180,7 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly isSpare: boolean;
   /** The hosts of its replicas, also retired ones, that are out of reach. */
   readonly awayHosts: readonly HostId[];
-  /** The hosts of the retired replicas that `disk accept` can read, the oldest first. */
+  /** The hosts of the partial and retired replicas that `disk accept` can read. */
   readonly retiredHosts: readonly HostId[];
   readonly inGuest: GuestPlaces;
 }

@@ -37,7 +37,8 @@ export class LayoutBuilder {
     stateOf: (component: ComponentId) => ReplicaState,
     mayBeEmpty = false,
   ): Layout {
-    const { clock, gate } = this.state.options;
+    const { options, partialBlocks } = this.state;
+    const { clock, gate } = options;
     const mirrors: Mirror[] = [];
     const layout = layoutOf(blueprint, mirrors);
     for (let stripe = 0; stripe < (blueprint.mirrors[0]?.stripes.length ?? 0); stripe += 1) {
@@ -52,6 +53,10 @@ export class LayoutBuilder {
           mayBeEmpty,
           onDirty: this.onDirty,
           keepsMarks: () => this.state.keepsMarks,
+          partials: {
+            isEmpty: () => partialBlocks.isEmpty,
+            at: (offset) => partialBlocks.at(offsetOnDisk(layout, stripe, offset)),
+          },
           onBadBlock: (offset, hosts, error) =>
             this.onBadBlock(layout, stripe, offset, hosts, error),
           onReadable: (offset, length) => this.onReadable(layout, stripe, offset, length),

@@ -10,6 +10,7 @@ import type { Mirror } from '../mirror/mirror.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { mayBeInSet } from '../mirror/replica-states.ts';
 import type { DiskOptions } from './open-disk.ts';
+import { PartialBlocks } from './partial/partial-blocks.ts';
 import type { DiskIo } from './striped-io.ts';
 import { type Layout, layoutOf, type TargetLayout } from './target-layout.ts';
 import { UnreadableBlocks } from './unreadable-blocks.ts';
@@ -54,9 +55,11 @@ export class DiskState {
   keepsMarks = false;
   readonly load: GuestLoad;
   readonly unreadable: UnreadableBlocks = new UnreadableBlocks(this);
+  readonly partialBlocks: PartialBlocks;
 
   constructor(options: DiskOptions) {
     this.options = options;
+    this.partialBlocks = new PartialBlocks(options);
     this.load = new GuestLoad(options.clock, () => this.mirrors.map(({ uses }) => uses));
   }
 
@@ -87,6 +90,7 @@ export class DiskState {
   noteRecord(record: DiskRecord): void {
     const { retired = [] } = record;
     this.keepsMarks = retired.some(({ isTracked }) => isTracked);
+    this.partialBlocks.noteRecord(record);
     this.onRecord(record);
   }
 

@@ -59,7 +59,7 @@ type Submit = (landed: Landed) => void;
 export async function openDisk(options: DiskOptions): Promise<OpenDisk> {
   const disk = new Disk(options);
   try {
-    if ((await disk.open()) !== 'merged') return disk;
+    if ((await disk.open()) !== 'again') return disk;
   } catch (error) {
     disk.abandon();
     throw error;
@@ -114,8 +114,8 @@ class Disk implements OpenDisk {
     this.restriping = new Restriping(state, changes, this.builder, this.quiesce, this.resyncer);
   }
 
-  /** `merged`: the record has another in-sync set now, so the disk has to be opened anew. */
-  async open(): Promise<'merged' | void> {
+  /** `again`: the record has another in-sync set now, or a replica is back, so the disk has to be opened anew. */
+  async open(): Promise<'again' | void> {
     const { state, object } = this;
     const { epoch, probe, change, guestRuns } = state.options;
     const record = await change(object, (current) => opened(current, epoch));
@@ -135,7 +135,7 @@ class Disk implements OpenDisk {
       if (isDamage(error)) await this.audits.onUnopenable(record);
       throw error;
     });
-    if (results === 'merged') return results;
+    if (results === 'again') return results;
     if (results === 'lost') return this.inSync.writesLost();
     if (record.upToDate !== undefined) await this.inSync.admitClients();
     await this.inSync.dropFromRecord(results.flatMap(({ unusable }) => unusable));
@@ -156,7 +156,7 @@ class Disk implements OpenDisk {
   }
 
   /** A stripe without a usable in-sync replica may have a partial one. See `Partials.mergeBeforeOpening`. */
-  private async openStripes(record: DiskRecord): Promise<OpenedReplicas[] | 'merged' | 'lost'> {
+  private async openStripes(record: DiskRecord): Promise<OpenedReplicas[] | 'again' | 'lost'> {
     const { state, partials } = this;
     const { mirrors, options, isProven } = state;
     if (record.partials === undefined)

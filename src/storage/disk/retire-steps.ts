@@ -7,11 +7,13 @@ import {
   type Component,
   components,
   type DiskRecord,
+  isRetiredPartial,
   isSameStripe,
   isUnopenable,
   namedComponents,
   type PlacedComponent,
   placedComponents,
+  placedPartials,
   type RetiredReplica,
   type UpToDate,
   withPartials,
@@ -38,6 +40,20 @@ export function retaining(before: DiskRecord, after: DiskRecord): DiskRecord {
   const tracked = left.map((one): RetiredReplica => ({ ...one, isTracked: true, ...needless }));
   const abandoned = aborted.map((one): RetiredReplica => ({ ...one, isAbandoned: true }));
   return withRetired(after, capped([...earlier, ...tracked, ...abandoned]));
+}
+
+/** Completes a change likewise: each partial replica that the change drops is retired. Its disk need not be healthy for its
+ * release, because its successor or a rebuild may need the space. */
+export function retainingPartials(before: DiskRecord, after: DiskRecord): DiskRecord {
+  if (before.partials === undefined || before.partials === after.partials) return after;
+  const isDropped = ({ id }: Component): boolean =>
+    before.partials?.some((one) => one.id === id) === true &&
+    after.partials?.some((one) => one.id === id) !== true;
+  const dropped = placedPartials(before)
+    .filter(isDropped)
+    .map((one): RetiredReplica => ({ ...one, isInTheWay: true }));
+  if (dropped.length === 0) return after;
+  return withRetired(after, capped([...(after.retired ?? []), ...dropped]));
 }
 
 /** Whether the change only removes the newest mirror, which is surplus and incomplete. The next attempt needs its space. */
@@ -118,9 +134,7 @@ export function reinstated(
 function withRetired(current: DiskRecord, retired: readonly RetiredReplica[]): DiskRecord {
   const { retired: _, ...rest } = current;
   const next = retired.length === 0 ? rest : { ...rest, retired };
-  const named = new Set(namedComponents(next).map(({ id }) => id));
-  const based = (current.partials ?? []).filter(({ base }) => named.has(base));
-  return withUpToDate(withPartials(next, based), current.upToDate ?? []);
+  return withUpToDate(next, current.upToDate ?? []);
 }
 
 function edited(
@@ -149,12 +163,15 @@ function untracked({ isTracked: _, ...rest }: RetiredReplica): RetiredReplica {
 }
 
 /** Drops the oldest untracked replica of a stripe that has too many, or else one from the middle: the first ones were
- * whole, and the last ones have the newest writes. */
+ * whole, and the last ones have the newest writes. Partial replicas are counted apart, so they displace no whole one. */
 function capped(all: readonly RetiredReplica[]): RetiredReplica[] {
   const kept: RetiredReplica[] = [];
   for (const one of all) {
-    const peers = kept.filter((other) => isSameStripe(one, other));
-    const victim = peers.find(({ isTracked }) => !isTracked) ?? peers[maxRetiredPerStripe / 2];
+    const peers = kept.filter(
+      (other) => isSameStripe(one, other) && isRetiredPartial(one) === isRetiredPartial(other),
+    );
+    const oldest = peers.find((other) => !other.isTracked && !isRetiredPartial(other));
+    const victim = oldest ?? peers[maxRetiredPerStripe / 2];
     if (victim !== undefined && peers.length >= maxRetiredPerStripe)
       kept.splice(kept.indexOf(victim), 1);
     kept.push(one);

@@ -4,9 +4,11 @@
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import type { RetiredReplica } from '../../model/record.ts';
+import { isRetiredPartial, type PlacedPartial, type RetiredReplica } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import { releaseBuffer } from '../../ports/buffers.ts';
 import { type Segment, segments } from '../block/stripe-map.ts';
+import { laidOver } from '../mirror/partial/sectors.ts';
 import { isTransient } from '../mirror/replica-errors.ts';
 import { readBare } from '../salvage/bare-files.ts';
 import type { SalvageMessages } from '../salvage/messages.ts';
@@ -24,6 +26,7 @@ export async function restoreFromRetired(
   isWanted: () => boolean,
 ): Promise<void> {
   const { unreadable, options } = state;
+  await restoreFromPartials(state, retired.filter(isRetiredPartial), isWanted);
   const tracked = retired.filter(({ isTracked }) => isTracked);
   if (unreadable.isEmpty || tracked.length === 0) return;
   // As of now, because each restored block marks its region too.
@@ -46,6 +49,27 @@ export async function restoreFromRetired(
   }
 }
 
+/** A read asks the partial replicas by itself, so the listed blocks are read once more. */
+async function restoreFromPartials(
+  state: DiskState,
+  sources: readonly RetiredReplica[],
+  isWanted: () => boolean,
+): Promise<void> {
+  const { unreadable, partialBlocks } = state;
+  if (sources.length === 0) return;
+  partialBlocks.askAgain();
+  for (let piece = unreadable.next(0); piece && isWanted(); piece = unreadable.next(piece.end)) {
+    const { stripe, offset, length } = piece;
+    releaseBuffer(
+      await new Promise<Uint8Array>((resolve) =>
+        state.mirror(stripe).read(offset, length, (_error, bytes) => resolve(bytes)),
+      ),
+    );
+  }
+  if (!unreadable.isEmpty && sources.some(({ id }) => partialBlocks.wasSilent(id)))
+    throw state.conflict('a retired partial replica does not respond');
+}
+
 /** For `disk accept`: takes the piece's unreadable blocks from any retired replica that has the expected checksum, and the
  * others from a retired replica on `host`, however old they are there. A replica that does not answer is left out. */
 export async function acceptFromRetired(
@@ -60,7 +84,9 @@ export async function acceptFromRetired(
     !state.isClosed && state.target === null && state.layout === layout;
   const chosen: RetiredBytes[] = [];
   for (const source of retired.filter((one) => state.options.isReachable(one.host))) {
-    const reading = readRetired(state, source, piece.end - piece.length, piece.length);
+    const reading = isRetiredPartial(source)
+      ? readPartial(state, source, piece)
+      : readRetired(state, source, piece.end - piece.length, piece.length);
     const found = await reading.catch(() => null);
     if (found === null || !isUsable()) continue;
     await mirror.heal(piece.offset, found.bytes);
@@ -78,8 +104,26 @@ export async function acceptFromRetired(
 
 interface RetiredBytes {
   readonly bytes: Uint8Array;
-  /** The positions in `bytes` of the blocks that the replica's drive cannot read. */
+  /** The positions in `bytes` of the blocks that the replica cannot give. */
   readonly bad: readonly number[];
+}
+
+/** The sectors that the partial replica holds, over what the in-sync replicas have left of their blocks. */
+async function readPartial(
+  state: DiskState,
+  source: PlacedPartial,
+  piece: Segment & { readonly end: number },
+): Promise<RetiredBytes> {
+  const bytes = new Uint8Array(piece.length);
+  const bad: number[] = [];
+  for (let at = 0; at < piece.length; at += blockBytes) {
+    const [held] = await state.partialBlocks.at(piece.end - piece.length + at, [source]);
+    const block = { offset: piece.offset + at, length: blockBytes };
+    const left = held && (await state.mirror(piece.stripe).remains(block));
+    if (held && left) bytes.set(laidOver(left.bytes ?? new Uint8Array(blockBytes), held), at);
+    else bad.push(at);
+  }
+  return { bytes, bad };
 }
 
 /** Reads whole blocks of the disk that lie in one region, whatever the replica's own checksums say. Null: the replica does

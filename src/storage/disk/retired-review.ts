@@ -2,10 +2,11 @@
 // releases them if every block can then be read. docs/internals/protocols/retired-replicas.md.
 
 import { limits } from '../../model/limits.ts';
-import type { DiskRecord, RetiredReplica } from '../../model/record.ts';
+import { type DiskRecord, isRetiredPartial, type RetiredReplica } from '../../model/record.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';
+import type { RegionSet } from '../block/region-set.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Replica } from '../mirror/replica.ts';
 import type { DiskState } from './disk-state.ts';
@@ -65,21 +66,24 @@ async function run(
       one.stripe === stripe || one.stripes !== state.mirrors.length;
     const own = leaving.filter(isOfMirror);
     if (own.length === 0 || wasJustCopied(state, mirror)) continue;
-    // An abandoned copy may have a block that a single replica has lost since. A write that waits for its space comes first.
+    // An abandoned copy or a partial replica may have a block that a single replica has lost since.
+    const isMirrored = mirror.replicas.filter((one) => inSync.includes(one)).length > 1;
+    if (isMirrored && own.every((one) => one.isAbandoned || isRetiredPartial(one))) continue;
+    // A write that waits for the space of an abandoned copy comes first.
     const isEnough = (): boolean =>
-      own.every(({ isAbandoned }) => isAbandoned) &&
-      (mirror.replicas.filter((one) => inSync.includes(one)).length > 1 ||
-        inSync.some((one) => isOutOfSpace(state, one)));
-    if (!isEnough()) await readBack(state, mirror, isWanted, isEnough);
+      own.every(({ isAbandoned }) => isAbandoned) && inSync.some((one) => isOutOfSpace(state, one));
+    // Every replica of the layout has had the regions that are not marked.
+    const regions = own.every(isRetiredPartial) ? mirror.dirtyRegions() : null;
+    await readBack(state, mirror, regions, isWanted, isEnough);
   }
   const reachable = retired.filter(({ id }) => sources.includes(id));
   await restoreFromRetired(state, reachable, isWanted);
   if (!isWanted()) return;
   // A dead device's page cache still serves reads, so each replica has to complete a flush.
-  const probe = async (one: Replica): Promise<boolean> =>
-    isOutOfSpace(state, one) || new Promise((resolve) => one.probe(resolve));
-  if (leaving.length > 0 && !(await Promise.all(inSync.map(probe))).every(Boolean))
-    throw state.conflict('an in-sync replica does not respond');
+  const flush = (one: Replica): Promise<boolean> =>
+    new Promise((resolve) => one.probe((_isAlive, isFlushed) => resolve(isFlushed)));
+  if (leaving.length > 0 && !(await Promise.all(inSync.map(flush))).every(Boolean))
+    throw state.conflict('an in-sync replica does not complete a flush');
   const isVerified = expected.every((id) => inSync.some(({ component }) => component.id === id));
   await commit((current) =>
     isVerified && isWanted() && state.unreadable.isEmpty
@@ -88,8 +92,8 @@ async function run(
   );
 }
 
-/** Whether the replica is the last one, and its device keeps answering a write with the lack of space. That is as good as a
- * probe, and the write may be waiting for the space of the retired replicas. */
+/** Whether the replica is the last one, and its device keeps answering a write with the lack of space. The write may be
+ * waiting for the space of the retired replicas. */
 export function isOutOfSpace(
   { options }: DiskState,
   { isRefusing, refusedAtMs }: Replica,
@@ -107,11 +111,12 @@ function wasJustCopied(state: DiskState, { replicas }: Mirror): boolean {
   return inSync.length > 1 && inSync.some((one) => (filledAtMs.get(one) ?? -Infinity) >= sinceMs);
 }
 
-/** Reads all data of the stripe within the budget for repair, or until `isEnough`. That repairs or lists each bad block, as any
- * read does. */
+/** Reads the data of these regions, or else of the whole stripe, within the budget for repair, or until `isEnough`. That
+ * repairs or lists each bad block, as any read does. */
 async function readBack(
   state: DiskState,
   mirror: Mirror,
+  regions: RegionSet | null,
   isWanted: () => boolean,
   isEnough: () => boolean,
 ): Promise<void> {
@@ -122,6 +127,11 @@ async function readBack(
     mirror.emptyBytes(offset, length, 'source', done),
   );
   for (let offset = 0; offset < sizeBytes && isWanted() && !isEnough(); ) {
+    const region = Math.floor(offset / limits.regionBytes);
+    if (regions?.has(region) === false) {
+      offset = (regions.next(region) ?? Infinity) * limits.regionBytes;
+      continue;
+    }
     const left = sizeBytes - offset;
     const skipped = await new Promise<number>((resolve) => holes.skip(offset, left, resolve));
     const length = skipped > 0 ? skipped : Math.min(left, limits.regionBytes);

@@ -22,7 +22,7 @@ import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
-import { retaining } from '../disk/retire-steps.ts';
+import { retaining, retainingPartials } from '../disk/retire-steps.ts';
 import type { EvictionDelays } from '../link/eviction-delays.ts';
 import type { OwnLink } from '../link/path-probes.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
@@ -61,6 +61,7 @@ export interface DiskOpenerOptions {
   readonly evictionDelays: EvictionDelays;
   /** Whether the cluster's feature level allows retired replicas. */
   readonly mayRetire: () => boolean;
+  readonly mayRetirePartials: () => boolean;
 }
 
 export interface OpenRequest extends OpenDisksOptions {
@@ -143,9 +144,10 @@ export class DiskOpener {
       isOnlyRepair: request.isOnlyRepair === true && options.mayRetire(),
       // Every change by a writer passes here, so none can drop a replica without retiring it.
       change: (id, change) =>
-        records.changeDisk(id, (current) =>
-          options.mayRetire() ? retaining(current, change(current)) : change(current),
-        ),
+        records.changeDisk(id, (current) => {
+          const next = options.mayRetire() ? retaining(current, change(current)) : change(current);
+          return options.mayRetirePartials() ? retainingPartials(current, next) : next;
+        }),
       peer,
       clock,
       timings,

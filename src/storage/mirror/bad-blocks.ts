@@ -6,6 +6,7 @@ import { crc32 } from '../../model/primitives/crc32.ts';
 import { EntryMaker, entriesPerPage, knownBad, type Remains } from '../block/entries.ts';
 import type { Range } from '../block/piece-map.ts';
 import { isAllZero } from '../block/zero-runs.ts';
+import { type HeldBlock, laidOver } from './partial/sectors.ts';
 import type { Replica } from './replica.ts';
 import { isBlockError } from './replica-errors.ts';
 import { toAll } from './to-all.ts';
@@ -18,6 +19,13 @@ export function hasEntry(bytes: Uint8Array, entry: number | undefined): boolean 
   const whole = new Uint8Array(blockBytes);
   whole.set(bytes);
   return maker.of(whole)[0] === entry;
+}
+
+/** The partial replicas of a stripe, in use or retired. */
+export interface PartialSources {
+  readonly isEmpty: () => boolean;
+  /** What they hold of the block at this offset, the oldest first. */
+  readonly at: (offset: number) => Promise<readonly HeldBlock[]>;
 }
 
 /** Asks replicas about bad blocks. It keeps their checksums, so it must not outlive the lock on the blocks. */
@@ -49,6 +57,28 @@ export class BadBlockQuery {
       if (bytes !== undefined && hasEntry(bytes, entry)) return { bytes, entry };
     }
     return null;
+  }
+
+  /** The block as partial replicas have it, if that has the expected checksum. Sectors that they lack come from one of `holders`. */
+  async fromPartials(
+    block: Range,
+    partials: PartialSources,
+    holders: readonly Replica[],
+  ): Promise<Required<Remains> | null> {
+    const entry = partials.isEmpty() ? undefined : await this.expected(block);
+    const held = entry === undefined ? [] : await partials.at(block.offset);
+    if (entry === undefined || held.length === 0) return null;
+    const proven = (below: Uint8Array): Uint8Array | undefined =>
+      [...held.map((one) => laidOver(below, one)), held.reduce(laidOver, below)].find((bytes) =>
+        hasEntry(bytes, entry),
+      );
+    // A bad sector may take seconds to fail, so the holders are read last.
+    let bytes = proven(new Uint8Array(block.length));
+    for (const holder of holders) {
+      const below = bytes === undefined ? await this.bytesOn(holder, block) : undefined;
+      if (below !== undefined) bytes = proven(below);
+    }
+    return bytes === undefined ? null : { bytes, entry };
   }
 
   /** Zeros are the last choice, because they may only stand for missing bytes. */

@@ -36,6 +36,12 @@ export class Durability {
     return response.mayHaveLost || restarted || this.hasFailedSync;
   }
 
+  /** Whether all acknowledged writes are kept, by what `other` has learnt when it opened the same component. */
+  isKeptBy(other: Durability, mayHaveLost: boolean): boolean {
+    const isSame = this.incarnation === other.incarnation;
+    return this.isClean || (isSame && !mayHaveLost && !this.hasFailedSync);
+  }
+
   /** `covers`: the number of writes acknowledged before the flush was submitted. */
   flushed(covers: number, version: number | null): void {
     this.version = Math.max(this.version, version ?? 0);

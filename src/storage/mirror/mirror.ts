@@ -11,7 +11,7 @@ import { HoleSkipper } from '../block/hole-skipper.ts';
 import { type Range, regionRange } from '../block/piece-map.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { type AcceptSource, acceptRange, healRange } from './accept.ts';
-import { BadBlockQuery, healBlock } from './bad-blocks.ts';
+import { BadBlockQuery, healBlock, type PartialSources } from './bad-blocks.ts';
 import { ClosedRegions } from './closed-regions.ts';
 import { Reconciliation, type ReconciliationOptions } from './copy/reconciliation.ts';
 import { type ResyncOptions, resync } from './copy/replica-resync.ts';
@@ -55,10 +55,11 @@ export type Written = (isRefused: boolean) => void;
 export type EmptyScope = 'source' | 'all';
 
 const defaultSources: ReadSources = { also: [], first: null };
+const noPartials: PartialSources = { isEmpty: () => true, at: async () => [] };
 
 export class Mirror {
   readonly replicas: Replica[];
-  /** Gets every write beside the replicas, and is never read. */
+  /** Gets every write beside the replicas. */
   partial: PartialCopy | null = null;
   readonly versions = new StripeVersions(() =>
     this.partial === null ? this.replicas : [...this.replicas, this.partial.replica],
@@ -94,6 +95,7 @@ export class Mirror {
       readonly onDirty: () => void;
       /** Whether a replica outside the layout still needs the marks. */
       readonly keepsMarks?: () => boolean;
+      readonly partials?: PartialSources;
       readonly onBadBlock: ReadRepairContext['report'];
       /** Called, under the range lock, for each range that has been read or written without an error. */
       readonly onReadable?: Mirror['onReadable'];
@@ -105,8 +107,10 @@ export class Mirror {
     this.canUnmap = options.canUnmap;
     this.mayBeEmpty = options.mayBeEmpty ?? false;
     this.onReadable = options.onReadable ?? (() => {});
+    const partials = options.partials ?? noPartials;
     this.repairContext = {
       replicas,
+      partials,
       gate: this.gate,
       wait: (retry) => this.waitingReads.push(retry),
       mark: (offset, length) => this.mark(offset, length),
@@ -119,6 +123,7 @@ export class Mirror {
       dirty: this.dirty,
       closed: this.closed,
       canUnmap: this.canUnmap,
+      hasPartials: () => !partials.isEmpty(),
       sizeBytes: () => this.sizeBytes,
       source: () => this.source(null),
       read: ({ offset, length }, sources, done) => this.readLocked(offset, length, sources, done),

@@ -1,14 +1,14 @@
 // Read repair. After a read has hit a bad block, it is repeated block by block. Each block comes from whichever replica
 // has it intact, and is rewritten where it is bad. A block that matches its checksum is preferred. Next comes one that
 // a crash may have torn, which a disk without checksums would serve too. Last come bytes that match
-// another replica's checksum. Otherwise the read fails.
+// another replica's checksum, also those of a partial replica. Otherwise the read fails.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { type ReadDone } from '../block/block-device.ts';
 import type { MayBeRepair } from '../block/messages.ts';
-import { BadBlockQuery, healBlock } from './bad-blocks.ts';
+import { BadBlockQuery, healBlock, type PartialSources } from './bad-blocks.ts';
 import type { Replica } from './replica.ts';
 import { isBlockError } from './replica-errors.ts';
 import { toAll } from './to-all.ts';
@@ -27,6 +27,7 @@ export interface BadBlock {
 /** The parts of the mirror that are needed here. */
 export interface ReadRepairContext {
   readonly replicas: readonly Replica[];
+  readonly partials: PartialSources;
   readonly gate: { isOpen(): boolean; pass(proceed: () => void): void };
   /** Calls `retry` when a replica is ready again or has left the in-sync set. */
   readonly wait: (retry: () => void) => void;
@@ -190,7 +191,7 @@ function readBlock(
   }
 }
 
-/** Every replica has the block bad. But one may have lost only its checksum, and another only its bytes. */
+/** Every replica has the block bad. But one may have lost only its checksum, and another only its bytes. Or a partial replica has it. */
 function lastResort(
   mirror: ReadRepairContext,
   block: Range,
@@ -207,9 +208,11 @@ function lastResort(
       failures[0]?.error ?? new HoldfastError('internal', 'no replica was read'),
       new Uint8Array(0),
     );
-  if (failures.length < 2) return fail();
+  if (failures.length < 2 && mirror.partials.isEmpty()) return fail();
   const holders = failures.map(({ replica }) => replica);
-  void new BadBlockQuery(mirror.replicas).crossCheck(block, holders).then(async (proven) => {
+  const query = new BadBlockQuery(mirror.replicas);
+  void query.crossCheck(block, holders).then(async (crossChecked) => {
+    const proven = crossChecked ?? (await query.fromPartials(block, mirror.partials, holders));
     if (!mirror.gate.isOpen() || holders.some(({ isReady }) => !isReady)) again();
     else if (proven !== null && (await healBlock(mirror, block.offset, proven)))
       end(null, proven.bytes);

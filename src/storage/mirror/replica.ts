@@ -237,6 +237,12 @@ export class Replica {
     return this.durability.lastConfirmedMs >= atMs;
   }
 
+  /** Whether it could go on, by the answer to a second link that has just opened its component. */
+  couldResume(link: Replica, mayHaveLost: boolean): boolean {
+    const isKept = this.durability.isKeptBy(link.durability, mayHaveLost);
+    return isKept && link.openedVersion >= this.durableVersion;
+  }
+
   /** Marks the replica for eviction. It stays in the in-sync set until the record is changed. */
   fail(): void {
     this.failingSinceMs = this.options.clock.now();
@@ -415,12 +421,13 @@ export class Replica {
     );
   }
 
-  /** Checks that the replica is alive, with a flush that no request waits for. A replica on a full device is alive. */
-  probe(done: (isAlive: boolean) => void): void {
+  /** Checks that the replica is alive, with a flush that no request waits for. A replica on a full device is alive,
+   * although its flush may have failed. */
+  probe(done: (isAlive: boolean, isFlushed: boolean) => void): void {
     // A replica that is not ready may have lost writes, and would no longer report that after a flush.
-    if (!this.isReady) return done(false);
+    if (!this.isReady) return done(false, false);
     this.flushOnce((error, sentAtMs) => {
-      if (this.ended) return done(false);
+      if (this.ended) return done(false, false);
       const isAlive = error === null || error.code === 'disk-full';
       if (!isAlive && isRefusal(error) && this.options.onRefused(this, error)) {
         // A dead device refuses writes, too. So a read decides: a replica that can still be read is alive.
@@ -428,11 +435,11 @@ export class Replica {
         return this.readOnce(0, length, 'plain', (failure) => {
           const isReadable = !this.ended && (failure === null || isBlockError(failure));
           if (isReadable) this.durability.confirm(sentAtMs);
-          done(isReadable);
+          done(isReadable, false);
         });
       }
       if (!isAlive) this.fault(error, sentAtMs);
-      done(isAlive);
+      done(isAlive, error === null);
     });
   }
 

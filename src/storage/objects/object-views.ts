@@ -8,6 +8,7 @@ import {
   type Component,
   components,
   type DiskRecord,
+  isRetiredPartial,
   type NamespaceRecord,
   namedComponents,
   type PlacedComponent,
@@ -43,6 +44,7 @@ interface ObjectViewsOptions {
   readonly heartbeats: Heartbeats;
   readonly isReachable: StoreReachable;
   readonly sites: Sites;
+  readonly mayRetirePartials: () => boolean;
   /** The object's resync, on whichever host; null: there is none. */
   readonly resyncOf: (object: ObjectId) => ObjectResync | null;
 }
@@ -97,7 +99,8 @@ export class ObjectViews {
       const disk = vm === null ? record.id : `${vm.name}/${storedName(vm, record)}`;
       const canBeOpened = objectAccessibility(record, isReachable).accessible;
       const isHere = ({ host, store }: Component): boolean => isReachable(host, store);
-      const retired = record.retired ?? [];
+      const partials = this.#options.mayRetirePartials() ? (record.partials ?? []) : [];
+      const retired = [...partials, ...(record.retired ?? [])];
       const away = [...components(record.blueprint), ...retired].filter((one) => !isHere(one));
       disks.push({
         awayHosts: away.map(({ host }) => host),
@@ -223,6 +226,7 @@ export class ObjectViews {
       stripe: one.stripe,
       device: this.#deviceName(one),
       reachable: this.#options.isReachable(one.host, one.store),
+      ...(isRetiredPartial(one) && { partial: true as const }),
     }));
     const partials = record.partials?.map((one) => {
       const base = namedComponents(record).find(({ id }) => id === one.base) ?? one;

@@ -17,6 +17,8 @@ interface Accepted {
   readonly name: string;
   /** The name of a damaged object of the same guest disk, such as a snapshot's layer. */
   readonly layer: string | undefined;
+  /** The feature level keeps a partial replica that the acceptance takes out of use. */
+  readonly mayUsePartials: boolean;
 }
 
 export async function acceptBlocks(
@@ -34,7 +36,7 @@ export async function acceptBlocks(
   await records.changeDisk(accepted.object, accept);
 }
 
-function acceptance({ name, layer }: Accepted, host: HostId) {
+function acceptance({ name, layer, mayUsePartials }: Accepted, host: HostId) {
   return (current: DiskRecord): DiskRecord => {
     assertSupported(current);
     if (current.unreadable === undefined) {
@@ -45,7 +47,10 @@ function acceptance({ name, layer }: Accepted, host: HostId) {
     }
     const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
     const hosts = [...new Set(inSync.map((one) => one.host))];
-    const isRetired = current.retired?.some((one) => one.host === host) === true;
+    const { retired = [], partials = [] } = current;
+    const isRetired = [...retired, ...(mayUsePartials ? partials : [])].some(
+      (one) => one.host === host,
+    );
     if (hosts.includes(host) || (isRetired && !isUnopenable(current)))
       return { ...current, acceptFrom: host };
     const recover = action('GET /v1/vms/:vm/survivors', { vm: current.vm });

@@ -12,6 +12,8 @@ import {
   type DiskRecord,
   namedComponents,
   type ObjectRecord,
+  placedComponents,
+  placedPartials,
   stripeCount,
   stripeMoveOf,
 } from '../../model/record.ts';
@@ -31,6 +33,7 @@ import { stripesFor } from '../placement/stripes.ts';
 import { crowdedLastCopy, planRelief, wholeReplicas } from './crowded-copy.ts';
 import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } from './evacuation.ts';
 import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
+import { type BlockedRebuild, withFreed } from './partial/room-for-rebuild.ts';
 import type { Refits } from './refits.ts';
 import type { Relocations } from './relocation/relocations.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from './remote-components.ts';
@@ -102,6 +105,8 @@ interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView, R
   readonly mayAddStripes: () => boolean;
   readonly isAway: (component: Component) => boolean;
   readonly isLost: (component: Component) => boolean;
+  /** See `PartialRepair.giveWayTo`. */
+  readonly onBlocked: (rebuild: BlockedRebuild) => Promise<void>;
 }
 
 export function createLayoutChange(options: LayoutChangeOptions): LayoutChange {
@@ -277,6 +282,50 @@ class LayoutChanger implements LayoutChange {
   ): Promise<Target | null> {
     const disk = this.options.openDisk(record);
     if (disk === null) return null;
+    try {
+      return await this.rebuild(record, disk, old, choose);
+    } catch (error) {
+      if (isError(error, 'no-capacity') && placedPartials(record).length > 0)
+        await this.options.onBlocked(await this.blocked(record, disk, old, choose));
+      throw error;
+    }
+  }
+
+  /** A twin counts as a place too, because the disk gets one when no other host has room. */
+  private async blocked(
+    record: DiskRecord,
+    disk: OpenDisk,
+    old: Component,
+    choose: ChooseTarget,
+  ): Promise<BlockedRebuild> {
+    const { placementHosts, mayAddTwins, isAway, isLost } = this.options;
+    const shaped = byItsData(record) ?? record;
+    if (isOvercommitted(shaped)) await this.space.measure(record, disk);
+    const share = isOvercommitted(shaped) ? this.space.dataBytes(shaped) / record.sizeBytes : 1;
+    const neededBytes = Math.min(1, share) * old.sizeBytes;
+    const fitsWith = (store: StoreId, freedBytes: number): boolean => {
+      const hosts = withFreed(placementHosts(), store, freedBytes);
+      const withRoom = hosts.map((host) => ({
+        ...host,
+        devices: devicesAt(host).filter((one) => availableBytesOn(one) >= neededBytes),
+      }));
+      try {
+        return choose(withRoom, shaped).store === store;
+      } catch {
+        const view = { isAway, isLost, isSlow: () => false };
+        return mayAddTwins() && twinStep(record, view, () => hosts) !== null;
+      }
+    };
+    const stripe = placedComponents(record.blueprint).find(({ id }) => id === old.id)?.stripe ?? 0;
+    return { record, stripe, neededBytes, fitsWith };
+  }
+
+  private async rebuild(
+    record: DiskRecord,
+    disk: OpenDisk,
+    old: Component,
+    choose: ChooseTarget,
+  ): Promise<Target | null> {
     if (isOvercommitted(record)) await this.measure(record, disk);
     else if (await this.overcommitIfNeeded(record, disk, old, choose)) return null;
     const { host, store } = this.space.place(record, (hosts) => choose(hosts, record));

@@ -23,6 +23,7 @@ import { forEachOf, type Work } from '../../ports/slices.ts';
 import { isSupported } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { RepairObstacles } from '../objects/repair-obstacles.ts';
+import { isReadOnly } from './partial/partial-plan.ts';
 import {
   hasReachableQuorum,
   isCompliant,
@@ -212,9 +213,14 @@ export class Repair implements RepairStatus {
     if (options.layoutChange.isLastCopyCrowded(record)) this.pending.add(record.id);
     if (options.refits.isWanted(record)) this.pending.add(record.id);
     // An idle disk does not notice that a replica is unreachable, and would keep it in the in-sync set.
-    const isUnreachable = ({ id, host, store }: Component) =>
-      record.inSync.includes(id) && !options.isStoreReachable(host, store);
-    if (all.some(isUnreachable)) options.layoutChange.probeReplicas(record);
+    const unreachable = all.filter(
+      ({ id, host, store }) => record.inSync.includes(id) && !options.isStoreReachable(host, store),
+    );
+    if (unreachable.length === 0) return;
+    // A read-only layer's replica misses nothing, and stays in sync until it has to be rebuilt.
+    const isGone = ({ host, store }: Component) => options.absence.isGone(host, store);
+    if (unreachable.some(isGone) || !isReadOnly(options.directory.namespace(record.vm), record))
+      options.layoutChange.probeReplicas(record);
   }
 
   /** For the time before a replica whose resyncs fail is given up. */

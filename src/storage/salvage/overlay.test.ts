@@ -10,7 +10,8 @@ const place = { host: hostId('h1'), store: storeId('s1') };
 const base = { ...place, id: componentId('base'), sizeBytes };
 const partial = {
   ...{ ...place, id: componentId('partial'), sizeBytes: partialBytes(sizeBytes) },
-  ...{ stripe: 0, base: base.id, salt: 'salt' },
+  ...{ stripe: 0, stripes: 1, stripeBytes: 2 ** 20 },
+  partial: { base: base.id, salt: 'salt', dataBytes: sizeBytes },
 };
 
 /** The base is all ones. The two answer in pieces of different sizes. */

@@ -2,7 +2,7 @@
 // docs/internals/protocols/partial-replicas.md, "What a partial replica holds".
 
 import { limits } from '../../model/limits.ts';
-import type { Component, PartialReplica } from '../../model/record.ts';
+import type { Component, PlacedPartial } from '../../model/record.ts';
 import { pieceBytes } from '../block/piece-map.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { bitmapsStart } from '../mirror/partial/partial-copy.ts';
@@ -23,21 +23,25 @@ interface Zeroed {
 
 export class Overlay {
   readonly #base: Component;
-  readonly #partial: PartialReplica;
+  readonly #partial: PlacedPartial;
   readonly #read: Read;
   /** The pieces of the two end at different places, so the rest of one is needed for the next request. */
   readonly #last = new Map<Component, { readonly from: number; readonly piece: Piece }>();
   #zeroed: Promise<Zeroed> | null = null;
   #unverifiedBytes = 0;
 
-  constructor(base: Component, partial: PartialReplica, read: Read) {
+  constructor(base: Component, partial: PlacedPartial, read: Read) {
     this.#base = base;
     this.#partial = partial;
     this.#read = read;
   }
 
   /** See `SalvageRead`. A bad block of the partial replica stays bad, because the base's content is older. */
-  async piece(from: number, limit: number): Promise<Piece> {
+  async piece(from: number, asked: number): Promise<Piece> {
+    // The disk may have grown since the partial replica was retired.
+    const { dataBytes } = this.#partial.partial;
+    if (from >= dataBytes) return this.#read(this.#base, from, asked);
+    const limit = Math.min(asked, dataBytes);
     this.#zeroed ??= this.#loadZeroed();
     const [zeroed, below, above] = await Promise.all([
       this.#zeroed,
@@ -62,7 +66,7 @@ export class Overlay {
       this.#unverifiedBytes +=
         Math.min(end, run.offset + run.length) - Math.max(offset, run.offset);
     const stored = cut(above, offset, end);
-    for (const { at, length } of decodeSectors(stored, markerOf(this.#partial.salt))) {
+    for (const { at, length } of decodeSectors(stored, markerOf(this.#partial.partial.salt))) {
       bytes.set(stored.subarray(at, at + length), at);
       replace(offset + at, length);
     }
@@ -83,16 +87,16 @@ export class Overlay {
   }
 
   async #loadZeroed(): Promise<Zeroed> {
-    const { sizeBytes } = this.#base;
-    const start = bitmapsStart(sizeBytes);
-    const bits = new Uint8Array(pieceBitmapBytes(sizeBytes));
+    const { dataBytes } = this.#partial.partial;
+    const start = bitmapsStart(dataBytes);
+    const bits = new Uint8Array(pieceBitmapBytes(dataBytes));
     const unknown = new RegionSet();
     for (let at = start; at < start + bits.length; ) {
       const piece = await this.#read(this.#partial, at, start + bits.length);
       bits.set(piece.bytes, piece.offset - start);
       for (const block of piece.bad) {
         const first = 8 * (block - start);
-        unknown.addRange(first, Math.min(first + 8 * blockBytes, sizeBytes / pieceBytes()));
+        unknown.addRange(first, Math.min(first + 8 * blockBytes, dataBytes / pieceBytes()));
       }
       at = endOf(piece);
     }

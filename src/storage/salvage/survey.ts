@@ -8,8 +8,11 @@ import {
   compareFences,
   components,
   type DiskRecord,
+  isRetiredPartial,
   type PartialReplica,
+  type PlacedPartial,
   placedComponents,
+  placedPartials,
 } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { SurvivingDisk, SurvivingPartial, SurvivorState } from '../api/salvage.ts';
@@ -36,9 +39,13 @@ export interface Survivor {
 }
 
 interface PartialSurvivor extends Pick<Survivor, 'facts' | 'problem'> {
-  readonly component: PartialReplica;
+  readonly component: PlacedPartial;
   readonly state: SurvivingPartial['state'];
+  /** Retired ones of the same base that lie below an incomplete one, the oldest first. */
+  readonly earlier: readonly PlacedPartial[];
 }
+
+type FoundPartial = Survivor & { readonly component: PlacedPartial };
 
 /** `none`: partial replicas are left out. `complete`: those that were complete are read with their bases. `all`: so are the others. */
 type PartialUse = 'none' | 'complete' | 'all';
@@ -62,8 +69,9 @@ export async function surveyLayouts(
   use: PartialUse,
 ): Promise<Survey[]> {
   const { blueprint, next, retired = [] } = record;
+  const whole = retired.filter((one) => !isRetiredPartial(one));
   const target = next === undefined ? [] : placedComponents(next);
-  const all = [...placedComponents(blueprint), ...target, ...retired.toReversed()];
+  const all = [...placedComponents(blueprint), ...target, ...whole.toReversed()];
   const layouts = [...new Set(all.map(({ stripes }) => stripes))].map((stripes) =>
     Promise.all(
       Array.from({ length: stripes }, (_, stripe) => {
@@ -87,15 +95,21 @@ async function surveyStripe(
   all: readonly Component[],
   use: PartialUse,
 ): Promise<Survivor[]> {
-  const entry = record.partials?.find(({ base }) => all.some(({ id }) => id === base));
-  const [found, partial] = await Promise.all([
+  const entries = use === 'none' ? [] : placedPartials(record);
+  const [found, partials] = await Promise.all([
     Promise.all(all.map((one) => inspect(peer, record, one))),
-    entry && use !== 'none' ? inspect(peer, record, entry) : null,
+    Promise.all(
+      entries
+        .filter(({ partial }) => all.some(({ id }) => id === partial.base))
+        .map(async (component) => ({ ...(await inspect(peer, record, component)), component })),
+    ),
   ]);
   // What an old layout has confirmed says nothing about the present one.
   const inLayout = new Set(components(record.blueprint).map(({ id }) => id));
-  const peers = found.filter(({ component }) => inLayout.has(component.id));
-  const witnesses = partial === null ? peers : [...peers, partial];
+  const witnesses = [
+    ...found.filter(({ component }) => inLayout.has(component.id)),
+    ...partials.filter(({ component }) => entryOf(record, component) !== undefined),
+  ];
   const confirmed = Math.max(0, ...witnesses.map(({ facts }) => facts?.versions?.confirmed ?? 0));
   const hasGoneBack = ({ component, state, facts }: Survivor): boolean => {
     const needed = record.upToDate?.find(({ id }) => id === component.id)?.version ?? confirmed;
@@ -104,11 +118,45 @@ async function surveyStripe(
   return found
     .map((one): Survivor => (hasGoneBack(one) ? { ...one, state: 'stale' } : one))
     .map((one) => {
-      if (!partial || entry?.base !== one.component.id) return one;
-      const state = partialState(entry, partial.facts, one.facts, confirmed);
-      return withPartial(one, { ...partial, component: entry, state }, use);
+      const own = partials.filter(({ component }) => component.partial.base === one.component.id);
+      const partial = partialOver(record, one, own, confirmed);
+      return partial === null ? one : withPartial(one, partial, use);
     })
     .sort(byWorth);
+}
+
+/** Undefined: the partial replica is retired. */
+function entryOf({ partials }: DiskRecord, { id }: Component): PartialReplica | undefined {
+  return partials?.find((one) => one.id === id);
+}
+
+/** Of the partial replicas of a base, the oldest first: the one that was complete, or else the newest that can be read. A
+ * retired one counts as incomplete, because writes have gone on without it. */
+function partialOver(
+  record: DiskRecord,
+  base: Survivor,
+  all: readonly FoundPartial[],
+  confirmed: number,
+): PartialSurvivor | null {
+  const inUse = all.find(({ component }) => entryOf(record, component) !== undefined);
+  const entry = inUse && entryOf(record, inUse.component);
+  const state = entry && partialState(entry, inUse.facts, base.facts, confirmed);
+  const wasComplete = (entry?.isComplete ?? entry?.refusal) !== undefined;
+  const useful = all.filter(({ facts }) => facts !== null && !isAhead(base, facts));
+  const top = wasComplete || base.state === 'current' ? undefined : useful.at(-1);
+  if (top === undefined) return inUse && state ? { ...inUse, state, earlier: [] } : null;
+  const earlier = useful.slice(0, -1).map(({ component }) => component);
+  return { ...top, state: 'incomplete', earlier };
+}
+
+/** Whether a writer has brought the base further without the partial replica. The record is then out of date. Under one
+ * fence the versions alone do not tell: a base that has left with an earlier writer may have a higher one. */
+function isAhead({ facts: base }: Survivor, partial: ComponentFacts): boolean {
+  if (base?.versions === undefined) return false;
+  const { version, confirmed } = base.versions;
+  const reached = partial.versions?.version ?? 0;
+  const order = compareFences(base.fence, partial.fence);
+  return order > 0 ? version > reached : order === 0 && reached > 0 && confirmed > reached;
 }
 
 function partialState(
@@ -132,9 +180,7 @@ function withPartial(base: Survivor, partial: PartialSurvivor, use: PartialUse):
   const apart = { ...base, partial };
   if (facts === null || base.facts === null || base.state === 'current') return apart;
   if (state === 'incomplete' && use !== 'all') return apart;
-  // The record is out of date: a writer without the partial replica has brought the base further.
-  const isAhead = (base.facts.versions?.version ?? 0) > (facts.versions?.version ?? 0);
-  if (isAhead && compareFences(base.facts.fence, facts.fence) > 0) return apart;
+  if (isAhead(base, facts)) return apart;
   const isWhole = state === 'complete' || state === 'unproven';
   return { ...apart, state: isWhole ? 'current' : base.state, stateAlone: base.state };
 }

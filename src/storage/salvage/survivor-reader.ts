@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
-import type { Component, DiskRecord } from '../../model/record.ts';
+import type { Component, DiskRecord, PlacedPartial } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import type { DiskReader } from '../api/export-copy.ts';
@@ -31,6 +31,8 @@ export interface Source {
 
 /** See `SalvageRead`. */
 export type ReadPiece = (from: Survivor, offset: number, end: number) => Promise<Piece>;
+
+type ReadRange = (offset: number, end: number) => Promise<Piece>;
 
 /** A range of the disk, as it lies in one stripe's component. */
 interface Extent {
@@ -186,7 +188,7 @@ export function pieceReader(
   isCancelled: () => boolean,
   isImage = false,
 ): ReadPiece {
-  const overlays = new WeakMap<Survivor, Overlay>();
+  const overlays = new WeakMap<Survivor, ReadRange>();
   const read = (component: Component, offset: number, end: number, isBare = false) =>
     new Promise<Piece>((resolve, reject) => {
       if (isCancelled()) throw new HoldfastError('stopped', 'The copy was cancelled');
@@ -202,10 +204,19 @@ export function pieceReader(
       );
     });
   return (from, offset, end) => {
-    const partial = overlayOf(from)?.component;
-    if (partial === undefined) return read(from.component, offset, end, from.isBare);
-    const overlay = overlays.get(from) ?? new Overlay(from.component, partial, read);
-    overlays.set(from, overlay);
-    return overlay.piece(offset, end);
+    const partial = overlayOf(from);
+    const base = from.component;
+    if (partial === null) return read(base, offset, end, from.isBare);
+    const layOver = (below: ReadRange, above: PlacedPartial): ReadRange => {
+      const overlay = new Overlay(base, above, (one, at, to) =>
+        one === base ? below(at, to) : read(one, at, to),
+      );
+      return (at, to) => overlay.piece(at, to);
+    };
+    const overlaid =
+      overlays.get(from) ??
+      [...partial.earlier, partial.component].reduce(layOver, (at, to) => read(base, at, to));
+    overlays.set(from, overlaid);
+    return overlaid(offset, end);
   };
 }

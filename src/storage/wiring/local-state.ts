@@ -144,6 +144,8 @@ export async function openLocalState(options: StoreOptions) {
       (options.level?.() ?? supportedLevel) >= features.stripeMoves.level,
     mayRetire: (): boolean =>
       (options.level?.() ?? supportedLevel) >= features.retiredReplicas.level,
+    mayRetirePartials: (): boolean =>
+      (options.level?.() ?? supportedLevel) >= features.retiredPartials.level,
     rollbacks,
     onRollback,
     journal,

@@ -45,7 +45,8 @@ export function addRepair(parts: WithVmObjects) {
     hasEvacuation: () => view.relocations.hasEvacuation(),
   });
   const view = clusterView(parts, (object): boolean => repair.isRunning(object));
-  const repair: Repair = wireRepair(parts, view, policyChange);
+  const partialRepair = wirePartials(parts, view);
+  const repair: Repair = wireRepair(parts, view, policyChange, partialRepair);
   const relocation = createRelocation({
     ...view,
     clock,
@@ -72,7 +73,6 @@ export function addRepair(parts: WithVmObjects) {
     log: log.child('audit'),
     isStoreReachable: parts.isReachable,
   });
-  const partialRepair = wirePartials(parts, view);
   const offlineRepair = new OfflineRepair({
     ...parts,
     audits,
@@ -166,6 +166,7 @@ function wirePartials(
     isOn: () =>
       hasFeature(level?.() ?? supportedLevel, 'partialReplicas') && hasPartialReplicas(settings),
     isStopping: (host) => isAboutToStop(parts, host),
+    isGone: (host, store) => absence.isGone(host, store),
     isDead: ({ host, store }) => parts.heartbeats.isReachable(host) && absence.isGone(host, store),
   });
 }
@@ -246,6 +247,7 @@ function wireRepair(
   parts: WithVmObjects,
   view: ReturnType<typeof clusterView>,
   policyChange: ReturnType<typeof createPolicyChange>,
+  partialRepair: PartialRepair,
 ) {
   const { self, clock, log, timings, emit, holder } = parts;
   const { isReachable, disks, absence } = parts;
@@ -273,6 +275,7 @@ function wireRepair(
       deviceOf: (device) => reportOn(parts, device),
       isAway: ({ host, store }) => !isReachable(host, store),
       isLost: ({ host, store }) => absence.isGone(host, store),
+      onBlocked: (rebuild) => partialRepair.giveWayTo(rebuild),
     }),
   });
 }

@@ -65,6 +65,7 @@ export function addViews(parts: WithDisks) {
     heartbeats,
     isReachable,
     sites,
+    mayRetirePartials: parts.mayRetirePartials,
     resyncOf: (object) => resyncReports.of(object),
   });
   const absence = createAbsence({

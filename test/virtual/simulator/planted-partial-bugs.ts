@@ -159,7 +159,7 @@ export const partialBugs: readonly PlantedBug[] = [
     name: 'partial replica: the merge does not read it first',
     why: 'a refused merge changes the base, or costs the guest',
     file: 'storage/disk/partial/merge.ts',
-    find: 'await partial.during(readAll(partial.reader), this.#base);',
+    find: 'await this.#whileNeeded(readAll(partial.reader));',
     replace: '',
     ...inTest('because of a rotten block, a disk'),
   },

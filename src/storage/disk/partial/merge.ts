@@ -1,7 +1,9 @@
 // Brings a stripe back whose in-sync replicas do not respond: its partial replica is copied onto the base, which then
 // takes their place. docs/internals/protocols/partial-replicas.md, "The merge".
 
+import { HoldfastError } from '../../../model/errors.ts';
 import type { Component } from '../../../model/record.ts';
+import { pause } from '../../../ports/clock.ts';
 import { isDamage } from '../../block/messages.ts';
 import type { Marks } from '../../mirror/marks.ts';
 import { openOne } from '../../mirror/open-replicas.ts';
@@ -18,6 +20,10 @@ export interface MergeContext extends PartialContext {
   readonly builder: LayoutBuilder;
 }
 
+const watchMs = 250;
+
+class ReplicaBackError extends HoldfastError {}
+
 export class Merge {
   readonly #context: MergeContext;
   readonly #partial: StripePartial;
@@ -25,6 +31,9 @@ export class Merge {
   readonly #base: Replica;
   /** The in-sync set. */
   readonly #lost: readonly Replica[];
+  /** A replica with a lower version has gone back. */
+  readonly #confirmed: number;
+  #isOpening = false;
 
   constructor(context: MergeContext, partial: StripePartial, base: Component) {
     this.#context = context;
@@ -33,17 +42,25 @@ export class Merge {
     const isThick = context.state.layout.blueprint.thick === true;
     this.#base = partial.beside(base, { isThick, isBehind: () => false }, () => this.#base.end());
     this.#lost = partial.mirror.replicas.filter(({ state }) => mayBeInSet(state));
+    this.#confirmed = partial.mirror.versions.highestConfirmed;
   }
 
   /** For a disk that is being opened, and has to be opened anew afterwards. `isGuestAhead`: a running guest has seen writes
-   * that the partial replica may have lost. It is given up only once a merge is possible, and waits for its replicas until then. */
-  async beforeOpening(isGuestAhead: boolean): Promise<'merged' | 'lost'> {
-    await this.#withBase(async () => {
-      if (isGuestAhead) return;
-      await this.#partial.allowWritesTo(this.#base);
-      await this.#copyAndCommit();
-    });
-    return isGuestAhead ? 'lost' : 'merged';
+   * that the partial replica may have lost. It is given up only once a merge is possible, and waits for its replicas until then.
+   * `again`: the merge is done, or an in-sync replica is back. */
+  async beforeOpening(isGuestAhead: boolean): Promise<'again' | 'lost'> {
+    this.#isOpening = true;
+    try {
+      await this.#withBase(async () => {
+        if (isGuestAhead) return;
+        await this.#partial.allowWritesTo(this.#base);
+        await this.#copyAndCommit();
+      });
+    } catch (error) {
+      if (error instanceof ReplicaBackError) return 'again';
+      throw error;
+    }
+    return isGuestAhead ? 'lost' : 'again';
   }
 
   /** For a disk whose requests wait. The writes in flight complete with the merge. */
@@ -107,7 +124,7 @@ export class Merge {
           'baseDiffers',
           `${base} is not as its partial replica expects it`,
         );
-      await partial.during(readAll(partial.reader), this.#base);
+      await this.#whileNeeded(readAll(partial.reader));
       await work(marks);
     } catch (error) {
       throw partial.isSettled && partial.reader.hasLostBlock
@@ -115,6 +132,48 @@ export class Merge {
         : error;
     } finally {
       this.#base.end();
+    }
+  }
+
+  /** Like `StripePartial.during`, and also rejects as soon as an in-sync replica is back. `work` takes as long as the partial
+   * replica is large, and until the record is changed that replica has missed nothing. */
+  async #whileNeeded(work: Promise<void>): Promise<void> {
+    const { clock, name } = this.#context.state.options;
+    let isOver = false;
+    const watch = async (): Promise<void> => {
+      do await pause(clock, watchMs);
+      while (
+        !isOver &&
+        !(await Promise.all(this.#lost.map((it) => this.#isBack(it)))).includes(true)
+      );
+      throw new ReplicaBackError('conflict', `${name}: an in-sync replica is back`);
+    };
+    try {
+      await Promise.race([this.#partial.during(work, this.#base), watch()]);
+    } finally {
+      isOver = true;
+    }
+  }
+
+  /** While the replica's own link is at rest, a second one asks. A replica that has lost a running guest's writes is not back,
+   * because the merge saves that guest. */
+  async #isBack(replica: Replica): Promise<boolean> {
+    const { options, layout } = this.#context.state;
+    if (!this.#isOpening && replica.state === 'inSync') return replica.isReady;
+    if (!replica.isSound || !options.peer.isConnected(replica.component.host)) return false;
+    const how = { isThick: layout.blueprint.thick === true, isBehind: () => true };
+    const link: Replica = this.#partial.beside(replica.component, how, () => {});
+    try {
+      const { error, mayHaveLost } = await openOne(link, options);
+      if (error !== null || link.openedVersion < this.#confirmed) return false;
+      const isIntact = this.#isOpening
+        ? !(mayHaveLost && options.guestRuns)
+        : replica.couldResume(link, mayHaveLost);
+      // After a flush the replica would no longer report a loss.
+      if (!isIntact || mayHaveLost) return isIntact;
+      return await new Promise<boolean>((done) => link.probe(done));
+    } finally {
+      link.end();
     }
   }
 
@@ -145,7 +204,7 @@ export class Merge {
 
   async #copyAndCommit(): Promise<void> {
     const { state, changes } = this.#context;
-    const { name, onEvent, probe, object } = state.options;
+    const { name, onEvent, probe, object, isOnlyRepair } = state.options;
     const partial = this.#partial;
     const { copy, reader, entry, mirror } = partial;
     const base = this.#base;
@@ -159,9 +218,13 @@ export class Merge {
     mirror.versions.advance();
     probe.reached({ at: 'partial.merging', object, component });
     const unmap = state.layout.blueprint.thick !== true;
-    await partial.during(mergeInto(base, reader, unmap, copy.unlanded()), base);
+    await this.#whileNeeded(mergeInto(base, reader, unmap, copy.unlanded()));
     if (base.lacksVersion) throw state.conflict(`the device of its replica on ${host} is full`);
-    const record = await changes.commit((current) => merged(current, state.fence, entry, lost));
+    // An opening for a client empties the list again before its first I/O.
+    const upToDate = this.#lost
+      .filter(({ isSound }) => isSound && (this.#isOpening || isOnlyRepair === true))
+      .map((one) => ({ id: one.component.id, version: this.#confirmed }));
+    const record = await changes.commit((it) => merged(it, state.fence, entry, lost, upToDate));
     const { inSync } = record;
     probe.reached({ at: 'disk.inSyncChanged', object, inSync, removed: lost, added: [component] });
     probe.reached({ at: 'partial.merged', object, component });

@@ -8,6 +8,7 @@ import {
   type DiskRecord,
   type Fence,
   type PartialReplica,
+  type UpToDate,
   withPartials,
 } from '../../../model/record.ts';
 import { partialBytes } from '../../mirror/partial/partial-copy.ts';
@@ -56,12 +57,13 @@ export function withoutPartial(current: DiskRecord, fence: Fence, gone: Componen
 }
 
 /** The base has got all of the partial replica, and takes the place of `lost` in the in-sync set. A retired base also
- * takes the first one's place in the layout. */
+ * takes the first one's place in the layout. `upToDate`: those of `lost` that miss nothing, because the disk has no client. */
 export function merged(
   current: DiskRecord,
   fence: Fence,
   partial: PartialReplica,
   lost: readonly ComponentId[],
+  upToDate: readonly UpToDate[],
 ): DiskRecord | null {
   assertFence(current, fence);
   const { blueprint, inSync, partials = [], retired = [] } = current;
@@ -71,10 +73,12 @@ export function merged(
     ...withUpToDate(withoutPartial(current, fence, partial.id), []),
     inSync: [...inSync.filter((id) => !lost.includes(id)), partial.base],
   };
-  if (components(blueprint).some(({ id }) => id === partial.base)) return next;
+  // Not `withUpToDate`: a replica that leaves the layout here is not named again until it has been retired.
+  const listed = upToDate.length > 0 && { upToDate };
+  if (components(blueprint).some(({ id }) => id === partial.base)) return { ...next, ...listed };
   const base = retired.find(({ id }) => id === partial.base);
   if (base === undefined || !components(blueprint).some(({ id }) => id === lost[0])) return null;
   const swap = (one: Component): Component => (one.id === lost[0] ? asComponent(base) : one);
   const mirrors = blueprint.mirrors.map(({ stripes }) => ({ stripes: stripes.map(swap) }));
-  return released({ ...next, blueprint: { ...blueprint, mirrors } }, [base.id]);
+  return { ...released({ ...next, blueprint: { ...blueprint, mirrors } }, [base.id]), ...listed };
 }

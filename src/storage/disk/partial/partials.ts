@@ -64,8 +64,8 @@ export class Partials {
     throw state.inaccessible('its in-sync replica is older than its partial replica');
   }
 
-  /** For a stripe that could not be opened. `merged`: it can be now. `lost`: a running guest has seen writes that are lost. */
-  async mergeBeforeOpening(stripe: number): Promise<'merged' | 'lost' | 'impossible'> {
+  /** For a stripe that could not be opened. `again`: it may be now. `lost`: a running guest has seen writes that are lost. */
+  async mergeBeforeOpening(stripe: number): Promise<'again' | 'lost' | 'impossible'> {
     const found = this.#of(stripe);
     if (found?.isSettled === true && isDamage(this.#opened.get(found)?.error))
       await found.refuseAsDamaged();

@@ -19,7 +19,8 @@ export async function copyBadBlocks(
   // A bad sector may take seconds to fail, so the reads take turns.
   for (const block of blocks) {
     const own = await query.bytesOn(target, block);
-    planned.set(block, remainsFor(target, own, await query.remains(block)));
+    const source = await query.remains(block);
+    planned.set(block, remainsFor(target, own, source, stripe.hasPartials()));
     if (query.isIncomplete || !isBehind(target.state)) return null;
   }
   const left: Range[] = [];
@@ -34,8 +35,14 @@ export async function copyBadBlocks(
   return left;
 }
 
-/** The target's `own` bytes are overwritten only if they are known not to be the block's content. */
-function remainsFor(target: Replica, own: Uint8Array | undefined, source: Remains): Remains {
+/** The target's `own` bytes are overwritten only if they are known not to be the block's content. With `hasPartials`
+ * they may be the sectors that a partial replica lacks. */
+function remainsFor(
+  target: Replica,
+  own: Uint8Array | undefined,
+  source: Remains,
+  hasPartials: boolean,
+): Remains {
   if (own === undefined) return source;
   // A new replica has zeros, but for what guests have written to it and to the source alike.
   const isBlank =
@@ -43,5 +50,7 @@ function remainsFor(target: Replica, own: Uint8Array | undefined, source: Remain
     own.every((byte, at) => byte === 0 || byte === source.bytes?.[at]);
   if (hasEntry(own, source.entry) && !(isBlank && source.entry === 0))
     return { ...source, bytes: own };
-  return isBlank || source.entry !== undefined ? source : {};
+  if (isBlank) return source;
+  if (source.entry === undefined) return {};
+  return hasPartials ? { entry: source.entry } : source;
 }

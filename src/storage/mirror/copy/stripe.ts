@@ -16,6 +16,8 @@ export interface Stripe {
   readonly closed: ClosedRegions;
   /** Zeroed space may be deallocated. */
   readonly canUnmap: boolean;
+  /** Whether its disk has a partial replica, in use or retired. */
+  readonly hasPartials: () => boolean;
   readonly sizeBytes: () => number;
   /** The replica that `read` would use now. */
   readonly source: () => Replica | undefined;

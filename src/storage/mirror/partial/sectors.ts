@@ -13,6 +13,20 @@ interface SectorRun {
   readonly length: number;
 }
 
+/** What a partial replica holds of one block: `bytes` are the disk's only within `runs`. */
+export interface HeldBlock {
+  readonly bytes: Uint8Array;
+  readonly runs: readonly SectorRun[];
+}
+
+/** A copy of `below` with the held sectors in their places. */
+export function laidOver(below: Uint8Array, { bytes, runs }: HeldBlock): Uint8Array {
+  const block = new Uint8Array(below);
+  for (const { at, length } of runs.filter((run) => run.at < block.length))
+    block.set(bytes.subarray(at, Math.min(block.length, at + length)), at);
+  return block;
+}
+
 export function markerOf(salt: string): Uint8Array {
   const text = `holdfast zeros ${salt} `;
   return Uint8Array.from({ length: sectorBytes }, (_, at) => text.charCodeAt(at % text.length));

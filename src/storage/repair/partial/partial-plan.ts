@@ -12,7 +12,7 @@ import {
   type PartialReplica,
   stripeMoveOf,
 } from '../../../model/record.ts';
-import { dormantObjects } from '../../../model/snapshots/dependence.ts';
+import { dormantObjects, isReadOnlyObject } from '../../../model/snapshots/dependence.ts';
 import { keptSpare } from '../../../model/storage/kept-spares.ts';
 import { diskName, specOf } from '../../../model/vm/vm.ts';
 import type { MissingCopy } from '../../api/second-copies.ts';
@@ -49,7 +49,12 @@ function inSyncOf(record: DiskRecord, stripe: number): Component[] {
   return replicasOf(record, stripe).filter(({ id }) => record.inSync.includes(id));
 }
 
-/** The replicas that could be the base of a partial replica, if the stripe's new writes have one copy or soon will. */
+/** Twins share a host, and count as one replica. */
+function hostCount(replicas: readonly Component[]): number {
+  return new Set(replicas.map(({ host }) => host)).size;
+}
+
+/** The replicas that could be the base of a partial replica, if the stripe's new writes are on one host or soon will be. */
 export function wantedBases(
   view: PartialView,
   record: DiskRecord,
@@ -57,9 +62,9 @@ export function wantedBases(
   delayMs = view.timings.partialDelayMs,
 ): Component[] {
   const inSync = inSyncOf(record, stripe);
-  if (inSync.length > 1) {
+  if (hostCount(inSync) > 1) {
     const stopping = inSync.filter(({ host }) => view.isStopping(host));
-    return inSync.length - stopping.length === 1 ? stopping : [];
+    return hostCount(inSync) - hostCount(stopping) === 1 ? stopping : [];
   }
   const replicas = replicasOf(record, stripe);
   // One that has left after the last client misses nothing.
@@ -82,13 +87,17 @@ export function missingCopy(
   const missing = stripesOf(record).flatMap((stripe) => {
     const serving = inSyncOf(record, stripe).filter(isHere);
     const [partial, base] = mergeablePair(record, stripe) ?? [];
-    if (serving.length !== 1 || (partial && base && isHere(partial) && !view.isDead(base)))
+    if (hostCount(serving) !== 1 || (partial && base && isHere(partial) && !view.isDead(base)))
       return [];
-    const awaited = replicasOf(record, stripe).filter((it) => it !== serving[0] && isExpected(it));
+    const awaited = replicasOf(record, stripe).filter(
+      (it) => !serving.includes(it) && isExpected(it),
+    );
     const isFilled = record.partials?.some((one) => one.stripe === stripe && isHere(one)) === true;
     const isUnderWay = isFilled || (writer.isResyncing && awaited.some(isHere));
     const evicted = { ...record, inSync: serving.map(({ id }) => id) };
     const isPossible = isUnderWay || awaited.some(isHere) || partialTarget(view, evicted, stripe);
+    // Twins are the best that the disk can have, unless another host takes a partial replica.
+    if (serving.length > 1 && !isFilled && !partialTarget(view, evicted, stripe)) return [];
     return awaited.map(({ host }) => ({ host, isUnderWay, isPossible }));
   });
   if (missing.length === 0) return null;
@@ -102,7 +111,7 @@ export function irreplaceableBase(view: PartialView, record: DiskRecord): Compon
   for (const stripe of stripesOf(record)) {
     const [partial, base] = mergeablePair(record, stripe) ?? [];
     if (!partial || !base || view.isDead(partial) || view.isDead(base)) continue;
-    if (inSyncOf(record, stripe).length > 1 || record.inSync.includes(base.id)) continue;
+    if (hostCount(inSyncOf(record, stripe)) > 1 || record.inSync.includes(base.id)) continue;
     const isWanted = wantedBases(view, record, stripe, 0).length > 0;
     if (!isWanted || partialTarget(view, record, stripe) === null) return base;
   }
@@ -113,6 +122,11 @@ export function irreplaceableBase(view: PartialView, record: DiskRecord): Compon
 export function hasClient(vm: NamespaceRecord | null, { id }: DiskRecord): boolean {
   if (vm === null || vm.lock.holder === null || vm.lock.use === 'repair') return false;
   return !keptSpare(vm, id) && !dormantObjects(specOf(vm)).includes(diskName(vm, id));
+}
+
+/** Whether nobody writes to the disk object, so that a replica which is away can stay in the in-sync set. */
+export function isReadOnly(vm: NamespaceRecord | null, { id }: DiskRecord): boolean {
+  return vm !== null && vm.lock.use === undefined && isReadOnlyObject(specOf(vm), diskName(vm, id));
 }
 
 /** Why the partial replica should go. Null: it stays. `isReplaceable`: another one can be made. */
@@ -126,14 +140,15 @@ export function reasonToRemove(
   const base = inSync.find(({ id }) => id === partial.base);
   const others = inSync.filter((one) => one !== base);
   if (base !== undefined && others.length === 0) return 'its base is the last replica';
-  const isAwaited =
-    base === undefined
-      ? others.length < 2
-      : view.isStopping(base.host) &&
-        others.filter(({ host }) => !view.isStopping(host)).length < 2;
-  if (!isAwaited) return 'new writes have two whole replicas';
-  if (namedComponents(record).some((one) => one.id === partial.base && view.isDead(one)))
-    return 'its base is on a dead device';
+  const staying = others.filter(({ host }) => base === undefined || !view.isStopping(host));
+  // A partial replica on another host protects against more than a twin does.
+  const isMirrored =
+    staying.length > 1 && (hostCount(staying) > 1 || staying[0]?.host === partial.host);
+  if (isMirrored || (base !== undefined && !view.isStopping(base.host)))
+    return 'new writes have two whole replicas';
+  const named = namedComponents(record).find(({ id }) => id === partial.base);
+  if (named === undefined) return 'its base has been deleted';
+  if (view.isDead(named)) return 'its base is on a dead device';
   const awayMs = view.awayMs(partial);
   if (awayMs !== null) return awayMs < view.timings.partialDelayMs ? null : 'it is out of reach';
   const device = deviceOf(view.placementHosts(), partial.store);
@@ -145,7 +160,7 @@ function deviceOf(hosts: readonly PlacementHost[], store: StoreId) {
   return hosts.flatMap(devicesAt).find((device) => device.store === store);
 }
 
-/** A host without a replica of the stripe, or else another device beside the replica that stays. A voter comes first,
+/** A host without a replica of the stripe, or else another device beside a single replica that stays. A voter comes first,
  * because a merge then needs no further host. Null: there is no place. */
 export function partialTarget(
   view: PartialView,
@@ -154,7 +169,7 @@ export function partialTarget(
 ): Target | null {
   const replicas = componentsOfStripe(record.blueprint, stripe);
   const inSync = inSyncOf(record, stripe);
-  const staying = inSync.filter(({ host }) => inSync.length === 1 || !view.isStopping(host));
+  const staying = inSync.filter(({ host }) => hostCount(inSync) === 1 || !view.isStopping(host));
   const hosts = view.placementHosts().map((host) => ({
     ...host,
     devices: devicesAt(host).filter(({ store }) => replicas.every((one) => one.store !== store)),
@@ -167,7 +182,7 @@ export function partialTarget(
   const taken = new Set(beside.map(({ host }) => host));
   const { deviceClass } = record.blueprint;
   const bytes = Math.min(minRoomBytes, inSync[0]?.sizeBytes ?? 0);
-  for (const candidates of [voters, spare, beside]) {
+  for (const candidates of staying.length > 1 ? [voters, spare] : [voters, spare, beside]) {
     if (candidates.length === 0) continue;
     try {
       const shape = deviceClass === undefined ? {} : { deviceClass };

@@ -19,10 +19,12 @@ import type { ServedDisks } from '../../export/served-disks.ts';
 import type { Heartbeats } from '../../lock/heartbeat.ts';
 import { partialBytes } from '../../mirror/partial/partial-copy.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from '../remote-components.ts';
+import { outOfSync } from '../replica-space.ts';
 import type { Target } from '../targets.ts';
 import {
   hasClient,
   irreplaceableBase,
+  isReadOnly,
   missingCopy,
   type PartialView,
   partialTarget,
@@ -31,14 +33,18 @@ import {
   stripesOf,
   wantedBases,
 } from './partial-plan.ts';
+import { type BlockedRebuild, isBlockedByPartial, type RoomView } from './room-for-rebuild.ts';
 
 const maxRunning = 32;
 /** Between two creations for one stripe. Each copies what the base has missed, so one that keeps failing must slow down. */
 const retry = { minMs: 4000, maxMs: 600_000 };
+/** A disk gets no new partial replica for this long after one has given way, so that the rebuild is placed first. */
+const giveWayMs = 60_000;
 
 interface PartialRepairOptions
   extends Omit<RemoteComponentsOptions, 'openDisk'>,
-    Omit<PartialView, 'awayMs'> {
+    Omit<PartialView, 'awayMs'>,
+    Pick<RoomView, 'isGone'> {
   readonly log: Log;
   readonly jobs: Jobs;
   readonly random: Random;
@@ -70,6 +76,7 @@ export class PartialRepair implements SecondCopies {
   readonly #hurried = new WeakSet<OpenDisk>();
   /** By stripe. */
   readonly #attempts = new WeakMap<OpenDisk, Map<number, Attempts>>();
+  readonly #gaveWayAtMs = new Map<ObjectId, number>();
   readonly #failedSinceMs = new Map<StoreId, { readonly host: HostId; readonly atMs: number }>();
 
   constructor(options: PartialRepairOptions) {
@@ -136,15 +143,29 @@ export class PartialRepair implements SecondCopies {
     throw new HoldfastError('conflict', text, { hint });
   }
 
+  /** Removes the stripe's partial replica if the rebuild needs only its space. A whole replica also protects the disk if the
+   * base never returns. */
+  async giveWayTo(rebuild: BlockedRebuild): Promise<void> {
+    const { clock, disks } = this.#options;
+    const { record, stripe } = rebuild;
+    if (!(await isBlockedByPartial(this.#options, rebuild))) return;
+    this.#gaveWayAtMs.set(record.id, clock.now());
+    const partial = record.partials?.find((one) => one.stripe === stripe);
+    if (partial !== undefined)
+      await disks.openDisk(record)?.removePartial(partial.id, 'a whole replica needs its space');
+  }
+
   #isOnFor(record: DiskRecord): boolean {
     return this.#options.isOn() && record.format === 2;
   }
 
   *#round(): Work<void> {
-    const { directory, disks, isReachable } = this.#options;
+    const { clock, directory, disks, isReachable } = this.#options;
+    for (const [object, atMs] of this.#gaveWayAtMs)
+      if (clock.now() - atMs > giveWayMs) this.#gaveWayAtMs.delete(object);
     for (const [store, { host }] of this.#failedSinceMs)
       if (isReachable(host, store)) this.#failedSinceMs.delete(store);
-    yield* forEachOf(disks.openDisks(), (object) => {
+    const consider = (object: ObjectId): void => {
       const record = directory.disk(object);
       const disk = record && disks.openDisk(record);
       if (!record || !disk || this.#running.has(disk) || this.#running.size >= maxRunning) return;
@@ -155,23 +176,41 @@ export class PartialRepair implements SecondCopies {
         for (const change of changes) await change().catch((error) => this.#logFailure(error));
         this.#running.delete(disk);
       });
+    };
+    // The writes that are at risk come first. A read-only layer's partial replica stays empty.
+    const later: ObjectId[] = [];
+    yield* forEachOf(disks.openDisks(), (object) => {
+      const record = directory.disk(object);
+      if (
+        record &&
+        outOfSync(record).length > 0 &&
+        isReadOnly(directory.namespace(record.vm), record)
+      )
+        later.push(object);
+      else consider(object);
     });
+    yield* forEachOf(later, consider);
   }
 
   #changes(record: DiskRecord, disk: OpenDisk): (() => Promise<void>)[] {
     const isOn = this.#isOnFor(record);
     if (!isOn && record.partials === undefined) return [];
+    const vm = this.#options.directory.namespace(record.vm);
     const delayMs = this.#hurried.delete(disk) ? 0 : this.#options.timings.partialDelayMs;
     return stripesOf(record).flatMap((stripe) => {
       const partial = record.partials?.find((one) => one.stripe === stripe);
       if (partial !== undefined) {
-        const isReplaceable = hasClient(this.#options.directory.namespace(record.vm), record);
+        const isReplaceable = hasClient(vm, record);
         const why = isOn
           ? reasonToRemove(this.#view, record, partial, isReplaceable)
           : 'they are turned off';
         return why === null ? [] : () => disk.removePartial(partial.id, why);
       }
-      const bases = isOn ? wantedBases(this.#view, record, stripe, delayMs) : [];
+      const wanted = isOn ? wantedBases(this.#view, record, stripe, delayMs) : [];
+      // A host that stops stays in the in-sync set of a read-only layer.
+      const bases = wanted.filter(
+        ({ id }) => !record.inSync.includes(id) || !isReadOnly(vm, record),
+      );
       const attempts = this.#attempts.get(disk);
       if (bases.length === 0 || attempts?.get(stripe)?.sizeBytes !== record.sizeBytes)
         attempts?.delete(stripe);
@@ -181,6 +220,7 @@ export class PartialRepair implements SecondCopies {
   }
 
   #isDue(disk: OpenDisk, stripe: number): boolean {
+    if (this.#gaveWayAtMs.has(disk.object)) return false;
     const last = this.#attempts.get(disk)?.get(stripe);
     return !last || this.#options.clock.now() - last.atMs >= backoffMs(retry, last.count - 1);
   }

@@ -20,7 +20,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { StoreReachable } from '../../directory/accessibility.ts';
 import type { Directory } from '../../directory/directory.ts';
 import type { Records } from '../../directory/records.ts';
-import { reinstated } from '../../disk/retire-steps.ts';
+import { reinstated, retainingPartials } from '../../disk/retire-steps.ts';
 import type { SalvageMessages } from '../../salvage/messages.ts';
 import { inspect } from '../../salvage/survey.ts';
 
@@ -34,6 +34,7 @@ export interface ReinstatementOptions {
   readonly directory: Directory;
   readonly records: Records;
   readonly isReachable: StoreReachable;
+  readonly mayRetirePartials: () => boolean;
   readonly emit: (type: EventType, text: string, vm: { vm: VmId; name: string }) => void;
 }
 
@@ -103,7 +104,7 @@ export class Reinstatement {
     await records.changeDisk(record.id, (current) => {
       const next = current.revision === record.revision ? reinstated(current, chosen) : null;
       if (next === null) throw new HoldfastError('conflict', `the record of ${name} has changed`);
-      return next;
+      return this.#options.mayRetirePartials() ? retainingPartials(current, next) : next;
     });
     // Two hosts that reach the voters but not each other would otherwise take the disk from each other in turn.
     this.#notBeforeMs.set(record.id, clock.now() + timings.repairDelayMs);

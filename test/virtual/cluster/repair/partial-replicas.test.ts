@@ -1,6 +1,6 @@
 // While a replica is away, new writes get a second copy in a partial replica: when, where, at what cost, and until when.
 
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { haLimits } from '../../../../src/ha/limits.ts';
 import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
@@ -134,23 +134,60 @@ it('merges the disk of a stopped VM', async () => {
   await writes();
 });
 
-it('merges each layer of a disk with snapshots', async () => {
-  const { cluster, one, two, three, writes, merges, removed } = await setUp();
-  const covered = () =>
-    three.manager.objects({}).filter((it) => it.partials?.[0].state === 'active');
-  await writes();
-  await cluster.wait(one.manager.snapshots.create('web', { name: 'one' }, null));
-  await cluster.run(3000);
-  await writes();
-  two.crash();
-  await cluster.run(25_000);
-  const layers = covered().length;
-  one.crash();
-  await two.boot();
-  await writes(40_000);
-  expect([layers, merges()]).toEqual([2, 2]);
-  await one.boot();
-  await removed();
+describe('a disk with a snapshot', () => {
+  async function withSnapshot() {
+    const web = await setUp();
+    const { cluster, one, three, writes } = web;
+    await writes();
+    await cluster.wait(one.manager.snapshots.create('web', { name: 'one' }, null));
+    await cluster.run(3000);
+    await writes();
+    const coveredObjects = () =>
+      three.manager
+        .objects({})
+        .filter((it) => it.partials?.[0].state === 'active')
+        .map(({ name }) => name.replace(/-s\d+$/, '-layer'));
+    return { ...web, coveredObjects };
+  }
+
+  it.each(['crashes', 'shuts down'])(
+    'needs one only for the layer that is written, when another host %s',
+    async (how) => {
+      const { cluster, one, two, coveredObjects, writes, merges, removed } = await withSnapshot();
+      if (how === 'shuts down') await cluster.wait(two.manager.shutdown.host({}), 10_000);
+      two.crash();
+      await cluster.run(25_000);
+      expect(coveredObjects()).toEqual(['disk0-layer']);
+      one.crash();
+      await two.boot();
+      await writes(40_000);
+      expect(merges()).toBe(1);
+      await one.boot();
+      await removed();
+    },
+  );
+
+  it('has one for each object after a failover, which has evicted the absent replicas', async () => {
+    const { cluster, one, two, coveredObjects, writes, merges } = await withSnapshot();
+    one.crash();
+    await cluster.run(30_000);
+    expect(coveredObjects()).toEqual(['disk0', 'disk0-layer']);
+    two.crash();
+    await one.boot();
+    await writes(40_000);
+    expect(merges()).toBe(2);
+  });
+
+  it('rebuilds its read-only objects after the repair delay', async () => {
+    const { cluster, two, three } = await withSnapshot();
+    two.crash();
+    await cluster.run(5000);
+    await cluster.wait(three.manager.removeHost('host-2', { force: true }));
+    const hostsOf = (it) => it.components.filter(({ state }) => state === 'active').length;
+    const disks = () => three.manager.objects({}).filter(({ kind }) => kind === 'disk');
+    await cluster.until(() => disks().every((it) => hostsOf(it) === 2), 60_000, 500);
+    expect(disks()).toHaveLength(2);
+  });
 });
 
 it('gives up one whose base is on a dead drive', async () => {

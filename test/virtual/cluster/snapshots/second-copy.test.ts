@@ -26,9 +26,8 @@ async function degraded(snapshots: readonly string[], options: Partial<ClusterOp
   const disks = () => owner.manager.objects({}).filter(({ kind }) => kind === 'disk');
   const isCovered = () =>
     disks().every(
-      ({ components, partials }) =>
-        components.filter(({ state }) => state === 'active').length > 1 ||
-        partials?.[0].state === 'active',
+      ({ object, partials }) =>
+        cluster.ledger.disk(object).inSync.length > 1 || partials?.[0].state === 'active',
     );
   return {
     ...web,

@@ -121,3 +121,64 @@ it('advises a recovery after a cut link and a dead drive, and the copy has the l
   expect(onPartial).not.toEqual([]);
   expect(onPartial.filter(({ block }) => !copied.has(block))).toEqual([]);
 });
+
+/** host-2 has missed twos at offset 0, which host-1 and a partial replica on host-3 have. The disk is served on host-1. */
+async function covered() {
+  const devices = [{ name: 'd1', class: 'large', diskBytes: GiB }] as const;
+  const cluster = await WhyCluster.started({ hosts: 3, timings, devices });
+  const [one, two, three] = cluster.machines;
+  await cluster.makeWeb({ disks: [{ sizeBytes }] });
+  const { client } = await serve(cluster, one, 'web');
+  const write = (byte: number, offset: number, length: number) =>
+    cluster.wait(
+      new Promise((done) => client.write(offset, Buffer.alloc(length, byte), true, done)),
+    );
+  const disk = () => one.manager.object('web/disk0');
+  await write(1, 0, 4 * MiB);
+  await cluster.run(6000);
+  two.crash();
+  await write(2, 0, MiB);
+  await cluster.until(() => disk().partials?.[0].state === 'active', 20_000, 500);
+  await write(2, 0, 4096);
+  await cluster.run(6000);
+  async function recover(name: string, merge: boolean): Promise<number[]> {
+    await cluster.wait(three.manager.recoverVm('web', { ...consent, name, merge }));
+    const bytes = await contentOf(cluster, three, name);
+    return [0, 2, 3].map((at) => bytes[at * MiB]);
+  }
+  return { cluster, one, two, three, disk, write, recover };
+}
+
+it('lays no old partial replica over a base that the same writer has brought further', async () => {
+  const { cluster, one, two, three, disk, write, recover } = await covered();
+  three.crash();
+  await two.boot();
+  await cluster.until(() => disk().components.every(({ state }) => state === 'active'), 30_000);
+  await write(3, 0, 4 * MiB);
+  await cluster.run(6000);
+  one.crash();
+  two.crash();
+  // Only host-3 has a record now, an old one.
+  for (const file of two.disk.files.keys())
+    if (!file.includes('/')) two.disk.substitute(file, null);
+  await two.boot();
+  await three.boot();
+  await cluster.run(10_000);
+  expect(await recover('web2', false)).toEqual([3, 3, 3]);
+});
+
+it('has the writes on a retired partial replica, if it may merge', async () => {
+  const { cluster, one, two, three, disk, write, recover } = await covered();
+  const drive = three.virtual.device('d1').disk;
+  drive.isFailed = true;
+  await write(3, 2 * MiB, 4096);
+  expect(disk().retired).toMatchObject([{ host: 'host-3', partial: true }]);
+  one.crash();
+  drive.isFailed = false;
+  await two.boot();
+  await cluster.run(20_000);
+  const [{ partials }] = (await cluster.wait(three.manager.survivors('web'))).disks;
+  expect(partials).toMatchObject([{ host: 'host-3', state: 'incomplete', isSource: false }]);
+  expect(await recover('web2', false)).toEqual([1, 1, 1]);
+  expect(await recover('web3', true)).toEqual([2, 1, 1]);
+});

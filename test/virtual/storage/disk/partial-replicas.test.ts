@@ -1,147 +1,9 @@
-// The rules of a partial replica, one by one. Host 1 has its base, host 2 the last whole replica, host 3 the partial one,
-// and host 4 writes.
+// The rules of a partial replica, one by one.
 
 import { describe, expect, it } from 'vitest';
-import { componentId, storeId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { DiskInHand } from '../../../support/disk-in-hand.ts';
 import { addPartial } from '../../../support/partial-replicas.ts';
-
-const KiB = 1024;
-const MiB = 1024 * KiB;
-const block = { length: 4 * KiB };
-const [base, last, spare, writer] = [1, 2, 3, 4];
-
-class Degraded {
-  readonly disk: DiskInHand;
-
-  private constructor(disk: DiskInHand) {
-    this.disk = disk;
-  }
-
-  /** A healthy disk whose first 4 MiB hold ones. */
-  static async healthy(sizeBytes = 8 * MiB, copies = 2): Promise<Degraded> {
-    const disk = await DiskInHand.open({ hosts: 4, copies, sizeBytes, stripeBytes: MiB }, writer);
-    await disk.writeAndFlush(1, 0, { length: 4 * MiB });
-    await disk.run(500);
-    return new Degraded(disk);
-  }
-
-  /** The base has missed twos at offset 0, and the partial replica is complete. */
-  static async covered(): Promise<Degraded> {
-    const it = await Degraded.healthy();
-    it.crash(base);
-    await it.disk.writeAndFlush(2, 0, block);
-    await it.cover();
-    return it;
-  }
-
-  get world() {
-    return this.disk.world;
-  }
-
-  get partial() {
-    return this.world.record.partials?.[0];
-  }
-
-  async cover(host = spare): Promise<void> {
-    const { world, disk } = this;
-    await disk.wait(addPartial(world, disk.host(host), disk.host(base)));
-    await world.clock.until(() => this.partial?.isComplete === true);
-    await disk.run(1000);
-  }
-
-  crash(host: number, power = true): void {
-    this.world.crash(this.disk.host(host), power);
-  }
-
-  async start(host: number): Promise<void> {
-    this.world.startHost(this.disk.host(host));
-    await this.disk.run(100);
-  }
-
-  /** Resolves to whether the disk has opened. */
-  async open(guestRuns = false): Promise<boolean> {
-    const { world, disk } = this;
-    world.open(disk.host(writer), false, guestRuns);
-    await world.clock.until(() => world.session === null || world.session.disk !== null);
-    return world.session !== null;
-  }
-
-  /** The last whole replica dies with the writer, and the base returns. */
-  async failOver(): Promise<boolean> {
-    this.world.endSession();
-    this.crash(last);
-    await this.start(base);
-    return this.open();
-  }
-
-  /** The writer dies with a write that has reached only this host. */
-  async dieWriting(only: number, value: number, at: number): Promise<void> {
-    const { world, disk } = this;
-    const others = [base, last, spare].filter((host) => host !== only).map((n) => disk.host(n));
-    for (const host of others) world.network.cutBothWays(disk.host(writer), host);
-    void disk.write(value, at, { ...block, fua: true });
-    await disk.run(20);
-    this.crash(writer);
-    for (const host of others) world.network.healBothWays(disk.host(writer), host);
-    await this.start(writer);
-    await disk.run(300);
-  }
-
-  read(...offsets: number[]): Promise<unknown[]> {
-    return this.disk.wait(Promise.all(offsets.map((at) => this.disk.read(at))));
-  }
-
-  bytes(at: number, length: number): Promise<number[]> {
-    return this.disk.wait(
-      new Promise((done) => this.disk.opened?.read(at, length, (_, bytes) => done([...bytes]))),
-    );
-  }
-
-  zero(at: number, length: number): Promise<unknown> {
-    const how = { unmap: true, fua: false };
-    return new Promise((done) => this.disk.opened?.zero(at, length, how, done));
-  }
-
-  has(event: string): boolean {
-    return this.world.trace.some((line) => line.includes(event));
-  }
-
-  /** Flips a bit in the data of the host's component. */
-  rot(host: number, at: number): void {
-    const device = this.world.disk(this.disk.host(host));
-    this.world.isDamaged = true;
-    device.damage([...device.files.keys()].find((file) => file.endsWith('.data')) as string, at);
-  }
-
-  /** Makes an empty component on the host, which is to get all data. */
-  async create(host: number, id: string) {
-    const { world, disk } = this;
-    const { sizeBytes } = world.record;
-    const request = { component: id, object: 'disk', sizeBytes, mustCopyAll: true, format: 2 };
-    const { peer } = world.running.get(disk.host(writer));
-    await peer.ask(disk.host(host), 'component.create', request, 1000);
-    return {
-      id: componentId(id),
-      host: disk.host(host),
-      store: storeId(disk.host(host)),
-      sizeBytes,
-    };
-  }
-
-  baseFor(host: number): Promise<unknown> {
-    const all = this.world.record.blueprint.mirrors.flatMap(({ stripes }) => stripes);
-    const ids = all.filter((one) => one.host === this.disk.host(host)).map(({ id }) => id);
-    return this.disk.wait(this.disk.opened?.baseForPartial(0, ids) as Promise<unknown>);
-  }
-
-  /** Makes the host's device take so long for writes of data. */
-  slowWrites(host: number, ms: number): void {
-    this.world.disk(this.disk.host(host)).latencyMs = ({ kind, file }) =>
-      kind === 'write' && file.endsWith('.data') ? ms : 0.1;
-  }
-}
+import { base, block, Degraded, KiB, last, MiB, spare, writer } from './degraded.ts';
 
 describe('when the last whole replica dies and the absent one returns', () => {
   it('the disk has what was written before and after the partial replica was made', async () => {
@@ -278,7 +140,7 @@ describe('when the last whole replica dies and the absent one returns', () => {
     await it.dieWriting(last, 4, MiB + 4 * KiB);
     it.rot(last, MiB + 5);
     await it.open();
-    expect(await it.read(MiB, MiB + 4 * KiB)).toEqual(['bad-block', 4]);
+    expect(await it.read(MiB, MiB + 4 * KiB)).toEqual([3, 4]);
     expect(await it.failOver()).toBe(true);
     expect(await it.read(MiB, MiB + 4 * KiB)).toEqual([3, 4]);
   });
@@ -464,6 +326,72 @@ describe('when a merge is impossible', () => {
     await it.disk.run(2000);
     expect(await it.open(true)).toBe(true);
     expect(await it.read(0, MiB)).toEqual([2, 3]);
+  });
+});
+
+describe('when the last whole replica returns during a merge', () => {
+  /** The merge would take some 20 s. */
+  async function merging(phase: 'reading' | 'copying', begin: (it: Degraded) => unknown) {
+    const it = await Degraded.covered();
+    for (let at = 0; at < 64; at += 1) await it.disk.wait(it.disk.write(3, MiB + at * KiB));
+    await it.disk.wait(it.disk.flush());
+    const result = begin(it);
+    let isReading = false;
+    if (phase === 'copying') it.slowWrites(base, 300);
+    else
+      it.world.disk(it.disk.host(spare)).latencyMs = ({ kind, file }) => {
+        if (kind !== 'read' || !file.endsWith('.data')) return 0.1;
+        isReading = true;
+        return 1900;
+      };
+    await it.start(base);
+    if (it.world.session === null) it.world.open(it.disk.host(writer), false, false);
+    await it.world.clock.until(() => (phase === 'copying' ? it.has('Completing') : isReading));
+    return { it, result };
+  }
+  const link = (it: Degraded) => [it.disk.host(writer), it.disk.host(last)] as const;
+  const cutAndWrite = (it: Degraded) => {
+    it.world.network.cutBothWays(...link(it));
+    return it.disk.write(4, 2 * MiB);
+  };
+
+  it.each(['reading', 'copying'] as const)(
+    'a guest goes on with it at once (%s)',
+    async (phase) => {
+      const { it, result } = await merging(phase, cutAndWrite);
+      it.world.network.healBothWays(...link(it));
+      await it.disk.wait(result as Promise<unknown>, 5000);
+      expect([it.has('partialMerged'), it.has('Completing')]).toEqual([false, phase === 'copying']);
+      it.slowWrites(base, 0.1);
+      await it.world.clock.until(() => it.world.isWhole());
+      expect(await it.read(0, MiB, 2 * MiB)).toEqual([2, 3, 4]);
+      expect(it.world.difference()).toBeNull();
+    },
+  );
+
+  it('a disk that is being opened is opened with it', async () => {
+    const { it } = await merging('copying', (one) => {
+      one.world.endSession();
+      one.crash(last);
+    });
+    await it.start(last);
+    await it.disk.run(3000);
+    expect([it.disk.opened !== null, it.has('partialMerged')]).toEqual([true, false]);
+    expect(await it.read(0, MiB)).toEqual([2, 3]);
+  });
+
+  it('the merge goes on if it has lost writes that the guest has seen', async () => {
+    const it = await Degraded.covered();
+    for (let at = 0; at < 32; at += 1) await it.disk.wait(it.disk.write(3, MiB + at * KiB));
+    it.crash(last);
+    const write = it.disk.write(4, 2 * MiB);
+    it.slowWrites(base, 300);
+    await it.start(base);
+    await it.world.clock.until(() => it.has('Completing'));
+    await it.start(last);
+    await it.disk.wait(write);
+    expect([it.has('partialMerged'), it.disk.hasLostWrites]).toEqual([true, false]);
+    expect(await it.read(MiB, 2 * MiB)).toEqual([3, 4]);
   });
 });
 

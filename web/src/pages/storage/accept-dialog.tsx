@@ -22,6 +22,9 @@ export function AcceptDialog({ object }: { object: ObjectReply }) {
   const hosts = [...new Set(active.map((one) => one.host))];
   const kept = (object.retired ?? []).filter((one) => one.reachable && !hosts.includes(one.host));
   const retired = [...new Set(kept.map((one) => one.host))];
+  const partial = (object.partials ?? [])
+    .filter((one) => one.state === 'active' && ![...hosts, ...retired].includes(one.host))
+    .map((one) => one.host);
   const [host, setHost] = useState(hosts.length === 1 ? (hosts[0] ?? '') : '');
   const [typed, setTyped] = useState('');
   async function accept(): Promise<void> {
@@ -51,6 +54,7 @@ export function AcceptDialog({ object }: { object: ObjectReply }) {
         options={[
           { value: '', label: 'Choose…' },
           ...hosts.map((value) => ({ value, label: value })),
+          ...[...new Set(partial)].map((value) => ({ value, label: `${value} (partial replica)` })),
           ...retired.map((value) => ({ value, label: `${value} (retired, may be older)` })),
         ]}
         value={host}

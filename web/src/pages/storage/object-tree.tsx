@@ -131,11 +131,11 @@ export function ObjectTree({ object }: { object: ObjectReply }) {
         )}
         {retired && (
           <Node icon={Archive} label="Retired replicas" note="kept until the disk is healthy">
-            {retired.map(({ component, host, device, reachable }) => (
+            {retired.map(({ component, host, device, reachable, partial }) => (
               <Node
                 key={component}
                 icon={HardDrive}
-                label="Component"
+                label={partial ? 'Partial component' : 'Component'}
                 host={host}
                 note={device}
                 {...(!reachable && { state: 'absent' })}
