@@ -19,6 +19,7 @@ export function unsupportedFeatures(text: string, scenario: Scenario): string[] 
   if (root.child('cluster').has('drift')) {
     problems.push('cluster.drift: all lab hosts share one clock');
   }
+  if (cluster.workload !== undefined) problems.push('cluster.workload: lab guests have their own');
   if (cluster.master !== undefined) problems.push('cluster.master: lab hosts elect their own');
   if (cluster.hosts.some((host) => host.accelerator !== undefined)) {
     problems.push("cluster.hosts: accelerator: all lab hosts have this machine's");

@@ -46,6 +46,18 @@ export interface ScenarioDevice {
 
 export type Network = 'storage' | 'ha';
 
+/** How much a simulated guest does with its disks. */
+export interface ScenarioWorkload {
+  /** Pause between two rounds; each round writes one block. */
+  readonly intervalMs: number;
+  /** Blocks of each disk that the guest uses, spread over the disk; 0: it leaves its disks alone. */
+  readonly blocks: number;
+  /** The first boot writes each block once, without pauses. After that only so many are written, and the others stay cold. */
+  readonly hotBlocks?: number;
+  /** The guest goes on after a read has failed. */
+  readonly ignoresReadErrors?: boolean;
+}
+
 export interface ScenarioCluster {
   readonly hosts: readonly ScenarioHost[];
   readonly networks: 'separate' | 'shared';
@@ -78,6 +90,7 @@ export interface ScenarioCluster {
   readonly admission?: Reserve;
   /** Disks get no partial replicas. */
   readonly partialReplicas?: false;
+  readonly workload?: ScenarioWorkload;
 }
 
 /** What `backend: ceph` adds. The simulator's model and the lab's real cluster have this same shape.

@@ -2,7 +2,7 @@
 // here.
 
 import { defaultPolicy } from '../model/policy.ts';
-import type { ScenarioCluster, ScenarioHost, ScenarioVm } from './cluster.ts';
+import type { ScenarioCluster, ScenarioHost, ScenarioVm, ScenarioWorkload } from './cluster.ts';
 
 export const mebibyte = 2 ** 20;
 export const gibibyte = 2 ** 30;
@@ -30,6 +30,9 @@ export const defaultCluster: Omit<ScenarioCluster, 'hosts'> = {
   backend: 'builtin',
   guest: 'qemu',
 };
+
+/** Like the guest of the demo: one write a second, to a few blocks. */
+export const defaultWorkload: ScenarioWorkload = { intervalMs: 1000, blocks: 8 };
 
 export const defaultVm: Omit<ScenarioVm, 'name'> = {
   on: null,

@@ -7,8 +7,15 @@ import type { Reserve } from '../model/settings/settings.ts';
 import { unknownKey } from '../yaml/nearest.ts';
 import type { Place } from '../yaml/place.ts';
 import { sizeAt } from '../yaml/scalars.ts';
-import { poolKinds } from './cluster.ts';
-import { defaultCluster, defaultHost, gibibyte, mebibyte, numberedHosts } from './defaults.ts';
+import { poolKinds, type ScenarioWorkload } from './cluster.ts';
+import {
+  defaultCluster,
+  defaultHost,
+  defaultWorkload,
+  gibibyte,
+  mebibyte,
+  numberedHosts,
+} from './defaults.ts';
 import {
   amount,
   boolean,
@@ -168,6 +175,25 @@ const reserve: Field<Reserve> = (place) => {
   return { hostFailures, ...(siteFailure && { siteFailure }), action };
 };
 
+const workloadEntry: Field<ScenarioWorkload> = (place) => {
+  const read = record({
+    interval: optional(duration(1), defaultWorkload.intervalMs),
+    blocks: optional(integer(0, 256), defaultWorkload.blocks),
+    hotBlocks: orNull(integer(1, 256)),
+    ignoresReadErrors: optional(boolean, false),
+  })(place);
+  if (read === undefined) return undefined;
+  const { interval: intervalMs, blocks, hotBlocks, ignoresReadErrors } = read;
+  if (hotBlocks !== null && hotBlocks > blocks)
+    return place.child('hotBlocks').report(`expected at most the ${blocks} blocks of the workload`);
+  return {
+    intervalMs,
+    blocks,
+    ...present({ hotBlocks }),
+    ...(ignoresReadErrors && { ignoresReadErrors }),
+  };
+};
+
 /** Also returns the names of the hosts, which are known even if another key of the cluster is bad. */
 export function readCluster(place: Place | null): {
   readonly cluster: ScenarioCluster | undefined;
@@ -203,6 +229,7 @@ export function readCluster(place: Place | null): {
     master: orNull((inner) => names.fullHost(inner)),
     admission: orNull(reserve),
     pools: orNull(table(poolName, oneOf(...poolKinds))),
+    workload: orNull(workloadEntry),
   };
   const read = place === null ? {} : parts(place, shape);
   const known = { names, hasCeph: read.backend === 'ceph' };
@@ -219,6 +246,7 @@ export function readCluster(place: Place | null): {
     master,
     pools,
     preferredSite,
+    workload,
     ...rest
   } = whole;
   if (admission !== null && admission.hostFailures >= rest.hosts.length) {
@@ -235,7 +263,7 @@ export function readCluster(place: Place | null): {
     ...(overcommit && { overcommit }),
     ...(!voteRetreat && { voteRetreat }),
     ...(!partialReplicas && { partialReplicas }),
-    ...present({ admission, master, pools, preferredSite }),
+    ...present({ admission, master, pools, preferredSite, workload }),
   };
   return { cluster, ...known };
 }

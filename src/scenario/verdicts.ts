@@ -53,7 +53,7 @@ function momentVerdict(check: MomentCheck, sight: Sight): Verdict {
 }
 
 /** A guest is `writing` if one of its writes was acknowledged within this time. */
-const writingWithinMs = 5000;
+export const writingWithinMs = 5000;
 
 /** Only a check for the error state tells it from `off`, and only one for `writing` tells that from `running`. */
 export function seenFor(

@@ -4,6 +4,7 @@
 import { Document, isCollection, isMap, isSeq } from 'yaml';
 import { formatSize } from '../model/quantities.ts';
 import { checkText } from './check-text.ts';
+import type { ScenarioWorkload } from './cluster.ts';
 import {
   defaultCluster,
   defaultHost,
@@ -82,6 +83,7 @@ function writeCluster(cluster: ScenarioCluster): Plain {
     overcommit,
     voteRetreat,
     partialReplicas,
+    workload,
     ...rest
   } = cluster;
   return present({
@@ -93,6 +95,7 @@ function writeCluster(cluster: ScenarioCluster): Plain {
     overcommit: overcommit && 'on',
     voteRetreat: voteRetreat === false ? 'off' : undefined,
     partialReplicas: partialReplicas === false ? 'off' : undefined,
+    workload: workload && writeWorkload(workload),
     options: unlessEmpty(
       Object.fromEntries(
         Object.entries(options).map(([name, ms]) => [optionKey(name), timeText(ms)]),
@@ -101,6 +104,11 @@ function writeCluster(cluster: ScenarioCluster): Plain {
     drift: unlessEmpty(mapped(drift, percentText)),
     loss: unlessEmpty(mapped(changes(loss, defaultCluster.loss), percentText)),
   });
+}
+
+function writeWorkload(workload: ScenarioWorkload): Plain {
+  const { intervalMs, blocks, hotBlocks, ignoresReadErrors } = workload;
+  return present({ interval: timeText(intervalMs), blocks, hotBlocks, ignoresReadErrors });
 }
 
 function writeHost(host: ScenarioHost): Plain {

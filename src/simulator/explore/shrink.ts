@@ -3,8 +3,8 @@
 //
 // Each smaller plan has different random delays, so every candidate is run and nothing is inferred.
 
+import { defaultWorkload } from '../../scenario/defaults.ts';
 import type { ScenarioVm, Step } from '../../scenario/scenario.ts';
-import { defaultWorkload } from '../run/set-up.ts';
 import type { FaultPoint } from './fault-points/actions.ts';
 import { type Plan, withCluster, withScenario } from './plan.ts';
 

@@ -13,6 +13,7 @@ import {
   ownDisksOf,
   scenarioCeph,
 } from '../../scenario/cluster.ts';
+import { defaultWorkload } from '../../scenario/defaults.ts';
 import { type Scenario, type ScenarioVm } from '../../scenario/scenario.ts';
 import { applySettings } from '../../scenario/steps/capacity.ts';
 import { defaultOvercommitRatio, defaultThresholds } from '../../storage/devices/fullness.ts';
@@ -31,9 +32,6 @@ export interface SetUpOptions extends Omit<MachineOptions, 'seed' | 'timings' | 
   readonly seed?: number;
   readonly workload?: Workload;
 }
-
-/** Like the guest of the demo: one write a second, to a few blocks. */
-export const defaultWorkload: Workload = { intervalMs: 1000, blocks: 8 };
 
 const overcommitting = {
   ...defaultThresholds,
@@ -62,7 +60,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
     loss: cluster.loss,
     ...(cluster.backend === 'ceph' ? { ceph: scenarioCeph } : {}),
     timings: timingsOf(scenario),
-    workload: options.workload ?? defaultWorkload,
+    workload: options.workload ?? cluster.workload ?? defaultWorkload,
   });
   const common = [
     ...new Set(scenario.vms.flatMap((vm) => vm.networks?.map((it) => it.bridge) ?? [])),

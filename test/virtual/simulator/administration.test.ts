@@ -14,10 +14,10 @@ import { PowerFiles } from '../../../src/manager/qualification/participant/power
 import { GuestMoves } from '../../../src/manager/update/guest-moves.ts';
 import { StepRun } from '../../../src/manager/update/steps.ts';
 import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
+import { defaultWorkload } from '../../../src/scenario/defaults.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 import { planOf } from '../../../src/simulator/explore/draw/plan-of-seed.ts';
 import { explore } from '../../../src/simulator/explore/explore-run.ts';
-import { defaultWorkload } from '../../../src/simulator/run/set-up.ts';
 import { VirtualGuest } from '../../../src/simulator/world/guest/guest.ts';
 import { Hypervisor } from '../../../src/simulator/world/guest/hypervisor.ts';
 import { VirtualHostNetwork } from '../../../src/simulator/world/host-network.ts';

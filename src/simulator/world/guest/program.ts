@@ -4,6 +4,7 @@
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import type { Timer } from '../../../ports/clock.ts';
 import type { DiskActivity, GuestDisk, GuestLaunch } from '../../../ports/guests.ts';
+import type { ScenarioWorkload } from '../../../scenario/cluster.ts';
 import type { GuestImage } from '../ceph/guest-image.ts';
 import type { DiskClient, SharedDisk } from '../disk/shared-disk.ts';
 import type { Process } from '../process.ts';
@@ -21,18 +22,10 @@ import {
 import { NbdClient } from './nbd-client.ts';
 import type { OsMemory } from './os.ts';
 
-/** How much a guest does with its disks. */
-export interface Workload {
-  /** Pause between two rounds; each round writes one block. */
-  readonly intervalMs: number;
-  /** Blocks of each disk that the guest uses, spread over the disk; 0: it leaves its disks alone. */
-  readonly blocks: number;
+/** Also what a scenario file cannot ask of a guest. */
+export interface Workload extends ScenarioWorkload {
   /** After it has read all disks, the guest uses only the first: nothing is asked of the others for long. */
   readonly usesFirstOnly?: boolean;
-  /** The first boot writes each block once, without pauses. After that only so many are written, and the others stay cold. */
-  readonly hotBlocks?: number;
-  /** The guest goes on after a read has failed. */
-  readonly ignoresReadErrors?: boolean;
   /** How long QEMU does not answer after it was started, as on a loaded host; absent: it answers at once. */
   readonly comesUpMs?: number;
 }
