@@ -1,38 +1,8 @@
-// The layouts of the failure matrix, and the pairs of failures that each of them has.
+// The pairs of failures that each layout of the failure matrix has.
 
 import { readScenario } from '../../src/scenario/read.ts';
 import type { Scenario } from '../../src/scenario/scenario.ts';
-
-export interface Layout {
-  readonly id: string;
-  readonly title: string;
-  /** The first failure is aimed at the first side, and the second at the second. A side's first host has a replica. */
-  readonly sides: readonly [readonly string[], readonly string[]];
-  /** The third voter. */
-  readonly witness: string;
-  /** Hosts that have nothing of the VMs at first. */
-  readonly spares: readonly string[];
-  /** The witness is a host of that kind, and the sides are joined by a link of their own. */
-  readonly isStretched: boolean;
-}
-
-const single = { sides: [['h1'], ['h2']], witness: 'h3', spares: [], isStretched: false } as const;
-const stretched = { witness: 'w', spares: [], isStretched: true };
-
-export const layouts: readonly Layout[] = [
-  { id: 'two-nodes', title: 'Two nodes and a witness', ...stretched, sides: [['a'], ['b']] },
-  { id: 'three-hosts', title: 'Three hosts', ...single },
-  { id: 'five-hosts', title: 'Five hosts', ...single, spares: ['h4', 'h5'] },
-  {
-    id: 'two-rooms',
-    title: 'Two rooms of two hosts, and a witness',
-    ...stretched,
-    sides: [
-      ['a1', 'a2'],
-      ['b1', 'b2'],
-    ],
-  },
-];
+import { hasRooms, type Layout, layouts } from '../../src/simulator/explore/outages/layouts.ts';
 
 const kinds = ['host', 'drive', 'witness', 'link', 'interlink', 'room', 'maintenance'] as const;
 export type Kind = (typeof kinds)[number];
@@ -51,8 +21,6 @@ export interface Pair {
   readonly second: Kind;
   readonly gap: (typeof gaps)[number];
 }
-
-const hasRooms = ({ sides }: Layout): boolean => sides[0].length > 1;
 
 export function kindsOf(layout: Layout): Kind[] {
   return kinds.filter(

@@ -7,6 +7,7 @@ import type { Scenario, Step, StepKind } from '../../src/scenario/scenario.ts';
 import { Invariants } from '../../src/simulator/checkers/invariants.ts';
 import { guestsOf } from '../../src/simulator/checkers/liveness.ts';
 import { currentCopies } from '../../src/simulator/checkers/storage/current-copies.ts';
+import { cutsBetween } from '../../src/simulator/explore/outages/layouts.ts';
 import { advance, advanceUntil, play, type Script } from '../../src/simulator/run/script.ts';
 import { createWorld, setUp } from '../../src/simulator/run/set-up.ts';
 import { apply } from '../../src/simulator/run/steps.ts';
@@ -206,16 +207,9 @@ class Trial implements Observer {
   }
 
   #cuts({ kind, hosts }: Failure): StepKind[] {
-    const between = (near: readonly string[], far: readonly string[]) =>
-      near.flatMap((a) =>
-        far.flatMap((b): StepKind[] => [
-          { kind: 'block', network: 'both', from: a, to: b },
-          { kind: 'block', network: 'both', from: b, to: a },
-        ]),
-      );
-    if (kind === 'interlink') return between(...this.#pair.layout.sides);
+    if (kind === 'interlink') return cutsBetween(...this.#pair.layout.sides);
     const others = this.#world.machines.map(({ name }) => name).filter((it) => !hosts.includes(it));
-    return kind === 'link' ? between(hosts, others) : [];
+    return kind === 'link' ? cutsBetween(hosts, others) : [];
   }
 
   /** Like a careful administrator, it shuts the host down only if maintenance has begun and all guests have left. */

@@ -1,6 +1,7 @@
 // The page with the outcomes of the failure matrix, which `make failure-matrix` has stored.
 
-import { gaps, kindsOf, type Layout, layouts, pairs } from '../failure-matrix/pairs.ts';
+import { type Layout, layouts } from '../../src/simulator/explore/outages/layouts.ts';
+import { gaps, kindsOf, pairs } from '../failure-matrix/pairs.ts';
 import {
   changes,
   isDown,

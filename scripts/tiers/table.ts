@@ -208,13 +208,18 @@ export const suites: readonly Suite[] = [
   {
     name: 'explore',
     paths: core,
-    gate: [search('explore', 11, 'SEEDS=100', exploreFrom)],
-    rotation: [search('explore', 110, 'SEEDS=1000', exploreFrom)],
+    gate: [search('explore', 12, 'SEEDS=150', exploreFrom)],
+    rotation: [search('explore', 117, 'SEEDS=1500', exploreFrom)],
   },
   {
     name: 'beyond-policy',
     paths: [...store, 'src/simulator/'],
     rotation: [search('explore', 10, 'SEEDS=500', `${exploreFrom} --beyond-policy`)],
+  },
+  {
+    name: 'differential',
+    paths: [...store, 'src/simulator/'],
+    rotation: [search('explore', 10, 'SEEDS=500', `${exploreFrom} --differential`)],
   },
   {
     name: 'daemon-faults',

@@ -13,6 +13,7 @@ import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
+import { coverageLines } from './explore-coverage.ts';
 import { explorePool, type PoolOptions, type PoolResult, type Progress } from './explore-pool.ts';
 import {
   type Finding,
@@ -41,6 +42,15 @@ export function addExplore(sim: Command, session: Session): void {
       'Inject more faults than the storage policy tolerates, in the middle of repairs',
     )
     .option('--daemon-faults', 'Crash and stall daemons that have keepers, with second faults')
+    .option(
+      '--outages',
+      'Only seeds in which users work while a host is away (default: every third)',
+    )
+    .option('--no-outages', 'None of those seeds')
+    .option(
+      '--differential',
+      'Run seeds with outages also without partial replicas and the retreat of votes, and compare',
+    )
     .option('--minutes <number>', 'Stop after this many minutes', wholeNumber(1, 60 * 24 * 365))
     .option(
       '--jobs <number>',
@@ -86,15 +96,27 @@ export function addExplore(sim: Command, session: Session): void {
     });
 }
 
-function planKindOf(options: { beyondPolicy?: true; daemonFaults?: true }): PlanKind {
-  if (options.beyondPolicy && options.daemonFaults)
-    throw new UsageError('--beyond-policy and --daemon-faults exclude each other.');
-  if (options.daemonFaults) return 'daemon-faults';
-  return options.beyondPolicy ? 'beyond-policy' : 'usual';
+interface KindOptions {
+  readonly beyondPolicy?: true;
+  readonly daemonFaults?: true;
+  readonly differential?: true;
+  readonly outages?: boolean;
+}
+
+function planKindOf(options: KindOptions): PlanKind {
+  const given: [PlanKind, boolean | undefined][] = [
+    ['beyond-policy', options.beyondPolicy],
+    ['daemon-faults', options.daemonFaults],
+    ['differential', options.differential],
+    [options.outages ? 'outages' : 'no-outages', options.outages !== undefined],
+  ];
+  const [kind = 'usual', other] = given.flatMap(([name, isGiven]) => (isGiven ? name : []));
+  if (other !== undefined) throw new UsageError(`--${kind} and --${other} exclude each other.`);
+  return kind;
 }
 
 async function replay({ io, format }: Session, asked: Seed, json: boolean): Promise<boolean> {
-  const { seed } = asked;
+  const { seed, kind } = asked;
   const plan = planFor(asked);
   const say = (line: string) => io.out(`${line}\n`);
   if (!json) {
@@ -104,7 +126,7 @@ async function replay({ io, format }: Session, asked: Seed, json: boolean): Prom
     for (const faultPoint of plan.faultPoints) say(`fault point: ${faultPointText(faultPoint)}`);
   }
   const settle = settlePromises();
-  const result = await inOwnTurn(() => runSeed(plan, settle, json ? null : say));
+  const result = await inOwnTurn(() => runSeed(kind, plan, settle, json ? null : say));
   const found = findingOf(result);
   if (json) {
     const faults = result.done.map(({ atMs, step, struckAt }) => ({
@@ -119,6 +141,8 @@ async function replay({ io, format }: Session, asked: Seed, json: boolean): Prom
     for (const { atMs, invariant, text } of result.violations) {
       say(`${(atMs / 1000).toFixed(3)}s ${io.style('red', invariant)}: ${text}`);
     }
+    for (const { atMs, check, text } of result.shortfalls)
+      say(`${(atMs / 1000).toFixed(3)}s ${io.style('red', check)}: ${text}`);
     for (const problem of result.livenessProblems)
       say(`${io.style('red', 'at the end')}: ${problem}`);
     const faults = `${result.done.length} faults, ${result.events} events`;
@@ -186,7 +210,7 @@ function report(
   files: ReadonlyMap<number, string>,
   seconds: number,
 ): void {
-  const { seeds, simulatedMs, events, faults, midCopy, findings, shrunk } = result;
+  const { seeds, simulatedMs, events, faults, midCopy, coverage, findings, shrunk } = result;
   const { kind } = options;
   const beyondPolicy = kind === 'beyond-policy';
   const found = findings.map((finding) => ({
@@ -199,7 +223,8 @@ function report(
   if (options.json) {
     const sum = { ok: found.length === 0, from: options.from, seeds, events, faults };
     const time = { simulatedHours: simulatedMs / 3_600_000, wallMs: Math.round(seconds * 1000) };
-    io.out(recordText(format, { ...sum, ...time, ...(beyondPolicy && { midCopy }), found }));
+    const reached = { ...(beyondPolicy && { midCopy }), ...coverage };
+    io.out(recordText(format, { ...sum, ...time, ...reached, found }));
     return;
   }
   for (const one of found) {
@@ -212,6 +237,7 @@ function report(
   }
   const hits = Object.entries(midCopy).map(([copy, count]) => `${copy} ${count}`);
   if (beyondPolicy) io.out(`faults in the middle of a copy: ${hits.join(', ')}\n`);
+  for (const line of coverageLines(coverage, kind)) io.out(`${line}\n`);
   const verdict = found.length === 0 ? io.style('green', 'nothing found') : `${found.length} found`;
   io.out(`${verdict}: ${progressText(result, options.seeds, seconds)}\n`);
 }

@@ -9,6 +9,7 @@ import {
   copyKinds,
   noCopyHits,
 } from '../../simulator/explore/fault-points/copies.ts';
+import { addCoverage, type Coverage, noCoverage } from './explore-coverage.ts';
 import type { Finding, PlanKind, ShrunkFinding } from './explore-seed.ts';
 import type { WorkerMessage, WorkerReply, WorkerTask } from './explore-worker.ts';
 
@@ -40,6 +41,7 @@ export interface Progress {
 }
 
 export interface PoolResult extends Progress {
+  readonly coverage: Coverage;
   readonly findings: readonly Finding[];
   readonly shrunk: ReadonlyMap<number, ShrunkFinding>;
 }
@@ -50,6 +52,7 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
   const findings: Finding[] = [];
   const shrunk = new Map<number, ShrunkFinding>();
   const sum = { seeds: 0, simulatedMs: 0, events: 0, faults: 0, midCopy: noCopyHits(), found: 0 };
+  const coverage = noCoverage();
   const toShrink: Finding[] = [];
   let hasFailed = false;
 
@@ -77,6 +80,7 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
     sum.events += reply.events;
     sum.faults += reply.faults;
     for (const copy of copyKinds) sum.midCopy[copy] += reply.midCopy[copy];
+    addCoverage(coverage, reply.coverage);
     if (reply.found !== null && findings.length < options.stopAfter) {
       findings.push(reply.found);
       sum.found += 1;
@@ -101,7 +105,7 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
   } finally {
     await Promise.all(threads);
   }
-  return { ...sum, findings, shrunk };
+  return { ...sum, coverage, findings, shrunk };
 }
 
 async function startWorker(): Promise<Worker> {

@@ -4,6 +4,7 @@
 import { parentPort } from 'node:worker_threads';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import type { CopyHits } from '../../simulator/explore/fault-points/copies.ts';
+import { type Coverage, coverageOf } from './explore-coverage.ts';
 import {
   type Finding,
   findingOf,
@@ -29,6 +30,7 @@ export type WorkerReply =
       readonly events: number;
       readonly faults: number;
       readonly midCopy: CopyHits;
+      readonly coverage: Coverage;
       readonly found: Finding | null;
     }
   | ({ readonly task: 'shrink'; readonly seed: number } & ShrunkFinding);
@@ -52,8 +54,9 @@ parentPort?.on('message', (message: WorkerTask) => {
 });
 
 async function explored(asked: Seed & { skipsRecovery: boolean }): Promise<WorkerReply> {
-  const { seed, skipsRecovery } = asked;
-  const run = await inOwnTurn(() => runSeed(planFor(asked), settle, null, skipsRecovery));
+  const { seed, kind, skipsRecovery } = asked;
+  const plan = planFor(asked);
+  const run = await inOwnTurn(() => runSeed(kind, plan, settle, null, skipsRecovery));
   const { simulatedMs, events, done, midCopy } = run;
   return {
     task: 'explore',
@@ -62,13 +65,14 @@ async function explored(asked: Seed & { skipsRecovery: boolean }): Promise<Worke
     events,
     faults: done.length,
     midCopy,
+    coverage: coverageOf(plan, run),
     found: findingOf(run),
   };
 }
 
 async function shrunk(asked: Seed & { maxRuns: number }): Promise<WorkerReply> {
   const { seed, maxRuns } = asked;
-  const result = await inOwnTurn(() => shrinkFound(planFor(asked), settle, maxRuns));
+  const result = await inOwnTurn(() => shrinkFound(asked, settle, maxRuns));
   return { task: 'shrink', seed, ...result };
 }
 

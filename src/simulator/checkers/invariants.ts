@@ -209,10 +209,8 @@ export class Invariants implements Observer {
   }
 
   misread(machine: Machine, reader: DiskWriter, problem: string, read?: CopiedBlock): void {
-    const disk = this.ledger
-      .disks()
-      .find(({ vm, name }) => vm === reader.vm && name === `disk${read?.disk}`);
-    if (read && disk && this.spoiled?.looksTorn(disk, read.block, read.bytes)) return;
+    const disks = this.ledger.disks().filter(({ vm }) => vm === reader.vm);
+    if (read && disks.some((disk) => this.spoiled?.looksTorn(disk, read.block, read.bytes))) return;
     const who = `${reader.name} on ${machine.name} (epoch ${reader.epoch})`;
     this.#violated('no-lost-write', `${who}: ${problem}`);
   }

@@ -113,7 +113,7 @@ export class Reachability {
     const heard = voters.filter((host) => this.#hears(from, host));
     if (heard.length < majority(voters.length)) return false;
     const voting = this.#voting(object);
-    if (voting !== null && !isQuorum(voting, (voter) => this.#hasVote(from, voter))) return false;
+    if (voting !== null && !isQuorum(voting, (voter) => this.hasVote(from, voter))) return false;
     const stripes = new Set(components.map((one) => one.stripe));
     for (const one of components) {
       if (!stripes.has(one.stripe) || !this.#isLinked(from, one.host)) continue;
@@ -152,7 +152,7 @@ export class Reachability {
 
   /** Whether the voter can be reached and still has its vote. A host with another disk than the one it voted with has
    * none. */
-  #hasVote(from: HostId, { host, store }: Voter): boolean {
+  hasVote(from: HostId, { host, store }: Voter): boolean {
     return this.#hears(from, host) && this.#own(host)?.devices[0]?.store === store;
   }
 

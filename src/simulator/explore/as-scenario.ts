@@ -2,12 +2,13 @@
 // applied, fault points become steps at the times when they fired, and the final healing is written out.
 
 import { requiredDevices } from '../../model/passthrough/counts.ts';
-import type { Scenario, ScenarioVm, Step, StepKind } from '../../scenario/scenario.ts';
+import { defaultWorkload } from '../../scenario/defaults.ts';
+import type { Check, Scenario, ScenarioVm, Step, StepKind } from '../../scenario/scenario.ts';
 import { devicesOf } from './draw/choices.ts';
 import { cephEnds } from './ending/ceph.ts';
 import { keepsUplinksCut } from './ending/uplink-audit.ts';
 import type { Exploration } from './explore-run.ts';
-import type { Plan } from './plan.ts';
+import { type Plan, withCluster } from './plan.ts';
 
 const recoverMs = 120_000;
 const afterViolationMs = 1000;
@@ -18,7 +19,8 @@ export function asScenario(
   run: Exploration,
   rounded: (ms: number) => number,
 ): Scenario {
-  const { scenario } = plan;
+  const { workload } = plan;
+  const { scenario } = workload === defaultWorkload ? plan : withCluster(plan, { workload });
   const [violation] = run.violations;
   const endMs = scenario.durationMs;
   const done = run.done.map(({ atMs, step }): Step => ({ atMs: whole(atMs, rounded), ...step }));
@@ -29,6 +31,15 @@ export function asScenario(
     const isInStory = violation.atMs < endMs;
     return { ...scenario, name, steps: isInStory ? done : steps, durationMs };
   }
+  const [shortfall] = run.shortfalls;
+  if (shortfall !== undefined) {
+    const { check, atMs, vm } = shortfall;
+    // No check of a scenario can name a clone or an imported VM.
+    const vms = scenario.vms.filter(({ name }) => name === vm);
+    const expect = vms.map(({ name }) => writing(name, atMs));
+    const before = done.filter((step) => step.atMs < atMs);
+    return { ...scenario, name: nameOf(plan, check), steps: before, durationMs: atMs, expect };
+  }
   const durationMs = endMs + recoverMs;
   const running = scenario.vms.filter((vm) => isDue(plan, vm)).map((vm) => vm.name);
   return {
@@ -36,16 +47,12 @@ export function asScenario(
     name: nameOf(plan, 'not recovered after the faults'),
     steps,
     durationMs,
-    expect: running.map((vm) => ({
-      text: '',
-      kind: 'state',
-      atMs: durationMs,
-      vms: [vm],
-      state: 'writing',
-      on: null,
-      for: null,
-    })),
+    expect: running.map((vm) => writing(vm, durationMs)),
   };
+}
+
+function writing(vm: string, atMs: number): Check {
+  return { text: '', kind: 'state', atMs, vms: [vm], state: 'writing', on: null, for: null };
 }
 
 /** Whether the VM must run in the end, as far as can be told before the run. */

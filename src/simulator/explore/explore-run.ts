@@ -37,6 +37,9 @@ import { UpdateAudit } from './ending/update-audit.ts';
 import { keepsUplinksCut, UplinkAudit } from './ending/uplink-audit.ts';
 import type { CopyHits } from './fault-points/copies.ts';
 import { type Done, Faults } from './faults.ts';
+import type { ListedSequence } from './outages/listed-sequences.ts';
+import { type Look, Looks, type Shortfall } from './outages/looks.ts';
+import { type OutageState, OutageStates } from './outages/states.ts';
 import type { Plan } from './plan.ts';
 
 export interface ExploreOptions extends Pick<WorldOptions, 'settle' | 'crc32' | 'log'> {
@@ -56,6 +59,12 @@ export interface Exploration {
   /** The faults that really happened. */
   readonly done: readonly Done[];
   readonly midCopy: CopyHits;
+  readonly reached: readonly OutageState[];
+  readonly looks: readonly Look[];
+  /** What was wrong at a look. */
+  readonly shortfalls: readonly Shortfall[];
+  /** The sequences that a differential run has excused. */
+  readonly listed: readonly ListedSequence[];
 }
 
 /** See `NetworkProfile`. */
@@ -74,7 +83,9 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   const leftovers = new MigrationLeftovers();
   const { workload, turnMs } = plan;
   const world = createWorld(scenario, { ...options, workload, turnMs, parts: leftovers.parts });
-  for (const network of world.networks('both')) network.manners.redialMs = redialMs;
+  // Plans with outages keep to what a scenario file can repeat.
+  if (plan.outages === undefined)
+    for (const network of world.networks('both')) network.manners.redialMs = redialMs;
   const invariants = new Invariants(world);
   const operations = new OperationAudit(world, invariants.ledger);
   const update = new UpdateAudit(world);
@@ -82,13 +93,15 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   const memory = new MemoryAudit();
   world.observe(memory);
   const faults = new Faults(world, plan, invariants.ledger);
-  if (plan.faultBound === 'beyond') invariants.watchLastCopies(world);
+  const states = new OutageStates(world, invariants.ledger);
+  const looks = new Looks(world, invariants, states);
+  if (plan.faultBound === 'beyond' || plan.outages) invariants.watchLastCopies(world);
   if (scenario.cluster.keepers) invariants.watchKeepers(world);
   const violations = () => relevant(plan, invariants.violations);
-  const isBroken = () => violations().length > 0;
+  const isBroken = () => violations().length + looks.shortfalls.length > 0;
   let livenessProblems = play(setUp(world, scenario));
   if (livenessProblems.length === 0 && !isBroken()) {
-    tellStory(world, plan, faults, isBroken);
+    tellStory(world, plan, faults, looks, isBroken);
     if (options.skipsRecovery !== true)
       livenessProblems = (plan.faultBound === 'beyond' ? salvage : recover)(
         { world, plan, invariants, leftovers, operations, update, networks, isBroken },
@@ -106,16 +119,31 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
     events: world.time.events,
     done: faults.done,
     midCopy: faults.midCopy,
+    reached: [...states.seen],
+    looks: looks.taken,
+    shortfalls: looks.shortfalls,
+    listed: [],
   };
 }
 
-function tellStory(world: World, plan: Plan, faults: Faults, isBroken: () => boolean): void {
+function tellStory(
+  world: World,
+  plan: Plan,
+  faults: Faults,
+  looks: Looks,
+  isBroken: () => boolean,
+): void {
   const { steps, durationMs } = plan.scenario;
+  const looksMs = plan.outages?.looksMs.filter((atMs) => atMs <= durationMs) ?? [];
+  const moments = [
+    ...looksMs.map((atMs) => ({ atMs, act: () => looks.take(atMs) })),
+    ...steps.map((step) => ({ atMs: step.atMs, act: () => faults.apply(step) })),
+  ];
   faults.begin();
-  for (const step of steps) {
-    advance(world, step.atMs, isBroken);
+  for (const { atMs, act } of moments.sort((a, b) => a.atMs - b.atMs)) {
+    advance(world, atMs, isBroken);
     if (isBroken()) return;
-    faults.apply(step);
+    act();
   }
   advance(world, durationMs, isBroken);
   faults.end();

@@ -5,6 +5,7 @@ import type { Scenario, Step } from '../../scenario/scenario.ts';
 import type { Workload } from '../world/guest/program.ts';
 import type { FaultBound } from './budget.ts';
 import type { FaultPoint } from './fault-points/actions.ts';
+import type { Layout } from './outages/layouts.ts';
 
 export interface Plan {
   readonly scenario: Scenario;
@@ -19,6 +20,8 @@ export interface Plan {
   readonly cutFromCeph?: string;
   /** The preferred site, and one with a VM that can be handed over. The last part of the draw cuts their link. */
   readonly handoverLink?: SitePair;
+  /** Only in the plans with outages. `looksMs`: the times by which the cluster has reacted to the steps before. */
+  readonly outages?: { readonly layout: Layout['id']; readonly looksMs: readonly number[] };
 }
 
 export function withScenario(plan: Plan, change: Partial<Scenario>): Plan {

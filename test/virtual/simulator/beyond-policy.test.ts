@@ -1,6 +1,7 @@
 // The exploration beyond the policy: its faults reach the middle of copies, and its invariant tells the last copy of a block
 // from a spare one.
 
+import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
@@ -28,6 +29,7 @@ it('draws plans that a scenario file can hold', () => {
 /** Each has failed, or finds a planted bug. A change to the product may change what a seed does. */
 const seeds: [seed: number, what: string][] = [
   [5, 'a replica that is dropped has the only good copy of a block'],
+  [8084, 'a damaged page of the head file lets rot pass for a torn write'],
   [30, 'the target of a resync has the only good copy of a block'],
   [134, 'the newest writes are only on an unfinished replica'],
   [418, 'most blocks are only on a replica without a head file'],
@@ -41,9 +43,10 @@ const seeds: [seed: number, what: string][] = [
   [7161, 'the only voter is lost in a drain, and all hosts restart'],
   [7307, 'a block is known to be bad before a power cut'],
   [7626, 'the right bytes of blocks without checksums are on two hosts'],
+  [8020, 'the last replica has rotted, and a bit of its head file has flipped'],
 ];
 
-it.each(firstOf(4, seeds))('finds nothing in seed %i, where %s', async (seed) => {
+it.each(firstOf(5, seeds))('finds nothing in seed %i, where %s', async (seed) => {
   const run = await inOwnTurn(() => explore(planBeyondPolicy(seed), options));
   expect([...run.violations, ...run.livenessProblems]).toEqual([]);
 });
@@ -57,6 +60,16 @@ it('aims faults at the middle of each kind of copy', async () => {
     for (const kind of copyKinds) if (midCopy[kind] > 0) missed.delete(kind);
   }
   expect([...missed]).toEqual([]);
+});
+
+it('says for each exception of the guarantee what the checks allow', () => {
+  const rowsAfter = (file: string, opening: string, row: RegExp): number => {
+    const [, rest = ''] = readFileSync(file, 'utf8').split(opening);
+    return rest.split('\n\n')[1]?.match(row)?.length ?? 0;
+  };
+  const exceptions = rowsAfter('docs/limits.md', 'has these exceptions:', /^- /gm);
+  expect(exceptions).toBeGreaterThan(0);
+  expect(rowsAfter('docs/internals/simulator.md', 'and no others:', /^\| /gm) - 1).toBe(exceptions);
 });
 
 type Erase = (drive: VirtualDisk, file: StoredFile) => void;

@@ -1,6 +1,7 @@
 // What a planted bug consists of.
 
 import type { InvariantName } from '../../../src/simulator/checkers/violation.ts';
+import type { Shortfall } from '../../../src/simulator/explore/outages/looks.ts';
 
 export interface Patch {
   readonly name: string;
@@ -15,13 +16,15 @@ export interface Patch {
 
 export interface PlantedBug extends Patch {
   /** Only a violation of one of these counts as found. A patch that merely throws proves nothing. */
-  readonly foundBy: readonly InvariantName[];
+  readonly foundBy: readonly (InvariantName | Shortfall['check'])[];
   /** A seed that has found it, and is tried first. If it no longer does, the search begins at seed 1. */
   readonly seed?: number;
   /** It takes more faults than the policy tolerates. */
   readonly beyondPolicy?: true;
   /** It takes a cluster with keepers. */
   readonly daemonFaults?: true;
+  /** It takes the seeds with outages. `differential`: and a comparison with the mechanisms off. */
+  readonly outages?: true | 'differential';
   /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
   readonly scenario?: string;
   /** An end-to-end test that is run in place of the simulator, which lacks this code. It needs root. */

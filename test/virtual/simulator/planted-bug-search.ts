@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import ts from 'typescript';
+import type { Coverage } from '../../../src/cli/sim/explore-coverage.ts';
 import type { Patch, PlantedBug } from './patch.ts';
 
 export interface Finding {
@@ -16,7 +17,7 @@ export interface Finding {
   readonly text: string;
 }
 
-interface Exploration {
+interface Exploration extends Coverage {
   readonly seeds: number;
   readonly faults: number;
   readonly found: readonly Finding[];
@@ -73,8 +74,7 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
     }
     const firstFinding = async (from: number, seeds: number): Promise<Finding | undefined> => {
       const range = ['--from', from, '--seeds', seeds, '--jobs', Math.min(jobs, seeds)];
-      if (bug.beyondPolicy) range.push('--beyond-policy');
-      if (bug.daemonFaults) range.push('--daemon-faults');
+      range.push(modeOf(bug));
       return (await explore(program, '--no-recovery', '--stop-after', 1, ...range)).found[0];
     };
     const counts = ({ invariant }: Finding): boolean =>
@@ -96,6 +96,13 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
+}
+
+function modeOf({ beyondPolicy, daemonFaults, outages }: PlantedBug): string {
+  if (beyondPolicy) return '--beyond-policy';
+  if (daemonFaults) return '--daemon-faults';
+  if (outages === undefined) return '--no-outages';
+  return outages === 'differential' ? '--differential' : '--outages';
 }
 
 /** Returns the folder of the compiled program with the bug. */

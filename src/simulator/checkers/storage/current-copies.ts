@@ -2,19 +2,32 @@
 // whether or not a record names its file, a checksum confirms it, or its host is up.
 
 import type { ObjectId } from '../../../model/ids.ts';
-import type { DiskRecord } from '../../../model/record.ts';
+import type { DiskRecord, NamespaceRecord } from '../../../model/record.ts';
+import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
+import { specOf } from '../../../model/vm/vm.ts';
+import { type Stamp, stampAt } from '../../world/guest/disk-truth.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import { Replicas } from './replicas.ts';
 
 export interface BlockCopy {
   readonly object: ObjectId;
-  /** Its number on the guest's disk. */
+  /** The number of the guest's disk, and the block's number on that disk. */
+  readonly disk: number;
   readonly block: number;
+  /** Of the guest's write. */
+  readonly serial: number;
   readonly machine: Machine;
   readonly file: string;
   readonly page: number;
   readonly isDurable: boolean;
+}
+
+/** False while the VM is being created, removed, reverted or restored: its user gives up the current content, or it is still in a backup. */
+export function hasSettledContent(vm: NamespaceRecord): boolean {
+  const { snapshots = [] } = specOf(vm);
+  const isReverting = snapshots.some(({ state }) => state === 'reverting');
+  return vm.lifecycle === 'ready' && !isReverting && liveRestoreOf({ snapshots }) === null;
 }
 
 export function currentCopies(world: World, { id, vm }: DiskRecord): BlockCopy[] {
@@ -28,7 +41,8 @@ export function currentCopies(world: World, { id, vm }: DiskRecord): BlockCopy[]
           const block = truth.currentBlockIn(content.page(page));
           if (block === null) continue;
           const isDurable = truth.currentBlockIn(durable.page(page)) === block;
-          copies.push({ object: id, block, machine, file, page, isDurable });
+          const { disk, serial } = stampAt(content.page(page), 0) as Stamp;
+          copies.push({ object: id, disk, block, serial, machine, file, page, isDurable });
         }
       }
     }

@@ -1,7 +1,7 @@
 // Checks that no daemon deletes or overwrites the last copy of a block's current content.
 
 import type { DiskRecord } from '../../../model/record.ts';
-import { specOf } from '../../../model/vm/vm.ts';
+import type { Point } from '../../../ports/probe.ts';
 import type { Erasure } from '../../world/disk/disk.ts';
 import type { Pages } from '../../world/disk/pages.ts';
 import { blockBytes, type DiskTruth } from '../../world/guest/disk-truth.ts';
@@ -9,30 +9,44 @@ import type { Machine, Observer } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import type { Ledger } from '../ledger.ts';
 import type { Report } from '../violation.ts';
-import { currentCopies } from './current-copies.ts';
+import { currentCopies, hasSettledContent } from './current-copies.ts';
+import { ReleasedReplicas } from './released-replicas.ts';
 import { Replicas } from './replicas.ts';
-import { isUnreadable, type SpoiledCopies } from './spoiled-copies.ts';
+import type { SpoiledCopies } from './spoiled-copies.ts';
 
 export class LastCopies implements Observer {
   readonly #world: World;
   readonly #ledger: Ledger;
   readonly #spoiled: SpoiledCopies;
+  readonly #released: ReleasedReplicas;
   readonly #report: Report;
 
   constructor(world: World, ledger: Ledger, spoiled: SpoiledCopies, report: Report) {
     this.#spoiled = spoiled;
     this.#world = world;
     this.#ledger = ledger;
+    this.#released = new ReleasedReplicas(world, spoiled);
     this.#report = report;
+  }
+
+  reached(_machine: Machine, point: Point): void {
+    const record = point.at === 'register.committed' ? this.#ledger.disk(point.object) : null;
+    if (record !== null) this.#released.committed(record);
   }
 
   erasing(machine: Machine, erasure: Erasure): void {
     const { file, how } = erasure;
     const record = this.#wantedDiskOf(file);
     if (record === null) return;
-    // A user has chosen another host's bytes for the unreadable blocks.
+    // A user has chosen another host's bytes for the unreadable blocks, and no checksum shows that these are better.
     const isOverruled = (block: number): boolean =>
-      (record.acceptFrom ?? machine.name) !== machine.name && isUnreadable(record, block);
+      (record.acceptFrom ?? machine.name) !== machine.name &&
+      this.#spoiled.isUnreadable(record, block) &&
+      this.#spoiled.mayLackChecksums(record.id);
+    const isException = (block: number): boolean =>
+      isOverruled(block) ||
+      this.#released.mayTake(file, block) ||
+      this.#spoiled.isTakenForTorn(record, block);
     const erased = erasedBlocks(this.#world.truthOf(record.vm), erasure);
     if (erased.length === 0) return;
     const all = currentCopies(this.#world, record);
@@ -42,7 +56,7 @@ export class LastCopies implements Observer {
       // A copy in a page cache does not replace a durable one.
       const isLast =
         own && !copies.some((copy) => copy !== own && (copy.isDurable || !own.isDurable));
-      return isLast && !isOverruled(block) && !this.#spoiled.isTakenForTorn(record, block);
+      return isLast && !this.#spoiled.isOutdated(own) && !isException(block);
     });
     if (lost.length === 0) return;
     const disk = `${this.#ledger.namespace(record.vm)?.name} ${record.name}`;
@@ -50,13 +64,12 @@ export class LastCopies implements Observer {
     this.#report('last-copy-kept', `${disk}: ${text}`);
   }
 
-  /** Null also for a disk that is being removed, and for one with snapshots, whose blocks move between objects. */
+  /** Null also for a disk that is being removed or replaced. */
   #wantedDiskOf(file: string): DiskRecord | null {
     const component = Replicas.componentOf(file);
     const record = component && this.#ledger.diskOf(component);
     const vm = record && this.#ledger.namespace(record.vm);
-    if (!record || !vm || vm.lifecycle !== 'ready' || !vm.disks.includes(record.id)) return null;
-    return (specOf(vm).snapshots ?? []).length === 0 ? record : null;
+    return record && vm?.disks.includes(record.id) && hasSettledContent(vm) ? record : null;
   }
 }
 

@@ -17,6 +17,8 @@ export interface GivenBlock {
 }
 
 export const fileOf = (component: ComponentId) => `components/${component}.data`;
+/** The `.head` file that belongs to a data file. */
+export const headOf = (file: string): string => file.replace(/data$/, 'head');
 const prefix = 'components/';
 const suffix = '.data';
 /** The first byte of a stamp, which rules most blocks of zeros out quickly. */

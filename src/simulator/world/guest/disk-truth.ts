@@ -180,6 +180,13 @@ export class DiskTruth {
     return keys.map((key) => Number(key.slice(key.indexOf('/') + 1)));
   }
 
+  /** The blocks to which a write was flushed. */
+  flushedBlocks(): (readonly [disk: number, block: number])[] {
+    return [...this.#blocks]
+      .filter(([, { versions }]) => (versions.findLast((one) => one.isFlushed)?.serial ?? 0) > 0)
+      .map(([key]) => key.split('/').map(Number) as [number, number]);
+  }
+
   /** If the VM is off, the snapshot has what its next boot could read. */
   snapshotBegun(id: number, epoch: number): void {
     this.#snapshots.set(id, { epoch, blocks: copyOf(this.#blocks, false) });

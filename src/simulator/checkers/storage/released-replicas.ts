@@ -1,0 +1,74 @@
+// Says which blocks may go with a retired replica, as docs/limits.md describes it under "Repair destroys no good data".
+
+import type { ObjectId } from '../../../model/ids.ts';
+import {
+  componentsOfStripe,
+  type DiskRecord,
+  namedComponents,
+  type RetiredReplica,
+  stripeCount,
+} from '../../../model/record.ts';
+import type { World } from '../../world/world.ts';
+import { currentCopies } from './current-copies.ts';
+import { fileOf } from './replicas.ts';
+import type { SpoiledCopies } from './spoiled-copies.ts';
+
+const maxPerStripe = 8;
+/** The time from the verification of a small disk to the change of its record. */
+const reviewMs = 1000;
+
+export class ReleasedReplicas {
+  readonly #world: World;
+  readonly #spoiled: SpoiledCopies;
+  readonly #retired = new Map<ObjectId, readonly RetiredReplica[]>();
+  /** By the file of each replica that has left its record. */
+  readonly #mayGo = new Map<string, (block: number) => boolean>();
+
+  constructor(world: World, spoiled: SpoiledCopies) {
+    this.#world = world;
+    this.#spoiled = spoiled;
+  }
+
+  committed(record: DiskRecord): void {
+    const before = this.#retired.get(record.id) ?? [];
+    this.#retired.set(record.id, record.retired ?? []);
+    for (const one of before) {
+      if (namedComponents(record).some(({ id }) => id === one.id)) continue;
+      const peers = record.retired?.filter(({ stripe }) => stripe === one.stripe) ?? [];
+      const isGivenUp = peers.length >= maxPerStripe || this.#hasMadeRoom(record, one);
+      const file = fileOf(one.id);
+      const verified = this.#verifiedBlocks(record);
+      this.#mayGo.set(file, (block) => isGivenUp || verified.has(block));
+    }
+  }
+
+  mayTake(file: string, block: number): boolean {
+    return this.#mayGo.get(file)?.(block) === true;
+  }
+
+  /** Whether its device is full, and its disk is accessible. */
+  #hasMadeRoom({ blueprint, inSync }: DiskRecord, retired: RetiredReplica): boolean {
+    const driveOf = ({ host, id }: Pick<RetiredReplica, 'host' | 'id'>) =>
+      this.#world.machine(host).diskWith(fileOf(id));
+    const isServed = (stripe: number): boolean =>
+      componentsOfStripe(blueprint, stripe).some(
+        (one) =>
+          inSync.includes(one.id) &&
+          this.#world.machine(one.host).host !== null &&
+          driveOf(one)?.isFailed === false,
+      );
+    const stripes = Array.from({ length: stripeCount(blueprint) }, (_, stripe) => stripe);
+    return driveOf(retired)?.isFull === true && stripes.every(isServed);
+  }
+
+  /** The blocks that an in-sync replica had when the disk was verified. */
+  #verifiedBlocks(record: DiskRecord): Set<number> {
+    const sinceMs = this.#world.time.now() - reviewMs;
+    const inSync = record.inSync.map(fileOf);
+    const copies = [
+      ...currentCopies(this.#world, record),
+      ...this.#spoiled.of(record.id).filter(({ atMs }) => atMs >= sinceMs),
+    ].filter(({ file }) => inSync.includes(file));
+    return new Set(copies.map(({ block }) => block));
+  }
+}

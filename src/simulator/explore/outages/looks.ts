@@ -1,0 +1,143 @@
+// Looks at the VMs while failures last: which of them write, which have lost data, and whether one absent host has cost an object
+// its quorum. After the failures have ended, most of that can no longer be seen.
+
+import type { HostId } from '../../../model/ids.ts';
+import { isQuorum, type NamespaceRecord, type ObjectRecord } from '../../../model/record.ts';
+import type { StepKind } from '../../../scenario/scenario.ts';
+import { writingWithinMs } from '../../../scenario/verdicts.ts';
+import type { Invariants } from '../../checkers/invariants.ts';
+import { guestsOf } from '../../checkers/liveness.ts';
+import { Reachability, working } from '../../checkers/reachability.ts';
+import { currentCopies, hasSettledContent } from '../../checkers/storage/current-copies.ts';
+import type { Observer } from '../../world/machine.ts';
+import type { World } from '../../world/world.ts';
+import { type ListedSequence, listedSequenceOf } from './listed-sequences.ts';
+import type { OutageStates } from './states.ts';
+
+export interface Look {
+  readonly atMs: number;
+  readonly vm: string;
+  readonly isWriting: boolean;
+  /** The blocks whose last flushed write is on no working drive, although rot has not hit them. */
+  readonly lostBlocks: number;
+  /** Why it is down, if the retreat of votes is known to cause that. */
+  readonly sequence: ListedSequence | null;
+}
+
+/** A VM that is less available than it must be, or has less data. */
+export interface Shortfall {
+  readonly check: 'availability' | 'differential';
+  readonly atMs: number;
+  readonly vm: string;
+  readonly text: string;
+}
+
+/** The time that a round of repair and a change of voters take. */
+const changeMs = 3000;
+
+export class Looks implements Observer {
+  readonly taken: Look[] = [];
+  readonly shortfalls: Shortfall[] = [];
+  readonly #world: World;
+  readonly #invariants: Invariants;
+  readonly #states: OutageStates;
+  readonly #lostVotes = new Set<string>();
+
+  constructor(world: World, invariants: Invariants, states: OutageStates) {
+    this.#world = world;
+    this.#invariants = invariants;
+    this.#states = states;
+    world.observe(this);
+  }
+
+  stepApplied(step: StepKind): void {
+    if (step.kind === 'damageVotes' || (step.kind === 'failDisk' && step.device === undefined))
+      this.#lostVotes.add(step.host);
+  }
+
+  take(atMs: number): void {
+    const world = this.#world;
+    const { ledger } = this.#invariants;
+    const up = working(world);
+    const reach = new Reachability(world, up, (object) => ledger.voting(object));
+    const hasQuorum = (record: ObjectRecord): boolean =>
+      up.some(({ machine }) =>
+        isQuorum(ledger.voting(record.id) ?? record, (voter) => reach.hasVote(machine.name, voter)),
+      );
+    for (const vm of ledger.namespaces().filter(({ lifecycle }) => lifecycle === 'ready')) {
+      const objects = [vm, ...vm.disks.flatMap((id) => ledger.disk(id) ?? [])];
+      const silenced = objects.filter((record) => !hasQuorum(record));
+      this.#checkQuorums(atMs, vm, silenced);
+      this.taken.push({
+        atMs,
+        vm: vm.name,
+        isWriting: this.#isWriting(vm.name),
+        lostBlocks: this.#lostBlocks(vm),
+        sequence: this.#sequenceOf(silenced),
+      });
+    }
+  }
+
+  /** An object that tolerates a failure keeps its quorum without any one host, whenever it was created. A retreat gives that up. */
+  #checkQuorums(atMs: number, vm: NamespaceRecord, silenced: readonly ObjectRecord[]): void {
+    const absent = this.#onlyAbsentHost();
+    if (absent === null) return;
+    for (const record of silenced) {
+      const { id, policy, retreat, voters } = record;
+      if (policy.failuresToTolerate === 0 || retreat || this.#invariants.ledger.joint(id)) continue;
+      const name = record.kind === 'disk' ? `${vm.name}/${record.name}` : vm.name;
+      const hosts = voters.map(({ host }) => host).join(', ');
+      const text = `${name} has no quorum of ${hosts}, although only ${absent} is away`;
+      this.shortfalls.push({ check: 'availability', atMs, vm: vm.name, text });
+    }
+  }
+
+  /** Null unless all other hosts reach each other, and have never lost their votes. */
+  #onlyAbsentHost(): HostId | null {
+    const world = this.#world;
+    const names = world.machines.map(({ name }) => name);
+    const [absent] = names.filter((name) => this.#states.awaySinceMs.has(name));
+    const others = names.filter((name) => name !== absent);
+    const isWell = (name: HostId): boolean =>
+      !this.#states.awaySinceMs.has(name) &&
+      !this.#lostVotes.has(name) &&
+      !world.machine(name).disk.isFull &&
+      others.every((other) => world.areLinked('storage', name, other));
+    return absent !== undefined && others.every(isWell) ? absent : null;
+  }
+
+  #isWriting(vm: string): boolean {
+    const sinceMs = this.#world.nowMs() - writingWithinMs;
+    return guestsOf(this.#world, vm).some(
+      ({ guest }) =>
+        guest.state === 'running' &&
+        (this.#invariants.lastAcknowledgedMs(guest) ?? Number.NEGATIVE_INFINITY) >= sinceMs,
+    );
+  }
+
+  /** Rot hits other blocks in each run, so those blocks cannot be compared. */
+  #lostBlocks(vm: NamespaceRecord): number {
+    if (!hasSettledContent(vm)) return 0;
+    const { ledger, spoiled } = this.#invariants;
+    const copies = vm.disks
+      .flatMap((id) => ledger.disk(id) ?? [])
+      .flatMap((disk) => [...currentCopies(this.#world, disk), ...(spoiled?.of(disk.id) ?? [])]);
+    return this.#world
+      .truthOf(vm.vm)
+      .flushedBlocks()
+      .filter(([disk, block]) => !copies.some((one) => one.disk === disk && one.block === block))
+      .length;
+  }
+
+  /** Null unless listed sequences explain each object that has no quorum. */
+  #sequenceOf(silenced: readonly ObjectRecord[]): ListedSequence | null {
+    const { failAfterMs, retreatDelayMs } = this.#world.options.timings;
+    const absences = {
+      awaySinceMs: this.#states.awaySinceMs,
+      lostVotes: this.#lostVotes,
+      moveMs: failAfterMs + retreatDelayMs + changeMs,
+    };
+    const sequences = silenced.map((record) => listedSequenceOf(record, absences));
+    return sequences.includes(null) ? null : (sequences[0] ?? null);
+  }
+}
