@@ -26,7 +26,10 @@ const unnamed = 0o20000000 | constants.O_DIRECTORY;
 
 export function createScratchFiles(layout: ScratchLayout): ScratchFiles {
   const space = new ScratchSpace(layout);
-  return { create: (devices, onShortage) => new SpreadFile(space, devices, onShortage) };
+  return {
+    create: (devices, onShortage) => new SpreadFile(space, devices, onShortage),
+    setReserved: (reserved) => space.setReserved(reserved),
+  };
 }
 
 /** What a scratch file has in one place. */

@@ -2,7 +2,10 @@
 // after those. See docs/internals/protocols/capture.md.
 
 import { stat, statfs } from 'node:fs/promises';
+import { mainDeviceName } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { sum } from '../../model/primitives/totals.ts';
+import type { ReservedBytes } from '../../ports/capture/scratch-files.ts';
 import { CallLimiter } from '../linux/call-limiter.ts';
 import { within } from '../time-limit.ts';
 
@@ -37,6 +40,8 @@ export class Place {
   totalBytes = 0;
   /** As last measured, less what was taken since. */
   freeBytes = 0;
+  /** By the store's operations, on its device. */
+  reservedBytes = 0;
   /** By all scratch files. */
   takenBytes = 0;
   /** The id of its file system; null until that is known. */
@@ -107,6 +112,14 @@ export class ScratchSpace {
     this.#places = [this.#system, ...devices, this.#runDir];
   }
 
+  setReserved(reserved: ReservedBytes): void {
+    const byName = new Map(Object.entries(reserved));
+    for (const place of this.#places) {
+      const name = place === this.#system ? mainDeviceName : place.device;
+      place.reservedBytes = name === null ? 0 : (byName.get(name) ?? 0);
+    }
+  }
+
   /** Resolves when the figures are recent. */
   measure(): Promise<unknown> {
     if (performance.now() - this.#measuredAtMs >= measureEveryMs) {
@@ -165,7 +178,9 @@ export class ScratchSpace {
   }
 
   #roomIn(place: Place): number {
-    const roomBytes = place.freeBytes - this.#keptIn(place);
+    const sharing = this.#places.filter(({ fileSystem }) => fileSystem === place.fileSystem);
+    const reservedBytes = sum(sharing.map((one) => one.reservedBytes));
+    const roomBytes = place.freeBytes - this.#keptIn(place) - reservedBytes;
     return place === this.#runDir
       ? Math.min(roomBytes, maxRunDirBytes - place.takenBytes)
       : roomBytes;

@@ -19,8 +19,15 @@ export interface BlockCopy {
   /** Whether it is safe to show it the holes of an NBD source as unallocated. */
   readonly skipsHoles?: boolean;
   sizeOf(disk: string): Promise<number>;
-  /** The target must read as zeros. `settle` must follow, also if this rejects. */
-  start(disk: string, id: string, target: BlockCopyTarget): Promise<void>;
+  /** The target must read as zeros. `settle` must follow, also if this rejects. `bytesPerSecond` is as in `limit`. */
+  start(
+    disk: string,
+    id: string,
+    target: BlockCopyTarget,
+    bytesPerSecond?: number | null,
+  ): Promise<void>;
+  /** Limits the copy of the disk's data, and never the guest's own writes. Null: no limit. */
+  limit(bytesPerSecond: number | null): Promise<void>;
   /** Rejects with `guest-failed` if the block copy has failed. */
   progress(): Promise<BlockCopyProgress>;
   /** Stops the guest's processors. When this resolves, both sides are equal and flushed, and stay so until `settle`. */

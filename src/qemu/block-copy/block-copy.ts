@@ -38,9 +38,15 @@ const fdSet = 10_000;
 
 const nodeOf = ({ disk, id }: { disk: string; id: string }): string => `${disk}-m${id}`;
 
+/** QEMU takes 0 for no limit. */
+const speedOf = (bytesPerSecond: number | null): number =>
+  bytesPerSecond === null ? 0 : Math.max(1, Math.floor(bytesPerSecond));
+
 export class QemuBlockCopy implements BlockCopy {
   readonly #options: GuestAccess;
   readonly #scan: MirrorScan;
+  /** The job's limit in bytes per second, as QEMU takes it. */
+  #speed = 0;
 
   constructor(options: GuestAccess) {
     this.#options = options;
@@ -60,7 +66,13 @@ export class QemuBlockCopy implements BlockCopy {
     return (await insertedDisk(this.#options.qmp(), disk)).sizeBytes;
   }
 
-  async start(disk: string, id: string, target: BlockCopyTarget): Promise<void> {
+  async start(
+    disk: string,
+    id: string,
+    target: BlockCopyTarget,
+    bytesPerSecond: number | null = null,
+  ): Promise<void> {
+    this.#speed = speedOf(bytesPerSecond);
     const { qmp, record, save } = this.#options;
     if (record() === null) throw guestFailed('its launch record is lost; reboot it first');
     const { node: source, driver, hasBacking } = await insertedDisk(qmp(), disk);
@@ -83,10 +95,22 @@ export class QemuBlockCopy implements BlockCopy {
     const start = async (): Promise<void> => {
       // Without a backing file `top` is all of the disk. Unlike `full`, it does not zero the target first.
       const sync = hasBacking ? 'full' : 'top';
-      const copy = { device: source, target: node, sync, 'copy-mode': mode };
+      const copy = { device: source, target: node, sync, 'copy-mode': mode, speed: this.#speed };
       await qmp().execute('blockdev-mirror', { ...job, ...errors, ...copy }, stepTimeoutMs);
     };
     await this.#scan.start({ id: jobId, what, source: { node: source, driver }, start });
+  }
+
+  async limit(bytesPerSecond: number | null): Promise<void> {
+    const speed = speedOf(bytesPerSecond);
+    // Each rise wakes the job for one more step, whatever the limit.
+    if (Math.abs(speed - this.#speed) <= this.#speed / 4) return;
+    // A job that has failed refuses, and `progress` says why.
+    await this.#options
+      .qmp()
+      .execute('block-job-set-speed', { device: jobId, speed })
+      .catch(ifRefused);
+    this.#speed = speed;
   }
 
   async progress(): Promise<BlockCopyProgress> {

@@ -2,7 +2,7 @@
 // commit protocols. A back end omits the optional steps that it does not need.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { ObjectId, VmId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { DiskSpec } from '../../model/vm/vm.ts';
 import type { Guest, GuestDisk, ServedDisk } from '../../ports/guests.ts';
@@ -90,8 +90,8 @@ export interface ServedGuest {
 
 export interface OpenTarget {
   readonly served: ServedDisk;
-  /** The object in the store that takes the writes. Its writer reserves the space. */
-  readonly object?: ObjectId | undefined;
+  /** The object in the store that takes the writes; see `writeMetered`. */
+  readonly object?: GrowableDisk | undefined;
   /** Makes all writes durable. May never settle. */
   flush(): Promise<void>;
   close(): Promise<void>;

@@ -40,7 +40,7 @@ export function storeBackend(context: RunnerContext, name: string): DiskBackend 
         const served = await disks.openSpare(target, onWritesLost);
         return {
           served,
-          object: target.object?.id,
+          object: disks.growable(served.name) ?? undefined,
           close,
           flush: () => disks.flushDisk(served.name),
         };
@@ -94,7 +94,7 @@ async function openInPlace(
 ): Promise<OpenTarget> {
   const chain = await objects.openChain(name);
   const top = chain.at(-1) as ServedObject;
-  const { object } = await objects.growable(top.name);
+  const object = await objects.growable(top.name);
   if (chain.length === 1) {
     const io = await objects.io(name);
     return { served: top, object, flush: () => io.flush(), close: async () => {} };

@@ -10,6 +10,7 @@ import type { DiskSource, OpenSource, Preservation } from '../../storage/api/tra
 import { ClusterSet } from '../changes/cluster-set.ts';
 import { whileFrozen } from '../snapshots/freeze.ts';
 import { sink } from './preserved-disk.ts';
+import { followReservations } from './reservations.ts';
 import type { CaptureScope } from './scope.ts';
 
 /** Runs the work while the guest's processors are stopped and its disks are flushed. */
@@ -100,6 +101,7 @@ export class GuestInstant {
     const preservation = scope.own(
       await transfers.preserve({ sizeBytes, target, preserved, devices, onFailure }),
     );
+    scope.own(await followReservations(scope.context, preservation));
     this.#disks.set(disk, { sizeBytes, preservation, preservedSocket });
     return { name, socket };
   }

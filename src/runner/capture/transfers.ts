@@ -75,6 +75,7 @@ async function preserve(ports: TransferPorts, request: PreserveRequest): Promise
   }
   return {
     open: async (live) => resources.add(await openSource(ports, live, disk)),
+    setReserved: async (reserved) => scratchFiles.setReserved(reserved),
     hasReceived: async (clusters) => disk.copied.includes(ClusterSet.of(clusters)),
     close: () => resources.close(),
   };

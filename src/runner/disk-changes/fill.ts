@@ -9,6 +9,7 @@ import { knownValue } from '../../storage/api/metadata.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { FillDisk } from '../api.ts';
 import type { BackendOf, OpenTarget } from '../backends/backend.ts';
+import { writeMetered } from '../backends/metered-writes.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Operation } from '../operations/held.ts';
 
@@ -44,16 +45,10 @@ export async function fillTarget(
     const cutOff = new HoldfastError('inaccessible', `${self} lost contact with the other hosts`);
     return abandonmentOf(context, held, target) ?? (isCutOff ? cutOff : null);
   }
-  const objects = target.object ? [target.object.id] : [];
-  const releaseSpace = storage.space.reserve({ objects }, fail);
-  let opened: OpenTarget | undefined;
-  try {
-    opened = await backendOf(target.disk).openTarget(held, target, fail, disks);
-    const { served, flush } = opened;
+  const open = () => backendOf(target.disk).openTarget(held, target, fail, disks);
+  await writeMetered(context, [open], fail, (targets) => {
+    const [{ served, flush }] = targets as readonly [OpenTarget];
     const filled = Promise.race([failed, fill(served, flush)]);
-    await unlessObstacle(clock, timings.resyncRetryMs, filled, obstacle);
-  } finally {
-    // Writes that wait for a grant must find the disk closed.
-    await Promise.resolve(opened?.close()).finally(releaseSpace);
-  }
+    return unlessObstacle(clock, timings.resyncRetryMs, filled, obstacle);
+  });
 }

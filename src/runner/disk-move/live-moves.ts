@@ -15,6 +15,7 @@ import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
+import { CopyPace } from './copy-pace.ts';
 import type { Move } from './move.ts';
 
 const pollMs = 200;
@@ -30,6 +31,12 @@ export interface LiveParts {
 
 interface CopyingGuest extends RunningGuest {
   readonly blockCopy: BlockCopy;
+}
+
+/** QEMU is busy, and is asked again. */
+function ifBusy(error: unknown): null {
+  if (isError(error, 'timeout')) return null;
+  throw error;
 }
 
 export class LiveMoves {
@@ -78,7 +85,7 @@ export class LiveMoves {
   }
 
   async #copyAndCommit(move: Move, running: CopyingGuest): Promise<void> {
-    const { storage } = this.#context;
+    const { storage, clock } = this.#context;
     const { backendOf } = this.#parts;
     const { blockBytes } = limits;
     const sizeBytes = await running.blockCopy.sizeOf(move.source.name);
@@ -94,11 +101,12 @@ export class LiveMoves {
       else move.fail(error);
     });
     const scanned = running.blockCopy.skipsHoles ? running.disks.growable(move.source.name) : null;
+    // The target is open already, so this does not meter the guest's writes to it.
     const release =
-      spare.object &&
-      storage.space.reserve({ objects: [spare.object.id], hasGuest: true }, move.fail);
+      spare.object && storage.space.reserve({ objects: [spare.object.id] }, move.fail);
+    const pace = spare.object && new CopyPace(storage.space, clock, spare.object.id);
     scanned?.setScanned(true);
-    await this.#copy(move, running.blockCopy, target).finally(() => {
+    await this.#copy(move, running.blockCopy, target, pace).finally(() => {
       release?.();
       scanned?.setScanned(false);
     });
@@ -107,18 +115,25 @@ export class LiveMoves {
     await move.commit();
   }
 
-  async #copy(move: Move, blockCopy: BlockCopy, target: BlockCopyTarget): Promise<void> {
+  async #copy(
+    move: Move,
+    blockCopy: BlockCopy,
+    target: BlockCopyTarget,
+    pace: CopyPace | undefined,
+  ): Promise<void> {
     move.assertWanted();
-    await blockCopy.start(move.source.name, move.id, target);
+    await blockCopy.start(move.source.name, move.id, target, pace?.next(0));
     for (let isReady = false; !isReady; ) {
       await pause(this.#context.clock, pollMs);
       move.assertWanted();
-      const progress = await blockCopy.progress().catch((error: unknown) => {
-        if (isError(error, 'timeout')) return null; // QEMU is busy
-        throw error;
-      });
-      if (progress !== null) move.operation.report(progress.copiedBytes, progress.totalBytes);
-      isReady = progress?.isReady === true;
+      const progress = await blockCopy.progress().catch(ifBusy);
+      if (progress === null) continue;
+      move.operation.report(progress.copiedBytes, progress.totalBytes);
+      // The guest is about to be held, and must not wait for a limit then.
+      const limit = progress.isReady ? null : pace?.next(progress.copiedBytes);
+      const isSet =
+        pace === undefined || (await blockCopy.limit(limit ?? null).catch(ifBusy)) !== null;
+      isReady = progress.isReady && isSet;
     }
   }
 

@@ -16,6 +16,7 @@ import { runnerService } from '../../model/vm/vm.ts';
 import type { UnfilledDisk } from '../../ports/backup-repositories.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
+import { writeMetered } from '../backends/metered-writes.ts';
 import { type RunnerContext, type RunnerStorage, repositoriesOf } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 
@@ -87,16 +88,17 @@ export class GapFill {
   }
 
   /** It settles only when nothing writes to the disks any more. */
-  async #fill(targets: readonly UnfilledDisk[]): Promise<RestoreProgress> {
+  #fill(targets: readonly UnfilledDisk[]): Promise<RestoreProgress> {
     const { storage, clock } = this.#context;
     const { vm, objects } = this.#held;
     const { at, backup } = this.#source;
     const latest: { filled?: RestoreProgress; shortage?: HoldfastError } = {};
-    const written = await Promise.all(targets.map(({ name }) => objects.growable(name)));
-    // The space that is left is for the guest.
-    const demand = { objects: written.map(({ object }) => object), hasGuest: true } as const;
-    const release = storage.space.reserve(demand, (error) => (latest.shortage = error));
-    try {
+    // The guest only reads these objects, so none of its writes is metered.
+    const openings = targets.map(({ name }) => async () => ({
+      object: await objects.growable(name),
+    }));
+    const onShort = (error: HoldfastError): void => void (latest.shortage = error);
+    return writeMetered(this.#context, openings, onShort, async () => {
       const job = repositoriesOf(this.#context).fill(at, { backup, vm }, targets, (filled) => {
         latest.filled = filled;
       });
@@ -114,9 +116,7 @@ export class GapFill {
         job.cancel();
         await job.done.catch(() => undefined);
       }
-    } finally {
-      release();
-    }
+    });
   }
 
   async #advance(filled: RestoreProgress): Promise<void> {

@@ -20,8 +20,9 @@ import type {
   GuestConverter,
 } from '../../ports/guest-converter.ts';
 import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
-import type { BackendOf, OnError, OpenTarget } from '../backends/backend.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import { type RunnerContext, viewOf } from '../context.ts';
+import { overwriteDisks } from './overwrite.ts';
 import type { SnapshotVm } from './participant.ts';
 import type { SnapshotSteps } from './steps.ts';
 
@@ -105,35 +106,11 @@ export class GuestConversion {
   async #convertDisks(held: SnapshotVm, uefi: ConverterJob['uefi']): Promise<ConverterOutcome> {
     const { backendOf, onStep, staticIp } = this.#parts;
     const addresses = addressesByMac(held.objects.spec, staticIp);
-    const failures: HoldfastError[] = [];
-    const fail: OnError = (error) => void failures.push(error);
-    const obstacle = () => failures[0] ?? held.objects.obstacle ?? lossOf(held);
-    const targets: OpenTarget[] = [];
-    const disks: ConverterJob['disks'][number][] = [];
-    let releaseSpace = (): void => {};
-    try {
-      for (const disk of coveredDisks(held.objects.spec)) {
-        const target = await backendOf(disk).openInPlace(held, fail);
-        targets.push(target);
-        disks.push({ ...target.served, bus: disk.bus ?? 'virtio' });
-      }
-      const objects = targets.flatMap(({ object }) => object ?? []);
-      releaseSpace = this.#context.storage.space.reserve({ objects }, fail);
-      const outcome = await converterOf(this.#context).convert({
-        disks,
-        uefi,
-        addresses,
-        onStep,
-        obstacle,
-      });
-      await held.objects.unlessOver(Promise.all(targets.map((one) => one.flush())), obstacle);
-      const late = obstacle();
-      if (late !== null) throw late;
-      return outcome;
-    } finally {
-      releaseSpace();
-      await Promise.allSettled(targets.map((one) => one.close()));
-    }
+    const covered = coveredDisks(held.objects.spec);
+    return overwriteDisks(this.#context, backendOf, held, covered, (served, obstacle) => {
+      const disks = served.map((one, at) => ({ ...one, bus: covered[at]?.bus ?? 'virtio' }));
+      return converterOf(this.#context).convert({ disks, uefi, addresses, onStep, obstacle });
+    });
   }
 }
 

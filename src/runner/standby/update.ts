@@ -24,6 +24,7 @@ import {
 import { standbyOf } from '../../model/standby/standby.ts';
 import { type RecoveryPoint, type Standby } from '../../model/vm/standby-mark.ts';
 import { type DiskSpec, isScratch, type VmSpec } from '../../model/vm/vm.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { NextPoint } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
@@ -33,10 +34,10 @@ import { Resizer } from '../disk-resize/resizer.ts';
 import type { Operation } from '../operations/held.ts';
 import { pendingResize } from '../operations/readiness.ts';
 import { VmObjects } from '../snapshots/objects.ts';
+import { overwriteDisks } from '../snapshots/overwrite.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Readers } from '../snapshots/readers.ts';
 import type { SnapshotSteps } from '../snapshots/steps.ts';
-import { writeDisk } from './write-disk.ts';
 
 interface Parts {
   readonly steps: SnapshotSteps;
@@ -96,9 +97,7 @@ export class StandbyUpdate {
         const isNew = created.includes(disk.name);
         if (!isNew && isCdrom(disk) && next.incompleteDisks.includes(disk.name)) continue;
         const known = 'media' in disk && !areMediaKnown ? null : base;
-        await writeDisk(this.#context, this.#parts.backendOf, this.#held, disk, (served) =>
-          next.write(served, isNew ? undefined : known),
-        );
+        await this.#write(disk, next, isNew ? undefined : known);
       }
       this.#held.objects.assertWanted();
       await this.#held.objects.change((spec) =>
@@ -108,6 +107,20 @@ export class StandbyUpdate {
       await this.#freeSpace().catch(() => undefined); // the next update or a promotion does the same
       throw error;
     }
+  }
+
+  #write(disk: DiskSpec, next: NextPoint, base: string | null | undefined): Promise<unknown> {
+    const held = this.#held;
+    return overwriteDisks(
+      this.#context,
+      this.#parts.backendOf,
+      held,
+      [disk],
+      ([served], obstacle) => {
+        const job = next.write(served as ServedObject, base);
+        return held.objects.unlessOver(job.done, obstacle).finally(() => job.cancel());
+      },
+    );
   }
 
   /** Beside readers, an update only writes above the last snapshot. */

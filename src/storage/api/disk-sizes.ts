@@ -24,6 +24,8 @@ export interface GrowableDisk {
   grow(sizeBytes: number, isOvercommitted: boolean): Promise<void>;
   /** NBD tells a client the size only when it connects. QEMU reconnects, and repeats its unanswered requests. */
   disconnectClients(): void;
+  /** While this is set, the writes of its export wait for grants of space. No guest may write to it then. */
+  setMetered(isMetered: boolean): Promise<void>;
   /** Set during a block copy that `skipsHoles`. */
   setScanned(isScanned: boolean): void;
 }

@@ -13,18 +13,16 @@ export interface Share {
 export interface SpaceDemand {
   /** The objects that the operation writes. */
   readonly objects: readonly ObjectId[];
-  /** What it adds to each replica of each of them; absent: that is unknown. */
+  /** What it adds to each replica of each of them. Absent: that is unknown, and the operation asks for grants as it goes. So do
+   * the exports of these objects that are opened from now on. */
   readonly bytes?: number;
   /** What it copies to components that are being built. */
   readonly newComponents?: readonly Share[];
   /** It ends by deleting more than it has written, so it may use half of what is kept free for guests. */
   readonly freesSpace?: true;
-  /** A guest may use these objects. Otherwise, and without `bytes`, the operation is metered: the writes of exports that are
-   * opened from now on wait for grants of space. */
-  readonly hasGuest?: true;
 }
 
-/** What a metered export tells its host when it asks for space. It gives up the rest of its former grant. */
+/** What a metered writer tells its host when it asks for space. It gives up the rest of its former grant. */
 export interface GrantRequest {
   readonly object: ObjectId;
   /** For its next write; 0: it has none. */
@@ -32,6 +30,8 @@ export interface GrantRequest {
   /** Of the writes that have completed since its last request. */
   readonly writtenBytes: number;
   readonly inFlightBytes: number;
+  /** The most that it has use for; absent: what an export writes in a moment. */
+  readonly wantedBytes?: number;
 }
 
 export interface SpaceGrants {
@@ -40,7 +40,9 @@ export interface SpaceGrants {
   grant(request: GrantRequest): number;
 }
 
-export interface StorageSpace {
+export interface StorageSpace extends Pick<SpaceGrants, 'grant'> {
+  /** What the operations of all hosts have reserved on this device. */
+  reservedOn(store: StoreId): number;
   /** Why the demand does not fit; null if it does. `isAlone`: as if nothing were reserved. */
   shortage(demand: SpaceDemand, isAlone?: boolean): HoldfastError | null;
   /** Throws the shortage, or reserves the space until the returned function is called. If a device reaches its limit

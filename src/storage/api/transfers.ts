@@ -6,6 +6,7 @@ import type { LostRange } from '../../model/backup/losses.ts';
 import type { HoldfastError } from '../../model/errors.ts';
 import type { CephAccess } from '../../model/storage/storage.ts';
 import type { ByteRange } from '../../model/text/unreadable-text.ts';
+import type { ReservedBytes } from '../../ports/capture/scratch-files.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { ExportAddress } from './export-copy.ts';
 
@@ -76,6 +77,8 @@ export interface PreserveRequest {
 export interface Preservation {
   /** The disk as it was at the instant. `live` is the disk that the guest writes to. */
   open(live: DiskSource): Promise<OpenSource>;
+  /** See `ScratchFiles.setReserved`. */
+  setReserved(reserved: ReservedBytes): Promise<void>;
   /** Whether the guest's process has sent all these clusters. */
   hasReceived(clusters: ClusterPages): Promise<boolean>;
   close(): Promise<void>;

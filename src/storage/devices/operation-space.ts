@@ -17,7 +17,7 @@ const maxGrantBytes = 32 * 2 ** 20;
 /** A report that arrives this long after a write is taken to include it. */
 const reportDelayMs = 500;
 
-/** The export of one object of a metered operation. */
+/** The writer of one object of a metered operation. */
 interface Meter {
   /** Its grant, and its writes in flight. */
   held: readonly Share[];
@@ -62,7 +62,7 @@ export class OperationSpace implements StorageSpace, SpaceGrants {
   shortage(demand: SpaceDemand, isAlone = false): HoldfastError | null {
     for (const share of this.#shares(demand)) {
       const { host, store, bytes } = share;
-      const reservedBytes = isAlone ? 0 : this.#reservedOn(store);
+      const reservedBytes = isAlone ? 0 : this.reservedOn(store);
       const roomBytes = this.#roomFor(share, demand) - reservedBytes;
       if (bytes <= roomBytes) continue;
       const room = roundSize(Math.max(0, roomBytes));
@@ -91,7 +91,7 @@ export class OperationSpace implements StorageSpace, SpaceGrants {
       for (const meter of meters.values()) meter.isStopped = true;
       onShort(tooFull('disk-full', host, `a device of ${host} has run short of space`));
     };
-    const isMetered = demand.bytes === undefined && demand.hasGuest !== true;
+    const isMetered = demand.bytes === undefined;
     for (const object of isMetered ? demand.objects : [])
       meters.set(object, { held: [], isStopped: false, stop });
     for (const [object, meter] of meters) this.#meters.set(object, meter);
@@ -117,14 +117,21 @@ export class OperationSpace implements StorageSpace, SpaceGrants {
   }
 
   /** Reports lag, so the watch alone would stop fast copies too late. Grants keep half of the guests' part free until it does. */
-  grant({ object, neededBytes, writtenBytes, inFlightBytes }: GrantRequest): number {
+  grant(request: GrantRequest): number {
+    const {
+      object,
+      neededBytes,
+      writtenBytes,
+      inFlightBytes,
+      wantedBytes = maxGrantBytes,
+    } = request;
     const meter = this.#meters.get(object);
     if (meter === undefined) return Number.MAX_SAFE_INTEGER;
     const sharesOf = (bytes: number) => this.#shares({ objects: [object], bytes });
     this.#noteWritten(sharesOf(writtenBytes));
     meter.held = sharesOf(inFlightBytes);
     if (meter.isStopped || neededBytes === 0) return 0;
-    let bytes = maxGrantBytes;
+    let bytes = wantedBytes;
     for (const share of sharesOf(neededBytes)) {
       const roomBytes = this.#roomFor(share, { freesSpace: true });
       const pendingBytes = this.#pendingOn(share.store);
@@ -194,7 +201,7 @@ export class OperationSpace implements StorageSpace, SpaceGrants {
     return Math.floor((freeBytes ?? Number.POSITIVE_INFINITY) - keptBytes);
   }
 
-  #reservedOn(store: StoreId): number {
+  reservedOn(store: StoreId): number {
     const { self, members, reportOf } = this.#options;
     const reports = members().map((host) => (host === self ? this.report() : reportOf(host)));
     return reports.reduce((sum, report) => sum + (report?.reservedBytes?.[store] ?? 0), 0);

@@ -7,6 +7,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Streams } from '../../ports/streams.ts';
 import type { SpaceGrants } from '../api/space.ts';
+import type { BlockDevice } from '../block/block-device.ts';
 import { openDisk } from '../disk/disk.ts';
 import type { DiskRequest, OpenDisk } from '../disk/open-disk.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
@@ -29,7 +30,7 @@ export interface ExportOptions {
   readonly readOnly: boolean;
   /** The firmware's variables: they flush themselves, and read as zeros while they are parked. */
   readonly isFlash: boolean;
-  /** Its writes wait for grants of space. */
+  /** Its writes wait for grants of space, until `setMetered` says otherwise. */
   readonly isMetered?: boolean;
   /** Set if the export comes from another worker. */
   readonly clients?: DetachedClients;
@@ -72,25 +73,36 @@ export function exportsHere(
   grant: GrantSpace,
 ): Omit<DataPlane<MovableNbdServer>, 'open'> {
   const common = { streams, log: log.child('nbd') };
-  const deviceOf = (disk: OpenDisk, { isFlash, isMetered }: ExportOptions) => {
-    const device = isMetered ? new MeteredDevice(disk, clock, grant) : disk;
-    return isFlash ? new SelfFlushingDevice(device, clock) : device;
+  /** The devices between an export and its disk, which a parked export gets later. */
+  const stackOf = ({ isFlash, isMetered = false }: ExportOptions) => {
+    const gaps = new DiskGaps(clock, streams);
+    let metered: MeteredDevice | null = null;
+    return {
+      gaps,
+      over(disk: OpenDisk, source: GapSource | undefined): BlockDevice {
+        metered = new MeteredDevice(disk, clock, grant, isMetered);
+        return gaps.over(isFlash ? new SelfFlushingDevice(metered, clock) : metered, source);
+      },
+      setMetered(isNow: boolean): void {
+        isMetered = isNow;
+        metered?.setMetered(isNow);
+      },
+    };
   };
   return {
     serve(disk, options, source) {
-      const gaps = new DiskGaps(clock, streams);
-      const device = gaps.over(deviceOf(disk, options), source);
-      return serveNbd({ ...options, ...common, device, gaps });
+      const { over, ...stack } = stackOf(options);
+      return serveNbd({ ...options, ...common, ...stack, device: over(disk, source) });
     },
     async park({ sizeBytes, canUnmap, layerOfBytes }, options) {
       const blank = options.isFlash ? new Uint8Array(0) : null;
       const preview = layerOfBytes === undefined ? blank : emptyLayerImage(layerOfBytes);
       const device = new ParkedDevice(sizeBytes, canUnmap, preview);
-      const gaps = new DiskGaps(clock, streams);
-      const server = await serveNbd({ ...options, ...common, device, gaps });
+      const { over, ...stack } = stackOf(options);
+      const server = await serveNbd({ ...options, ...common, ...stack, device });
       return {
         server,
-        attach: (disk, source) => device.attach(gaps.over(deviceOf(disk, options), source)),
+        attach: (disk, source) => device.attach(over(disk, source)),
         holdReads: async () => device.endPreview(),
       };
     },

@@ -1,10 +1,11 @@
-// A disk that a restore or an import fills. A write waits until the host has granted the space for it, so that the copy
-// cannot outrun the reports of the devices. See docs/internals/protocols/space.md.
+// A disk that an operation may fill. While it is metered, a write waits until the host has granted the space for it, so that the
+// copy cannot outrun the reports of the devices. See docs/internals/protocols/space.md.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { GrantRequest } from '../api/space.ts';
-import type { BlockDevice, Done } from '../block/block-device.ts';
+import type { BlockDevice, Done, ReadDone, ZeroOptions } from '../block/block-device.ts';
 
 const retryMs = 50;
 /** An export without writes returns its grant after this time. */
@@ -14,19 +15,28 @@ export type GrantSpace = (request: GrantRequest) => Promise<number>;
 
 type Disk = BlockDevice & { readonly object: ObjectId };
 
+interface Change {
+  readonly bytes: number;
+  readonly begin: () => void;
+  /** Takes the place of `begin` if the operation ends first. */
+  readonly drop: Done;
+}
+
 export class MeteredDevice implements BlockDevice {
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #grant: GrantSpace;
   /** Changes begin in their order of arrival, also those that take no space. */
-  readonly #waiting: { readonly bytes: number; readonly begin: () => void }[] = [];
+  readonly #waiting: Change[] = [];
+  #isMetered: boolean;
   #grantedBytes = 0;
   #writtenBytes = 0;
   #inFlightBytes = 0;
   #isAsking = false;
   #hasIdleTimer = false;
 
-  constructor(disk: Disk, clock: Clock, grant: GrantSpace) {
+  constructor(disk: Disk, clock: Clock, grant: GrantSpace, isMetered: boolean) {
+    this.#isMetered = isMetered;
     this.#disk = disk;
     this.#clock = clock;
     this.#grant = grant;
@@ -40,36 +50,49 @@ export class MeteredDevice implements BlockDevice {
     return this.#disk.canUnmap;
   }
 
-  read(...request: Parameters<BlockDevice['read']>): void {
-    this.#disk.read(...request);
+  /** The writes that still wait are those of an operation that has ended, and fail. */
+  setMetered(isMetered: boolean): void {
+    this.#isMetered = isMetered;
+    this.#grantedBytes = 0;
+    if (isMetered) return;
+    for (const { drop } of this.#waiting.splice(0))
+      drop(new HoldfastError('disk-full', 'The write was granted no space'));
+  }
+
+  read(offset: number, length: number, done: ReadDone): void {
+    this.#disk.read(offset, length, done);
   }
 
   emptyBytes(...request: Parameters<BlockDevice['emptyBytes']>): void {
     this.#disk.emptyBytes(...request);
   }
 
-  write(...[offset, bytes, fua, done]: Parameters<BlockDevice['write']>): void {
+  write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
+    if (!this.#isMetered) return this.#disk.write(offset, bytes, fua, done);
     const { length } = bytes;
-    this.#enqueue(length, () => this.#disk.write(offset, bytes, fua, this.#counting(length, done)));
+    const begin = () => this.#disk.write(offset, bytes, fua, this.#counting(length, done));
+    this.#enqueue({ bytes: length, begin, drop: done });
   }
 
-  zero(...[offset, length, options, done]: Parameters<BlockDevice['zero']>): void {
+  zero(offset: number, length: number, options: ZeroOptions, done: Done): void {
+    if (!this.#isMetered) return this.#disk.zero(offset, length, options, done);
     const bytes = options.unmap ? 0 : length;
-    this.#enqueue(bytes, () =>
-      this.#disk.zero(offset, length, options, this.#counting(bytes, done)),
-    );
+    const begin = () => this.#disk.zero(offset, length, options, this.#counting(bytes, done));
+    this.#enqueue({ bytes, begin, drop: done });
   }
 
   settled(then: () => void): void {
-    this.#enqueue(0, () => this.#disk.settled(then));
+    const begin = () => this.#disk.settled(then);
+    this.#enqueue({ bytes: 0, begin, drop: begin });
   }
 
   flush(done: Done): void {
     this.#disk.flush(done);
   }
 
-  #enqueue(bytes: number, begin: () => void): void {
-    this.#waiting.push({ bytes, begin });
+  #enqueue(change: Change): void {
+    if (!this.#isMetered) return change.begin();
+    this.#waiting.push(change);
     this.#proceed();
   }
 

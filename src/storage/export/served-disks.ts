@@ -95,6 +95,7 @@ export class ServedDisks {
           sizeBytes: disk.sizeBytes,
           grow: (...growth) => disk.grow(...growth),
           disconnectClients: () => server.disconnect(),
+          setMetered: (isMetered) => server.setMetered(isMetered),
           setScanned: (isScanned) => server.setScanned(isScanned),
         };
       },

@@ -219,6 +219,7 @@ export interface DiskProcedures {
   attach(server: Handle, disk: Handle, gaps?: GapSource): void;
   dropClients(server: Handle): void;
   setScanned(server: Handle, isScanned: boolean): void;
+  setMetered(server: Handle, isMetered: boolean): Promise<void>;
   setGaps(server: Handle, gaps: GapSource | undefined): Promise<void>;
   closeExport(server: Handle): Promise<void>;
 }

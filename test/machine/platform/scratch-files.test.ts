@@ -38,10 +38,11 @@ function drive(sizeMiB: number, options = 'rw'): string {
 
 function host(dataDir: string, devices: readonly string[], allowed = devices) {
   const shortage = new Deferred<HoldfastError>();
-  const file = createScratchFiles({
+  const files = createScratchFiles({
     ...{ dataDir, runDir: dataDir, nearFullAtPercent: 85, fullAtPercent: 95 },
     devices: devices.map((path) => ({ name: path, path })),
-  }).create(allowed, shortage.resolve);
+  });
+  const file = files.create(allowed, shortage.resolve);
   onTestFinished(() => file.close());
   const offsets: number[] = [];
   async function fill(bytes: number): Promise<void> {
@@ -52,7 +53,7 @@ function host(dataDir: string, devices: readonly string[], allowed = devices) {
     }
   }
   const isIntact = async (at: number) => clusterAt(at).equals(await file.read(at, clusterBytes));
-  return { file, offsets, fill, isIntact, shortage: shortage.promise };
+  return { files, file, offsets, fill, isIntact, shortage: shortage.promise };
 }
 
 /** The file has no name, so this is the only way to it. */
@@ -85,6 +86,17 @@ describe.runIf(canMount)('a scratch file', () => {
     expect(await Promise.all(offsets.map(isIntact))).not.toContain(false);
     await file.close();
     await until(() => [system, small, large].every((folder) => usedIn(folder) === 0));
+  });
+
+  test('leaves the space that operations have reserved', async () => {
+    const [system, device] = [drive(8), drive(16)];
+    const { files, fill } = host(system, [device]);
+    files.setReserved({ main: 4 * MiB, [device]: 10 * MiB });
+    await expect(fill(24 * MiB)).rejects.toMatchObject({ code: 'disk-full' });
+    expect(freeIn(system)).toBeGreaterThan(4.7 * MiB);
+    expect(freeIn(device)).toBeGreaterThan(11.5 * MiB);
+    files.setReserved({});
+    await fill(10 * MiB);
   });
 
   test('frees what is discarded, and no longer reads it', async () => {

@@ -161,6 +161,32 @@ it('does not write the zeros of a preallocated image', async () => {
   expect(server.io.writtenBytes).toBeLessThanOrEqual(2 ** 20);
 });
 
+it("copies no more than its limit allows, and does not hold up the guest's writes", async () => {
+  const [folder, MiB] = [tempFolder(), 2 ** 20];
+  const image = join(folder, 'image');
+  await writeFile(image, Buffer.alloc(96 * MiB, 7));
+  const server = await serve(folder, 'm1', blockDeviceOf(new ThinDevice(96 * MiB)));
+  const { qmp, daemon } = await startQemu(folder, `file,filename=${image}`);
+  const blockCopy = daemon();
+  await blockCopy.start('disk0', '1', { name: 'm1', socket: server.path }, 0);
+  await soon(async () => expect((await blockCopy.progress()).copiedBytes).toBeGreaterThan(0));
+  for (const offset of ['0', '90M']) {
+    await qmp.execute('human-monitor-command', {
+      'command-line': `qemu-io -d virtio-disk0/virtio-backend "aio_write -P 7 ${offset} 64k"`,
+    });
+  }
+  await soon(async () =>
+    expect((await qmp.execute('query-blockstats'))[0].stats.wr_operations).toBe(2),
+  );
+  expect(await qmp.execute('query-block-jobs')).toMatchObject([{ speed: 1, ready: false }]);
+  expect(server.io.writtenBytes).toBeLessThanOrEqual(17 * MiB);
+  await blockCopy.limit(20 * MiB);
+  await soon(async () => expect(server.io.writtenBytes).toBeGreaterThan(20 * MiB));
+  await blockCopy.limit(null);
+  await complete(blockCopy);
+  expect(server.io.writtenBytes).toBeGreaterThanOrEqual(96 * MiB);
+});
+
 it('skips the holes of a served disk, but not what the guest changes behind the scan', async () => {
   const [folder, GiB] = [tempFolder(), 2 ** 30];
   const source = new ThinDevice(64 * GiB, [

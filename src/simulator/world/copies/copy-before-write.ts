@@ -100,6 +100,7 @@ function clusterAt(offset: number, { sizeBytes }: Connection): Uint8Array {
 
 export function virtualScratchFiles(device: { readonly isFull: boolean }): ScratchFiles {
   return {
+    setReserved() {},
     create() {
       const clusters = new Map<number, Uint8Array>();
       return {

@@ -21,6 +21,8 @@ interface Job {
 }
 
 export class VirtualBlockCopy {
+  /** The latest limit. It does not slow the copy, whose progress is mostly over empty space. */
+  bytesPerSecond: number | null = null;
   readonly #with: GuestInside;
   readonly #onSwitched: (disk: string) => void;
   readonly #isRelayed = new Map<number, boolean>();
@@ -69,8 +71,10 @@ export class VirtualBlockCopy {
         return last();
       },
       sizeOf: (disk) => call(() => sizeOf(disk)),
-      start: (disk, id, to) =>
+      limit: (bytesPerSecond) => call(() => void (this.bytesPerSecond = bytesPerSecond)),
+      start: (disk, id, to, bytesPerSecond = null) =>
         call(() => {
+          this.bytesPerSecond = bytesPerSecond;
           if ('path' in to) throw new HoldfastError('guest-failed', 'files are not modelled');
           const target = new NbdClient(time, streams, to.socket, process);
           const isRelay = to.name !== disk;

@@ -31,6 +31,8 @@ export interface NbdServerOptions {
   readonly readOnly?: boolean;
   /** Those of the device. They are closed with the server. */
   readonly gaps?: DiskGaps;
+  /** Passes `NbdServer.setMetered` to the device. */
+  readonly setMetered?: (isMetered: boolean) => void;
   readonly log: Log;
   /** Continues the server that has detached these. */
   readonly clients?: DetachedClients;
@@ -50,6 +52,8 @@ export interface NbdServer {
   /** While this is set, the scan of QEMU's mirror job finds holes unallocated, and the job leaves them out. See
    * docs/internals/protocols/disk-move.md, "Empty space". */
   setScanned(isScanned: boolean): void;
+  /** See `MeteredDevice.setMetered`. */
+  setMetered(isMetered: boolean): Promise<void>;
   /** See `DiskGaps.set`. */
   setGaps(source: GapSource | undefined): Promise<void>;
   /**
@@ -116,6 +120,7 @@ export async function serveNbd(options: NbdServerOptions): Promise<MovableNbdSer
     setScanned(isScanned) {
       shared.isScanned = isScanned;
     },
+    setMetered: async (isMetered) => options.setMetered?.(isMetered),
     setGaps: async (source) => options.gaps?.set(source),
     disconnect() {
       for (const connection of [...connections]) connection.destroy();

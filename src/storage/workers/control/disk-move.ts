@@ -19,7 +19,7 @@ const reopenMs = 250;
 
 export interface RemoteExport {
   readonly seat: Seat;
-  readonly options: ExportOptions;
+  options: ExportOptions;
   status: ExportStatus;
   gaps?: GapSource | undefined;
   /** Null while it is parked, and once it is closed. */

@@ -264,6 +264,10 @@ export class RemoteDisks implements DataPlane {
       },
       disconnect: () => void seat.call('dropClients'),
       setScanned: (isScanned) => void seat.call('setScanned', isScanned),
+      setMetered(isMetered) {
+        known.options = { ...known.options, isMetered };
+        return seat.call('setMetered', isMetered);
+      },
       setGaps(gaps) {
         known.gaps = gaps;
         return seat.call('setGaps', gaps);

@@ -130,6 +130,7 @@ export class WorkerDisks {
       holdReads: async (server) => this.#parked.get(server)?.holdReads(),
       dropClients: (handle) => this.#servers.get(handle)?.disconnect(),
       setScanned: (handle, isScanned) => this.#servers.get(handle)?.setScanned(isScanned),
+      setMetered: async (handle, isMetered) => this.#servers.get(handle)?.setMetered(isMetered),
       setGaps: async (handle, gaps) => this.#servers.get(handle)?.setGaps(gaps),
       attach: (server, handle, gaps) => {
         const disk = this.#disks.get(handle);
