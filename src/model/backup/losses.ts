@@ -1,19 +1,10 @@
 // What a copy could not read from its source, which is a damaged backup or a disk with unreadable blocks. Those parts of the
 // copy are zeros.
 
+import type { Losses, LostRange } from '../lost-ranges.ts';
 import { roundSize } from '../quantities.ts';
 
-export type LostRange = {
-  readonly disk: string;
-  readonly offsetBytes: number;
-  readonly lengthBytes: number;
-};
-
-export type Losses = {
-  /** Also counts the ranges that were too many to list. */
-  readonly bytes: number;
-  readonly ranges: readonly LostRange[];
-};
+export type { Losses, LostRange };
 
 /** How many ranges a sentence names. */
 export const namedRanges = 3;

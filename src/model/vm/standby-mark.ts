@@ -1,7 +1,7 @@
 // What a standby VM has in its definition. The rules for standby VMs are in src/model/standby/.
 
-import type { Losses } from '../backup/losses.ts';
 import type { JsonValue } from '../json.ts';
+import type { Losses } from '../lost-ranges.ts';
 import type { Moment } from './moment.ts';
 
 /** Each mapping is from the other cluster's value to this one's. What it does not name stays the same. */

@@ -693,8 +693,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'live restore forgets the gaps of a migrated or moved disk',
     why: 'the guest reads zeros where nothing has been copied yet',
     file: 'storage/export/data-plane.ts',
-    find: 'device.attach(gaps.over(deviceOf(disk, options), source))',
-    replace: 'device.attach(deviceOf(disk, options))',
+    find: 'device.attach(over(disk, source))',
+    replace: 'device.attach(over(disk, undefined))',
     foundBy: ['no-lost-write'],
     failingTest: {
       file: 'test/virtual/cluster/live-restore/operations.test.ts',

@@ -46,8 +46,8 @@ export const retreatBugs: readonly PlantedBug[] = [
     name: 'retreat: disks move before the namespace object',
     why: 'the other side can take the lock of a VM whose disks it can no longer open',
     file: 'storage/repair/retreat/retreats.ts',
-    find: '[vm, ...vm.disks.flatMap((disk) => directory.disk(disk) ?? [])]',
-    replace: '[...vm.disks.flatMap((disk) => directory.disk(disk) ?? []), vm]',
+    find: '[vm, ...storedDisks(vm).flatMap((disk) => directory.disk(disk) ?? [])]',
+    replace: '[...storedDisks(vm).flatMap((disk) => directory.disk(disk) ?? []), vm]',
     ...ofTest('keeps each VM whole on one side'),
   },
   {

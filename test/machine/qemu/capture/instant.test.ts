@@ -63,7 +63,7 @@ async function openCapture(
   const failures: HoldfastError[] = [];
   const transfers = createTransfers({ clock, nbd, scratchFiles } as TransferPorts);
   const scope = {
-    context: { self: 'h1', nbd, transfers, storage: { hosts: () => [] } },
+    context: { self: 'h1', clock, nbd, transfers, storage: { hosts: () => [] } },
     held: { objects: { spec: {} } },
     newSocket: () => join(folder, `v${sockets++}`),
     own: (resource) => owned[owned.push(resource) - 1],
@@ -153,6 +153,7 @@ test('a capture keeps its instant, or breaks and leaves the guest alone', {
   const writingWith = (
     write: (file: ScratchFile, at: number, bytes: Uint8Array) => Promise<void>,
   ): ScratchFiles => ({
+    setReserved: scratch.setReserved,
     create(...request) {
       const file = scratch.create(...request);
       return {
