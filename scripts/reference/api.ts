@@ -72,6 +72,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PUT /v1/vms/:vm/drives/:drive': { from: 'image:tools' },
   'POST /v1/vms/:vm/cdrom': { ejected: true },
   'POST /v1/vms/:vm/recover': { name: 'web2', acceptDataLoss: true },
+  'POST /v1/cluster/recover': { dryRun: true },
   'GET /v1/vms/:vm/logs': { lines: '20' },
   'POST /v1/vms/:vm/console/input': { data: 'bHMK' },
   'POST /v1/vms/:vm/agent/exec': { program: 'df', args: ['-h'] },

@@ -49,6 +49,7 @@ import { listSites, setHostSite } from './host/sites.ts';
 import { ImportTrials } from './import-trial/import-trials.ts';
 import { createVmRequests } from './life-cycle/life-cycle.ts';
 import { createVmRecoverer } from './life-cycle/recover.ts';
+import { recoverAll } from './life-cycle/recover-all.ts';
 import { assertNotHalfImported } from './life-cycle/resumable-import.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
 import { routedMetadata } from './metadata/routing.ts';
@@ -175,6 +176,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // VMs
     ...createVmRequests(context),
     ...createVmRecoverer(context),
+    recoverAll: recoverAll.bind(null, context),
     foundReplicas: () => context.storage.foundReplicas(),
     discardFound: discardFound.bind(null, context),
     ...routedMetadata(context),

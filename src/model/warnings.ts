@@ -56,6 +56,7 @@ export const warningCodes = [
   'conversion-waiting',
   'storage-unavailable',
   'storage-unreachable',
+  'votes-lost',
   'vm-inaccessible',
   'vm-error',
   'vm-waiting',

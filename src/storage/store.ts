@@ -254,6 +254,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     storedObjects: (vm) => objectViews.storedOf(requireVm(directory, vm, self)),
     object: (object) => objectViews.object(object),
     damagedDisks: () => objectViews.damagedDisks(),
+    lostVoters: (vm) => parts.remover.lostVoters(vm),
     misplacedDisks: (vm) => misplacedDisks(parts, vm),
     conversion: () => objectViews.conversion(),
     repairs: () => repairOutlook(parts),

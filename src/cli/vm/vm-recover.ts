@@ -12,11 +12,18 @@ import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { recoveredText, survivorsText } from '../tables/survivors.ts';
+import { recoverAll } from './recover-all.ts';
 
 export function addRecover(vm: Command, session: Session): void {
   vm.command('recover')
     .description('Create a VM from what survives of an inaccessible one, or rebuild VMs from Ceph')
     .argument('[name]', 'name or id of the VM (with --from, default: all)')
+    .addOption(
+      new Option(
+        '--all',
+        'copy each VM whose votes are lost for good, as NAME-recovered (without --accept-data-loss: only list them)',
+      ).conflicts(['as', 'from', 'dryRun', 'start']),
+    )
     .option('--as <name>', 'create a VM with this name (default: only show what survives)', vmName)
     .option(
       '--accept-data-loss',
@@ -44,15 +51,21 @@ export function addRecover(vm: Command, session: Session): void {
     .examples(
       'holdfast vm recover web',
       'holdfast vm recover web --as web2 --accept-data-loss',
+      'holdfast vm recover --all --accept-data-loss',
       'holdfast vm recover --from fast --dry-run',
     )
-    .action(async (name, { as, acceptDataLoss, merge, policy, from, dryRun, start }) => {
+    .action(async (name, { all, as, acceptDataLoss, merge, policy, from, dryRun, start }) => {
       const { io } = session;
+      if (all === true) {
+        if (name !== undefined) throw new UsageError('Name a VM, or give --all, but not both.');
+        const consent = acceptDataLoss ? { acceptDataLoss } : { dryRun: true };
+        return recoverAll(session, { ...consent, ...defined({ merge, policy }) });
+      }
       if (from !== undefined) {
         const vms = name === undefined ? undefined : [name];
         return recoverFrom(session, from, defined({ vms, dryRun, acceptDataLoss, start }));
       }
-      if (name === undefined) throw new UsageError('Name a VM, or give --from STORAGE.');
+      if (name === undefined) throw new UsageError('Name a VM, or give --all or --from STORAGE.');
       if ((dryRun ?? start) !== undefined)
         throw new UsageError('--dry-run and --start need --from.');
       if (as === undefined && (acceptDataLoss ?? merge ?? policy) !== undefined) {

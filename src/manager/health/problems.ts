@@ -35,6 +35,7 @@ const criticalCodes: readonly WarningCode[] = [
   'disk-unreadable',
   'restore-stalled',
   'restore-damaged',
+  'votes-lost',
   'vm-inaccessible',
   'vm-error',
   'vm-waiting',
@@ -257,6 +258,10 @@ function consequencesOf(now: ClusterFacts, root: WarningReply): Cause['explains'
         const isOfDisks = now.waits.get(vm?.id ?? '')?.reason ?? 'storage';
         return vm !== undefined && isOfDisks === 'storage' && now.damagedOn(vm).includes(name);
       };
+    case 'votes-lost': {
+      const lost = new Set(root.subjects?.map(({ id }) => id));
+      return (one) => hasCode(one, ...ofStorage) && lost.has(vmOf(now, one)?.id ?? '');
+    }
     case 'storage-unavailable':
     case 'storage-unreachable':
       return (one) =>

@@ -35,6 +35,7 @@ import { hostWarnings } from './hosts.ts';
 import { importWarnings } from './imports.ts';
 import { ldapWarnings } from './ldap.ts';
 import { liveRestoreWarnings } from './live-restores.ts';
+import { lostVoteWarnings } from './lost-votes.ts';
 import { lostWriteWarnings } from './lost-writes.ts';
 import { downtimeWarnings } from './maintenance.ts';
 import { networkWarnings, staysOf } from './networks.ts';
@@ -87,6 +88,7 @@ export function* clusterWarnings(
     ...(yield* step(() => qemuWarnings(hosts, vms))),
     ...storageWarnings(hosts),
     ...(yield* step(() => poolWarnings(context, vms))),
+    ...(yield* step(() => lostVoteWarnings(storage, vms))),
     ...(yield* vmWarnings(
       vms,
       waiting,

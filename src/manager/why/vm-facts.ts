@@ -52,6 +52,8 @@ export interface VmFacts {
   readonly outlook: VmOutlook | null;
   /** Some reachable host has found replicas, of whichever VM. */
   readonly hasFoundReplicas: boolean;
+  /** No returning host gives it a majority again. */
+  readonly hasLostVotes: boolean;
   /** What the requirement of encryption excludes, and those of these hosts that have a part of the VM on such a device. */
   readonly exclusion: { readonly text: string; readonly hosts: readonly HostId[] } | null;
   readonly servedBy: string | null;
@@ -132,6 +134,7 @@ export async function vmFacts(
     objects: storage.objects(view.vm),
     outlook: storage.vmOutlooks()(view.vm),
     hasFoundReplicas: storage.hosts().some((it) => it.reachable && it.foundReplicas !== undefined),
+    hasLostVotes: storage.lostVoters(view.vm).length > 0,
     exclusion: exclusionOf(context, view),
     servedBy: views.servedBy(view),
     isExported: noteOf(storage, view)?.disk !== undefined,

@@ -134,9 +134,10 @@ export function recoveryOf(facts: VmFacts, missing: readonly string[]): Advice[]
     const recover = run(text, 'GET /v1/vms/:vm/survivors', { vm: ref });
     return place?.guest.state === 'running' ? [stop, recover] : [recover];
   }
-  if (missing.length > 0 && missing.every(isIn(survey.own.ha))) return [];
+  if (!facts.hasLostVotes && missing.length > 0 && missing.every(isIn(survey.own.ha))) return [];
   if (place?.guest.state === 'running') return [];
-  const isCertain = missing.length > 0 && !missing.some(isIn(survey.members));
+  const isCertain =
+    facts.hasLostVotes || (missing.length > 0 && !missing.some(isIn(survey.members)));
   const advice = (text: string) =>
     isCertain
       ? text

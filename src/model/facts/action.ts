@@ -10,6 +10,7 @@ const commands = {
   'GET /v1/vms/:vm/why': ['vm why :vm'],
   'GET /v1/vms/:vm/logs': ['vm logs :vm'],
   'GET /v1/vms/:vm/survivors': ['vm recover :vm'],
+  'POST /v1/cluster/recover': ['vm recover --all'],
   'PATCH /v1/vms/:vm': ['vm set :vm'],
   'POST /v1/vms/:vm/required': ['vm set :vm'],
   'POST /v1/vms/:vm/start': ['vm start :vm'],
@@ -116,6 +117,7 @@ export type ActionRoute = keyof typeof commands;
 /** What advice may give beside the parameters of the path. `api/routes/call.ts` checks this against the route table. */
 export interface ActionInputs {
   'GET /v1/vms/:vm/logs': { query?: { source: 'qemu' } };
+  'POST /v1/cluster/recover': { body?: { acceptDataLoss: true } };
   'PATCH /v1/vms/:vm': { body: VmChange };
   'POST /v1/vms/:vm/required': { body: { disk: string; required: false } };
   'POST /v1/vms/:vm/stop': { body?: { force: true } };
@@ -206,7 +208,7 @@ const flagNames: Readonly<Record<string, string>> = { separate: 'anti-affinity',
 function flagOf(key: string, value: unknown): string {
   const name = flagNames[key] ?? key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   if (value === null || Array.isArray(value)) return `--unset ${name}`;
-  if (key === 'force' || key === 'problems') return `--${key}`;
+  if (['force', 'problems', 'acceptDataLoss'].includes(key)) return `--${name}`;
   if (key === 'source') return `--${shellWord(value)}`;
   if (key === 'memoryBytes') return `--memory ${formatSize(Number(value))}`;
   return `--${name} ${typeof value === 'boolean' ? (value ? 'yes' : 'no') : shellWord(value)}`;

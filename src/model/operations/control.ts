@@ -59,8 +59,8 @@ export class Control {
   }
 
   /** The control of one step of the work. Its point of no return is not that of the whole. */
-  step(): Control {
-    const { rank, task, reportWait: onWait, reportBytes: onBytes } = this;
+  step(onBytes = this.reportBytes): Control {
+    const { rank, task, reportWait: onWait } = this;
     const step = new Control({ rank, task, onWait, onBytes });
     this.onCancel(({ message, details }) => {
       if (step.#finalStep === null) step.cancel(details === undefined ? message : undefined);

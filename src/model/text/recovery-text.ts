@@ -80,3 +80,25 @@ export function mayMerge(disks: readonly WithStates[]): boolean {
     ),
   );
 }
+
+export const nothingLost = 'No VM has lost its votes for good.';
+
+interface Outcome {
+  readonly name: string;
+  readonly newName: string;
+  readonly outcome: string;
+  readonly error: string | null;
+  readonly notes: readonly string[];
+}
+
+/** What there is to say about each VM of a recovery of all, the failures first. */
+export function outcomeLines(vms: readonly Outcome[]): string[] {
+  return [
+    ...vms.flatMap(({ name, error }) => (error === null ? [] : `${name}: ${error}.`)),
+    ...vms.flatMap(({ name, newName, outcome, notes }) =>
+      (outcome === 'present' ? [`skipped, because ${newName} exists already.`] : notes).map(
+        (note) => `${name}: ${note}`,
+      ),
+    ),
+  ];
+}

@@ -92,6 +92,36 @@ export const RecoveredVmSchema = closed({
   ),
 });
 
+export const RecoverAllRequestSchema = closed({
+  dryRun: optional(Flag, 'Only examine the VMs.', '`false`'),
+  acceptDataLoss: optional(
+    Flag,
+    'Must be true without `dryRun`: the new VMs may lack writes that the originals had flushed.',
+  ),
+  merge: RecoveryRequestSchema.properties.merge,
+  policy: RecoveryRequestSchema.properties.policy,
+});
+
+const RecoveryOutcomeSchema = closed({
+  vm: field(VmIdText, 'Id of the original.'),
+  name: text('Name of the original.'),
+  newName: text('Name of its copy.'),
+  outcome: field(
+    Type.Enum(['recovered', 'recoverable', 'present', 'failed']),
+    '`recoverable`: in a dry run. `present`: it was skipped, because a VM has the name of its copy.',
+  ),
+  newVm: textOrNull('Id of the VM that has the name of the copy.'),
+  error: textOrNull('Why it has failed.'),
+  notes: texts('Sentences on what the copy lacks. In a dry run, on what survives.'),
+});
+
+export const RecoverAllResultSchema = closed({
+  vms: field(Type.Array(RecoveryOutcomeSchema), 'By name.'),
+});
+
+export type RecoverAllRequestBody = Infer<typeof RecoverAllRequestSchema>;
+export type RecoveryOutcome = Infer<typeof RecoveryOutcomeSchema>;
+export type RecoverAllResult = Infer<typeof RecoverAllResultSchema>;
 export type SurvivorsReply = Infer<typeof VmSurvivorsSchema>;
 export type RecoveryRequestBody = Infer<typeof RecoveryRequestSchema>;
 export type RecoveredVmReply = Infer<typeof RecoveredVmSchema>;

@@ -235,6 +235,8 @@ export interface StorageInventory {
   setOutlook(store: StoreId, outlook: SpaceOutlook): void;
   /** Of all VMs and images, by name. */
   damagedDisks(): DamagedDisk[];
+  /** The hosts that were removed or have another store, if an object that the VM requires has no majority without them. */
+  lostVoters(vm: VmId): HostId[];
   /** By name; of one VM, or of all VMs and images. */
   misplacedDisks(vm?: VmId): Work<MisplacedDisk[]>;
   conversion(): ConversionView;

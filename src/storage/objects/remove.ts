@@ -11,6 +11,7 @@ import {
   type NamespaceRecord,
   type Voter,
   type Voting,
+  votersOf,
   votingOf,
 } from '../../model/record.ts';
 import { rbdNeed } from '../../model/storage/storage.ts';
@@ -115,6 +116,19 @@ export class VmRemover {
    * object or take its lock any more. */
   hasLostQuorum(voting: Voting): boolean {
     return this.#hasLostQuorum(voting, false);
+  }
+
+  /** The hosts of the lost voters of those objects that the VM requires, and that have lost their quorum. */
+  lostVoters(vm: VmId): HostId[] {
+    const { directory, isRemoved, isReplaced } = this.#options;
+    const record = directory.namespace(vm);
+    if (record?.lifecycle !== 'ready') return [];
+    const required = record.disks.filter((disk) => record.optional?.includes(disk) !== true);
+    const lost = [record, ...required.flatMap((disk) => directory.disk(disk) ?? [])]
+      .filter((object) => this.hasLostQuorum(object))
+      .flatMap(votersOf)
+      .filter((voter) => isRemoved(voter) || isReplaced(voter));
+    return [...new Set(lost.map(({ host }) => host))];
   }
 
   /** Abandons a disk of a removed VM, unless some member knows that the disk has other voters by now. */

@@ -50,6 +50,9 @@ it('operating/recovery.md', async () => {
   await cluster.run(30_000);
   await next('vm recover');
   await next('vm recover');
+  await prepare('host remove h2 --force');
+  await prepare('host remove h3 --force');
+  await next('vm recover --all');
 });
 
 it('operating/encryption.md', async () => {

@@ -189,6 +189,7 @@ const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
   '/networks': ['Networks', 'GET /v1/network', 'POST /v1/network/change/cancel'],
   '/storage': ['Storage', 'GET /v1/objects', 'GET /v1/found-replicas'],
   '/storage?recover=:vm': ['the recovery of :vm', 'GET /v1/vms/:vm/survivors'],
+  '/storage?recoverAll=yes': ['the recovery of these VMs', 'POST /v1/cluster/recover'],
   '/storage?search=:object': [':object', 'GET /v1/objects/:object'],
   '/storage?search=:vm/:disk': ['the replicas of :vm/:disk', 'POST /v1/vms/:vm/disks/:disk/accept'],
   '/storage/storages': [

@@ -1,6 +1,8 @@
 // Routes for making a new VM from what is left of an inaccessible one.
 
 import {
+  RecoverAllRequestSchema,
+  RecoverAllResultSchema,
   RecoveredVmSchema,
   RecoveryRequestSchema,
   VmSurvivorsSchema,
@@ -23,5 +25,14 @@ export const recoverRoutes = {
     reply: RecoveredVmSchema,
     supports: ['task', 'respond-async'],
     auditAs: 'recover a VM',
+  },
+  'POST /v1/cluster/recover': {
+    role: 'admin',
+    summary: 'Create a new VM from each one whose votes are lost for good.',
+    details:
+      'Votes are lost if their host was removed, or is back with another store. The copy of `web` is named `web-recovered`, and is powered off. The originals are not changed. The reply is the task that does it, which also succeeds if some VMs fail.',
+    body: RecoverAllRequestSchema,
+    taskResult: RecoverAllResultSchema,
+    auditAs: 'recover the VMs whose votes are lost',
   },
 } satisfies RouteTable;

@@ -11,5 +11,6 @@ export function recoverHandlers(manager: Manager): Handlers<typeof recoverRoutes
     'GET /v1/vms/:vm/survivors': ({ params }) => manager.survivors(params.vm),
     'POST /v1/vms/:vm/recover': ({ params: { vm }, body }, reply) =>
       replyAfterTask(manager, reply, (user) => recoverVmTask(manager, user, vm, body)),
+    'POST /v1/cluster/recover': ({ body, user }) => manager.recoverAll(body, user),
   };
 }

@@ -45,6 +45,7 @@ export const fixedHints: Hints = {
   disk: ['disk0'],
   device: ['main'],
   snapshot: ['snap1'],
+  copied: ['0123456789abcdef'.repeat(2)],
   user: ['bob'],
   policy: ['gold'],
   project: ['shop'],

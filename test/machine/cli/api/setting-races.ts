@@ -227,6 +227,7 @@ export const otherRoutes: readonly RouteKey[] = [
   'POST /v1/standbys/promote',
   'POST /v1/standbys/demote',
   'POST /v1/storages/:storage/recover',
+  'POST /v1/cluster/recover',
   'POST /v1/cluster/balance/moves',
   'POST /v1/cluster/balance/disks',
   // They change one host, the member list or the feature level.

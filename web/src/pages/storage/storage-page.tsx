@@ -6,13 +6,14 @@ import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
 import { FoundReplicas } from './found-replicas.tsx';
 import { Objects } from './objects.tsx';
+import { RecoverAllDialog } from './recover-all-dialog.tsx';
 import { RecoverDialog } from './recover-dialog.tsx';
 import { Space } from './space.tsx';
 import { AddStorageDialog, Storages } from './storages.tsx';
 
 export function StoragePage() {
   const { path, query, route } = useLocation();
-  const { recover } = query;
+  const { recover, recoverAll } = query;
   const isStorages = path === '/storage/storages';
   const isSpace = path === '/storage/space';
   const isObjects = !isStorages && !isSpace;
@@ -35,6 +36,7 @@ export function StoragePage() {
     <Page title="Storage" actions={isStorages && add}>
       <Tabs label="View" tabs={tabs} />
       {recover && <RecoverDialog vm={recover} onClose={() => route(path, true)} />}
+      {recoverAll && <RecoverAllDialog onClose={() => route(path, true)} />}
       {isObjects && <FoundReplicas />}
       {isObjects && <Objects />}
       {isSpace && <Space />}
