@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|quick|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|package|test-package|iso|test-installer|apt-repository|bench
+# Usage: scripts/setup.sh demo|quick|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|models|package|test-package|iso|test-installer|apt-repository|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -37,6 +37,8 @@ ansible="$debian ansible-core"
 ldap='samba samba-ad-provision samba-dsdb-modules samba-vfs-modules slapd openssl'
 # From Debian 13 on, the domain controller is a package of its own.
 grep -qs '^12' /etc/debian_version || ldap="$ldap samba-ad-dc"
+# To check the models of protocols.
+models='spin gcc libc6-dev'
 # To build the Debian package.
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
@@ -59,6 +61,7 @@ files) packages=$files ;;
 convert) packages=$convert ;;
 ansible) packages=$ansible ;;
 ldap) packages=$ldap ;;
+models) packages=$models ;;
 package) packages=$package ;;
 test-package) packages=$test_package ;;
 iso) packages=$iso ;;
@@ -66,7 +69,7 @@ test-installer) packages=$test_installer ;;
 apt-repository) packages=$apt_repository ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|quick|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|package|test-package|iso|test-installer|apt-repository|bench' >&2
+    echo 'usage: scripts/setup.sh demo|quick|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|models|package|test-package|iso|test-installer|apt-repository|bench' >&2
     exit 2
     ;;
 esac

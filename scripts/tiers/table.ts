@@ -227,6 +227,13 @@ export const suites: readonly Suite[] = [
     rotation: [search('explore', 10, 'SEEDS=500', `${exploreFrom} --daemon-faults`)],
   },
   {
+    name: 'models',
+    needs: ['packages-models'],
+    limitMinutes: { test: 20 },
+    paths: ['docs/internals/protocols/partial-replicas.md'],
+    rotation: [{ minutes: 7 }],
+  },
+  {
     name: 'failure-matrix',
     paths: [...store, 'src/ha/', 'src/manager/maintenance/', 'scripts/failure-matrix'],
     rotation: [search('failure-matrix', 20, 'ARGS=--check')],
