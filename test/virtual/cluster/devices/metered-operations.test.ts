@@ -57,19 +57,22 @@ it('undoes a conversion that has waited for a grant until its device was full', 
   expect([web.listed(), web.other().vm('web').spec.disks]).toMatchObject([[], [{ bus: 'sata' }]]);
 });
 
-it('holds back the copy of a live restore, and neither its guest nor the merge', async () => {
-  const web = await RestoredWeb.backedUp();
-  const grant = withholdGrants();
-  web.kept.blockMs = 10;
-  await web.restore();
-  await web.cluster.run(5000);
-  await web.reads();
-  expect(web.vm.liveRestore).toMatchObject({ state: 'copying', missingBytes: MiB });
-  grant.mockRestore();
-  await web.until(() => web.vm.liveRestore === undefined);
-  withholdGrants();
-  await web.ends();
-});
+it.each([0, 2])(
+  'holds back the copy of a live restore, and neither its guest nor the merge, with %i workers',
+  async (count) => {
+    const web = await RestoredWeb.backedUp({}, { workers: [count, count, count] });
+    const grant = withholdGrants();
+    web.kept.blockMs = 10;
+    await web.restore();
+    await web.cluster.run(5000);
+    await web.reads();
+    expect(web.vm.liveRestore).toMatchObject({ state: 'copying', missingBytes: MiB });
+    grant.mockRestore();
+    await web.until(() => web.vm.liveRestore === undefined);
+    withholdGrants();
+    await web.ends();
+  },
+);
 
 it('paces a live move by its grants, and lets the guest write meanwhile', async () => {
   const web = await WebOnCeph.running();
