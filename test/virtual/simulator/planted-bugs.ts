@@ -5,6 +5,7 @@
 import type { Patch, PlantedBug } from './patch.ts';
 import { comparisonBugs } from './planted-comparison-bugs.ts';
 import { keeperBugs } from './planted-keeper-bugs.ts';
+import { outageBugs } from './planted-outage-bugs.ts';
 import { partialBugs } from './planted-partial-bugs.ts';
 import { repairBugs } from './planted-repair-bugs.ts';
 import { replicaBugs } from './planted-replica-bugs.ts';
@@ -390,6 +391,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   ...replicaBugs,
   ...comparisonBugs,
   ...repairBugs,
+  ...outageBugs,
   ...partialBugs,
   ...keeperBugs,
   ...retreatBugs,

@@ -9,7 +9,7 @@ import type { Machine, Observer } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import type { Ledger } from '../ledger.ts';
 import type { Report } from '../violation.ts';
-import { currentCopies, hasSettledContent } from './current-copies.ts';
+import { type BlockCopy, currentCopies, hasSettledContent } from './current-copies.ts';
 import { ReleasedReplicas } from './released-replicas.ts';
 import { Replicas } from './replicas.ts';
 import type { SpoiledCopies } from './spoiled-copies.ts';
@@ -43,10 +43,10 @@ export class LastCopies implements Observer {
       (record.acceptFrom ?? machine.name) !== machine.name &&
       this.#spoiled.isUnreadable(record, block) &&
       this.#spoiled.mayLackChecksums(record.id);
-    const isException = (block: number): boolean =>
-      isOverruled(block) ||
-      this.#released.mayTake(file, block) ||
-      this.#spoiled.isTakenForTorn(record, block);
+    const isException = (copy: BlockCopy): boolean =>
+      isOverruled(copy.block) ||
+      this.#released.mayTake(copy) ||
+      this.#spoiled.isTakenForTorn(record, copy.block);
     const erased = erasedBlocks(this.#world.truthOf(record.vm), erasure);
     if (erased.length === 0) return;
     const all = currentCopies(this.#world, record);
@@ -56,7 +56,7 @@ export class LastCopies implements Observer {
       // A copy in a page cache does not replace a durable one.
       const isLast =
         own && !copies.some((copy) => copy !== own && (copy.isDurable || !own.isDurable));
-      return isLast && !this.#spoiled.isOutdated(own) && !isException(block);
+      return isLast && !this.#spoiled.isOutdated(own) && !isException(own);
     });
     if (lost.length === 0) return;
     const disk = `${this.#ledger.namespace(record.vm)?.name} ${record.name}`;

@@ -1,6 +1,7 @@
 // Says which blocks may go with a retired replica, as docs/limits.md describes it under "Repair destroys no good data".
 
-import type { ObjectId } from '../../../model/ids.ts';
+import type { ComponentId, ObjectId } from '../../../model/ids.ts';
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import {
   componentsOfStripe,
   type DiskRecord,
@@ -9,7 +10,7 @@ import {
   stripeCount,
 } from '../../../model/record.ts';
 import type { World } from '../../world/world.ts';
-import { currentCopies } from './current-copies.ts';
+import { type BlockCopy, currentCopies } from './current-copies.ts';
 import { fileOf } from './replicas.ts';
 import type { SpoiledCopies } from './spoiled-copies.ts';
 
@@ -22,7 +23,9 @@ export class ReleasedReplicas {
   readonly #spoiled: SpoiledCopies;
   readonly #retired = new Map<ObjectId, readonly RetiredReplica[]>();
   /** By the file of each replica that has left its record. */
-  readonly #mayGo = new Map<string, (block: number) => boolean>();
+  readonly #mayGo = new Map<string, (copy: BlockCopy) => boolean>();
+  /** By the id of each partial replica, the copies that its base had at first. Nothing verifies those. */
+  readonly #onBase = new Map<ComponentId, readonly BlockCopy[]>();
 
   constructor(world: World, spoiled: SpoiledCopies) {
     this.#world = world;
@@ -32,18 +35,28 @@ export class ReleasedReplicas {
   committed(record: DiskRecord): void {
     const before = this.#retired.get(record.id) ?? [];
     this.#retired.set(record.id, record.retired ?? []);
+    for (const { id, base } of record.partials ?? []) {
+      const copies = () => currentCopies(this.#world, record);
+      getOrInsert(this.#onBase, id, () => copies().filter(({ file }) => file === fileOf(base)));
+    }
     for (const one of before) {
       if (namedComponents(record).some(({ id }) => id === one.id)) continue;
-      const peers = record.retired?.filter(({ stripe }) => stripe === one.stripe) ?? [];
+      const peers = (record.retired ?? []).filter(
+        ({ stripe, partial }) => stripe === one.stripe && !partial === !one.partial,
+      );
       const isGivenUp = peers.length >= maxPerStripe || this.#hasMadeRoom(record, one);
-      const file = fileOf(one.id);
       const verified = this.#verifiedBlocks(record);
-      this.#mayGo.set(file, (block) => isGivenUp || verified.has(block));
+      const isOnBase = ({ block, serial }: BlockCopy): boolean =>
+        this.#onBase.get(one.id)?.some((it) => it.block === block && it.serial === serial) === true;
+      this.#mayGo.set(
+        fileOf(one.id),
+        (copy) => isGivenUp || verified.has(copy.block) || isOnBase(copy),
+      );
     }
   }
 
-  mayTake(file: string, block: number): boolean {
-    return this.#mayGo.get(file)?.(block) === true;
+  mayTake(copy: BlockCopy): boolean {
+    return this.#mayGo.get(copy.file)?.(copy) === true;
   }
 
   /** Whether its device is full, and its disk is accessible. */

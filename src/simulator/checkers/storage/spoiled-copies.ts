@@ -42,9 +42,11 @@ export class SpoiledCopies implements Observer {
 
   stepApplied(step: StepKind): void {
     const { time } = this.#world;
-    if (step.kind === 'pullDisk') {
+    if (step.kind === 'pullDisk' || step.kind === 'fillDisk') {
       const machine = this.#world.machine(step.host);
-      this.#torn.crashed(machine, time.now(), machine.device(step.device).disk);
+      const { disk } = step.device === undefined ? machine : machine.device(step.device);
+      if (step.kind === 'fillDisk') this.#torn.filled(disk, time.now());
+      else this.#torn.crashed(machine, time.now(), disk);
     }
     if (step.kind !== 'corruptDisk' && step.kind !== 'damageReplica') return;
     const copies = () => this.#ledger.disks().flatMap((disk) => currentCopies(this.#world, disk));

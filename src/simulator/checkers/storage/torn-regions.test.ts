@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import type { VirtualDisk } from '../../world/disk/disk.ts';
 import type { Machine } from '../../world/machine.ts';
 import { TornRegions } from './torn-regions.ts';
 
@@ -30,6 +31,15 @@ it('ends that 15 s after the write on an idle disk, and after a minute on a busy
   idle.crashed(host, 25_000);
   busy.crashed(host, 75_000);
   expect([hides(idle, 0), hides(busy, 0), hides(busy, 16)]).toEqual([false, false, true]);
+});
+
+it('does not count the time for which the device has been full', () => {
+  const torn = written([0, 10], [16, 70]);
+  const drive = { isFull: false, has: () => true } as unknown as VirtualDisk;
+  torn.filled(drive, 75_000);
+  drive.isFull = true;
+  torn.crashed(host, 500_000);
+  expect([hides(torn, 0), hides(torn, 16)]).toEqual([false, true]);
 });
 
 it('hides no rot that a read has found before the crash, or that comes when the replica is settled again', () => {

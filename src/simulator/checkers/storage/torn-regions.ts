@@ -29,6 +29,7 @@ interface WrittenFile {
 
 export class TornRegions {
   readonly #files = new Map<string, WrittenFile>();
+  readonly #filledAtMs = new Map<VirtualDisk, number>();
 
   wrote(machine: Machine, file: string, offset: number, nowMs: number): void {
     const known = getOrInsert(this.#files, file, () => ({
@@ -39,14 +40,21 @@ export class TornRegions {
     known.writesMs.set(Math.floor(offset / limits.regionBytes), nowMs);
   }
 
+  filled(drive: VirtualDisk, nowMs: number): void {
+    if (!drive.isFull) this.#filledAtMs.set(drive, nowMs);
+  }
+
   /** The daemon has ended, or with `only` that drive was unplugged. */
   crashed(crashed: Machine, nowMs: number, only?: VirtualDisk): void {
     for (const [file, { machine, writesMs, doubts }] of this.#files) {
       if (machine !== crashed || only?.has(file) === false) continue;
       for (const doubt of doubts) if (doubt.untilMs > nowMs) doubt.untilMs = Infinity;
-      const withinMs = nowMs - Math.max(...writesMs.values()) < idleMs ? busyMs : idleMs;
+      // A full device cannot store that a write is over.
+      const [, endMs = nowMs] =
+        [...this.#filledAtMs].find(([it]) => it.isFull && it.has(file)) ?? [];
+      const withinMs = endMs - Math.max(...writesMs.values()) < idleMs ? busyMs : idleMs;
       for (const [region, atMs] of writesMs) {
-        if (nowMs - atMs >= withinMs) continue;
+        if (endMs - atMs >= withinMs) continue;
         const offset = Math.floor((region * limits.regionBytes) / zoneBytes) * zoneBytes;
         doubts.push({ offset, length: zoneBytes, sinceMs: nowMs, untilMs: Infinity });
       }

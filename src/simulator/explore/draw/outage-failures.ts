@@ -18,27 +18,40 @@ export interface Failure {
   readonly remainder?: Failure;
 }
 
-const kinds = [
-  ...(['power', 'power', 'power', 'power', 'power', 'power', 'link', 'link', 'interlink'] as const),
-  ...(['maintenance', 'maintenance', 'pulledDrive', 'deadDrive', 'lostVotes'] as const),
-];
+const otherKinds = [
+  'link',
+  'interlink',
+  'maintenance',
+  'pulledDrive',
+  'deadDrive',
+  'lostVotes',
+] as const;
+export type FailureKind = 'power' | (typeof otherKinds)[number];
 /** The time in which guests leave a host in maintenance, and in which it then shuts down. */
 const drainMs = 3000;
 
 const atOnce = (steps: readonly StepKind[]): Act[] => steps.map((step) => [0, step]);
+
+/** A seed omits most kinds, so that one kind can follow another in the same way twice. */
+export function drawFailureKinds(random: SeededRandom): FailureKind[] {
+  const others = otherKinds.filter((kind) => random.chance(kind === 'maintenance' ? 0.45 : 0.25));
+  return ['power', 'power', ...others];
+}
 
 /** Null: all hosts have failed already. */
 export function drawFailure(
   random: SeededRandom,
   layout: Layout,
   hosts: readonly ScenarioHost[],
+  kinds: readonly FailureKind[],
   standing: readonly Failure[],
 ): Failure | null {
   const taken = standing.flatMap(({ hit }) => hit);
   const free = hosts.filter(({ name }) => !taken.includes(name));
   if (free.length === 0) return null;
   const withReplica = free.filter(({ name }) => layout.sides.some(([first]) => first === name));
-  const target = random.pick([...free, ...withReplica, ...withReplica]);
+  const isFirst = standing.length === 0;
+  const target = random.pick([...free, ...withReplica, ...(isFirst ? withReplica : [])]);
   const isRoom = hasRooms(layout) && random.chance(0.5);
   const group = isRoom ? free.filter(({ site }) => site === target.site) : [target];
   const names = group.map(({ name }) => name);
@@ -66,7 +79,7 @@ function cut(away: readonly string[], cuts: readonly StepKind[]): Failure {
 /** Null: the kind does not fit the host. */
 function ofHost(
   random: SeededRandom,
-  kind: (typeof kinds)[number],
+  kind: FailureKind,
   { name: host, devices }: ScenarioHost,
 ): Failure | null {
   const hit = [host];

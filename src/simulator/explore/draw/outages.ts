@@ -17,7 +17,7 @@ import { startsOf } from '../outages/wishes.ts';
 import { extended, type Plan } from '../plan.ts';
 import { type Act, timed } from './choices.ts';
 import { drawActivity, preparationsFor } from './outage-activities.ts';
-import { drawFailure, endOf, type Failure } from './outage-failures.ts';
+import { drawFailure, drawFailureKinds, endOf, type Failure } from './outage-failures.ts';
 
 /** Larger clusters cost more, and are drawn less often. */
 const weights: Record<Layout['id'], number> = {
@@ -146,12 +146,13 @@ function drawStory(random: SeededRandom, layout: Layout, quiet: Scenario): Story
   const story: Story = { steps: [], looksMs: [], durationMs: firstFailureMs };
   const { hosts } = quiet.cluster;
   let standing: Failure[] = [];
-  let toBegin = random.pick([1, 2, 2, 2, 2, 3, 3]);
+  let toBegin = random.pick([1, 2, 2, 2, 3, 3, 3, 4]);
+  const kinds = drawFailureKinds(random.stream('kinds'));
   for (let phase = 0; toBegin + standing.length > 0; phase += 1) {
     const own = random.stream(`phase ${phase}`);
     const away = standing.flatMap((failure) => failure.away);
     const begins = toBegin > 0 && own.chance([1, 0.85, 0.25][standing.length] ?? 0);
-    const begun = begins ? drawFailure(own, layout, hosts, standing) : null;
+    const begun = begins ? drawFailure(own, layout, hosts, kinds, standing) : null;
     let acts: readonly Act[] = [];
     if (begins) toBegin -= 1;
     if (begun !== null) {
