@@ -25,7 +25,11 @@ function degradedText(storage: ObjectLister, vm: VmId): string | null {
   const lacksReplicas = ({ components, policy }: (typeof disks)[number]): boolean =>
     new Set(components.map(({ mirror }) => mirror)).size < (policy.replicas ?? 0);
   const effect = 'so the new data is on fewer hosts than its policy asks for';
-  if (disks.some(({ voters, policy }) => voters.length < hostsNeeded(policy)))
+  const lacksVotes = ({ votes, policy }: (typeof disks)[number]): boolean =>
+    votes.filter(({ state }) => state === 'reachable').length < hostsNeeded(policy);
+  // An older disk may lack a vote that the new one has got from another host.
+  const isShort = disks.some(({ voters, policy }) => voters.length < hostsNeeded(policy));
+  if (isShort || (disks.length > 0 && disks.every(lacksVotes)))
     return `A host is down, ${effect}. It is repaired when that host returns.`;
   if (!disks.some(lacksReplicas)) return null;
   return `A host or device is missing, ${effect}. It is repaired when that is back or replaced.`;
