@@ -278,15 +278,32 @@ function recover(
 }
 
 /** Heals all hosts, gives repair its time, and returns what has survived but cannot be had. */
-function salvage({ world, plan, invariants, isBroken }: Run): string[] {
+function salvage({ world, plan, invariants, isBroken }: Run, faults: Faults): string[] {
   if (isBroken()) return [];
   world.tell('the faults stop');
   healAll(world, plan, []);
   advance(world, world.nowMs() + repairWithinMs, isBroken);
+  if (emptyLostStores(world, faults)) advance(world, world.nowMs() + repairWithinMs, isBroken);
   if (isBroken()) return [];
   return invariants.ledger
     .disks()
     .flatMap((disk) => play(new SurvivorAudit(world, invariants, disk).problems()));
+}
+
+/** A lone vote cannot be relearned, so the manual has its store emptied before a recovery. False: all stores work. */
+function emptyLostStores(world: World, { done }: Faults): boolean {
+  const lost = world.machines.filter(
+    ({ name, host }) =>
+      done.some(({ step }) => step.kind === 'damageVotes' && step.host === name) &&
+      host?.manager.hosts().some((one) => one.name === name && one.storage === 'failed'),
+  );
+  for (const machine of lost) {
+    world.tell(`an administrator empties the store of ${machine.name}`);
+    machine.cutPower();
+    machine.replaceDisk();
+    machine.powerOn();
+  }
+  return lost.length > 0;
 }
 
 /** Whether some master pauses before it starts a VM again, although nothing is missing. */

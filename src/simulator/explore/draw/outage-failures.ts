@@ -102,7 +102,8 @@ function ofHost(
     case 'deadDrive':
       return lasting({ kind: 'failDisk', ...drive }, { kind: 'repairDisk', ...drive });
     case 'lostVotes':
-      if (random.chance(0.5))
+      // Replicas beside a lost journal would have to be adopted, which no run does.
+      if (devices === undefined || random.chance(0.5))
         return lasting({ kind: 'failDisk', host }, { kind: 'repairDisk', host });
       return lasting(
         { kind: 'damageVotes', host, file: 'journal', how: 'deleted', of: host },
