@@ -7,7 +7,7 @@ import { pause } from '../../../ports/clock.ts';
 import { isDamage } from '../../block/messages.ts';
 import type { Marks } from '../../mirror/marks.ts';
 import { openOne } from '../../mirror/open-replicas.ts';
-import { mergeInto, readAll } from '../../mirror/partial/merge-copy.ts';
+import { hasUnsettled, mergeInto, readAll } from '../../mirror/partial/merge-copy.ts';
 import type { Replica } from '../../mirror/replica.ts';
 import { mayBeInSet } from '../../mirror/replica-states.ts';
 import type { LayoutBuilder } from '../build-layout.ts';
@@ -51,10 +51,10 @@ export class Merge {
   async beforeOpening(isGuestAhead: boolean): Promise<'again' | 'lost'> {
     this.#isOpening = true;
     try {
-      await this.#withBase(async () => {
+      await this.#withBase(async (marks) => {
         if (isGuestAhead) return;
         await this.#partial.allowWritesTo(this.#base);
-        await this.#copyAndCommit();
+        await this.#copyAndCommit(marks);
       });
     } catch (error) {
       if (error instanceof ReplicaBackError) return 'again';
@@ -73,7 +73,7 @@ export class Merge {
         await this.#partial.allowWritesTo(this.#base);
         const resume = this.#freeze();
         try {
-          await this.#copyAndCommit();
+          await this.#copyAndCommit(marks);
           this.#takeOver(marks, absent);
         } finally {
           this.#thaw();
@@ -137,10 +137,10 @@ export class Merge {
 
   /** Like `StripePartial.during`, and also rejects as soon as an in-sync replica is back. `work` takes as long as the partial
    * replica is large, and until the record is changed that replica has missed nothing. */
-  async #whileNeeded(work: Promise<void>): Promise<void> {
+  async #whileNeeded<Result>(work: Promise<Result>): Promise<Result> {
     const { clock, name } = this.#context.state.options;
     let isOver = false;
-    const watch = async (): Promise<void> => {
+    const watch = async (): Promise<never> => {
       do await pause(clock, watchMs);
       while (
         !isOver &&
@@ -149,7 +149,7 @@ export class Merge {
       throw new ReplicaBackError('conflict', `${name}: an in-sync replica is back`);
     };
     try {
-      await Promise.race([this.#partial.during(work, this.#base), watch()]);
+      return await Promise.race([this.#partial.during(work, this.#base), watch()]);
     } finally {
       isOver = true;
     }
@@ -202,7 +202,7 @@ export class Merge {
     this.#context.inSync.removeFailing();
   }
 
-  async #copyAndCommit(): Promise<void> {
+  async #copyAndCommit(marks: Marks): Promise<void> {
     const { state, changes } = this.#context;
     const { name, onEvent, probe, object, isOnlyRepair } = state.options;
     const partial = this.#partial;
@@ -219,6 +219,8 @@ export class Merge {
     probe.reached({ at: 'partial.merging', object, component });
     const unmap = state.layout.blueprint.thick !== true;
     await this.#whileNeeded(mergeInto(base, reader, unmap, copy.unlanded()));
+    if (await this.#whileNeeded(hasUnsettled(base, marks, copy.dataBytes)))
+      throw await partial.refuse('baseDamaged', `the replica on ${host} has a corrupt block`);
     if (base.lacksVersion) throw state.conflict(`the device of its replica on ${host} is full`);
     // An opening for a client empties the list again before its first I/O.
     const upToDate = this.#lost

@@ -1,13 +1,16 @@
 // Copies all that a partial replica holds onto its base. It only reads the partial replica, and so can be repeated after
 // any interruption. The caller keeps writes away from both.
 
+import { isError } from '../../../model/errors.ts';
+import { limits } from '../../../model/limits.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
-import { PieceMap, type Range } from '../../block/piece-map.ts';
+import { PieceMap, type Range, regionRange } from '../../block/piece-map.ts';
 import { askForPieces } from '../copy/written-pieces.ts';
+import type { Marks } from '../marks.ts';
 import { zeroPieceBytes } from '../mirror.ts';
 import type { Replica } from '../replica.ts';
-import type { PartialCopy, Replay } from './partial-copy.ts';
+import { type PartialCopy, type Replay, readFrom } from './partial-copy.ts';
 import { runsOf } from './piece-bitmap.ts';
 import { maxRequests, regionsWithData } from './proof.ts';
 import { decodeSectors } from './sectors.ts';
@@ -37,6 +40,35 @@ export async function mergeInto(
   for (const replay of unlanded) await new Promise<void>((done) => replay(base, unmap, done));
   base.isCatchingUp = false;
   await new Promise<void>((done) => base.flush(done));
+}
+
+/** Call this after `mergeInto`. Whether the base has a block that fails its checksum, and that a read would adopt as a torn
+ * write. The partial replica has overwritten all that the base's crash can have torn, so such a block has rotted. */
+export async function hasUnsettled(
+  base: Replica,
+  marks: Marks,
+  dataBytes: number,
+): Promise<boolean> {
+  const { blockBytes } = limits;
+  let isFound = false;
+  const check = async ({ offset, length }: Range): Promise<void> => {
+    if (isFound) return;
+    try {
+      releaseBuffer(await readFrom(base, { offset, length }, 'plain'));
+    } catch (error) {
+      if (isError(error, 'unsettled-block')) isFound = true;
+      else if (!isError(error, 'bad-block')) throw error;
+      // A block that is known to be bad may hide an unsettled one.
+      else if (length > blockBytes)
+        for (let at = 0; at < length; at += blockBytes)
+          await check({ offset: offset + at, length: blockBytes });
+    }
+  };
+  if (marks.isUnsettled)
+    await mapInPool(regionsWithData(base, marks.active, dataBytes), maxRequests, (region) =>
+      check(regionRange(region, dataBytes)),
+    );
+  return isFound;
 }
 
 async function forEachWritten(

@@ -244,6 +244,29 @@ describe('a base that has old data where a resync has skipped a hole', () => {
 
 describe('when a merge is impossible', () => {
   it.each(['open', 'being opened'])(
+    'because rot on the base would pass for a torn write, a disk that is %s waits for its last replica',
+    async (how) => {
+      const it = await Degraded.healthy();
+      await it.disk.wait(it.disk.write(2, 0, block));
+      it.crash(base);
+      await it.disk.writeAndFlush(2, 0, block);
+      await it.cover();
+      it.rot(base, 512 * KiB + 5);
+      it.crash(last);
+      const write = how === 'open' ? it.disk.write(4, 3 * MiB) : it.world.endSession();
+      await it.start(base);
+      if (write === undefined) expect(await it.open()).toBe(false);
+      await it.disk.run(10_000);
+      expect([it.has('partialRefused'), it.has('partialMerged')]).toEqual([true, false]);
+      await it.start(last);
+      await (write === undefined ? it.open() : it.disk.wait(write));
+      await it.world.clock.until(() => it.world.isWhole());
+      expect(await it.bytes(512 * KiB + 5, 1)).toEqual([1]);
+      expect(it.world.difference()).toBeNull();
+    },
+  );
+
+  it.each(['open', 'being opened'])(
     'because of a rotten block, a disk that is %s waits for its last replica',
     async (how) => {
       const it = await Degraded.covered();
