@@ -101,6 +101,8 @@ export interface ImageProvider {
    * this provider's own connection. A client is listed from the moment its open returns until it closes the image, is
    * fenced, or has been silent for 30 s. */
   clients(image: string): Promise<string[]>;
+  /** The id that Ceph has given the image. A rename keeps it, and a copy gets another. */
+  imageId(image: string): Promise<string>;
   /** The image's metadata whose keys begin with `prefix`. */
   getMetadata(image: string, prefix: string): Promise<Record<string, string>>;
   /** Sets keys one by one; null removes a key. It must not take the image's exclusive lock from a running guest. */

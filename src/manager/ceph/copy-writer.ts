@@ -8,9 +8,9 @@ import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
   claimEntry,
   type ImageMetadata,
+  identityEntry,
   keysOf,
   metadataKey,
-  metadataPrefix,
   ownerLabel,
   ownerOf,
   removalOf,
@@ -18,6 +18,7 @@ import {
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
 import type { Job } from '../../ports/jobs.ts';
+import { dropInherited, identityOf } from '../../runner/ceph/image-ownership.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../shared-context.ts';
@@ -139,7 +140,7 @@ export class CopyWriter {
     const { vm, name, revision } = view;
     const clients = this.#clients(view);
     const provider = runner.cephPools.provider(disk.storage);
-    const metadata = await provider.getMetadata(disk.image, metadataPrefix);
+    const metadata = await dropInherited(provider, disk.image);
     const owner = ownerOf(metadata);
     // An adopted image without an owner has just been released by the removal of this VM.
     if (owner === undefined ? disk.adopted === true : owner.vm !== vm) return;
@@ -147,8 +148,14 @@ export class CopyWriter {
     if (newest !== undefined && newest.number > revision) return;
     const current = metadata[newest?.key ?? ''] === text ? newest?.key : undefined;
     const key = current ?? metadataKey('vm', vm, revision);
+    const identity = await identityOf(provider, disk.image);
+    // A claim of an older release names no image, and `rbd migration` gives an image another id.
+    const claim =
+      owner === undefined
+        ? claimEntry(metadata, vm, ownerLabel(name, cluster), identity)
+        : identityEntry(owner, identity);
     const additions: ImageMetadata = {
-      ...(owner === undefined ? claimEntry(metadata, vm, ownerLabel(name, cluster)) : {}),
+      ...Object.fromEntries(Object.entries(claim).filter(([at, value]) => metadata[at] !== value)),
       ...(current === undefined ? { [key]: text } : {}),
     };
     if (Object.keys(additions).length > 0) await provider.setMetadata(disk.image, additions);

@@ -6,11 +6,11 @@ import { mapInPool } from '../../model/primitives/pool.ts';
 import {
   type ImageMetadata,
   keysOf,
-  metadataPrefix,
   ownerOf,
   ownerText,
 } from '../../model/storage/image-metadata.ts';
 import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
+import { ownMetadata } from '../../runner/ceph/image-ownership.ts';
 import type { CephPools } from '../../runner/ceph-pools.ts';
 import type { StorageRecoveryReply } from '../../schema/storage/ceph.ts';
 import { type DefinitionCopy, parseCopy } from './definition-copy.ts';
@@ -54,7 +54,7 @@ export class ImageScan {
     const provider = this.#cephPools.provider(storage);
     await mapInPool(await provider.list(), parallelCalls, async (image) => {
       try {
-        this.#add(image, await provider.getMetadata(image, metadataPrefix));
+        this.#add(image, await ownMetadata(provider, image));
       } catch (error) {
         if (isError(error, 'unknown-object')) return;
         this.skipped.push({ image, reason: asHoldfastError(error).message });
@@ -87,7 +87,7 @@ export class ImageScan {
     }
     let problem = `no storage of this cluster has its image ${image}`;
     for (const storage of names) {
-      const read = this.#cephPools.provider(storage).getMetadata(image, metadataPrefix);
+      const read = ownMetadata(this.#cephPools.provider(storage), image);
       const metadata = await read.catch((error: unknown) => {
         if (isError(error, 'unknown-object')) return null;
         throw error;

@@ -8,11 +8,12 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import {
   claimEntry,
+  type ImageMetadata,
   keysOf,
-  metadataPrefix,
   ownerOf,
   removalOf,
 } from '../../model/storage/image-metadata.ts';
+import { identityOf, ownMetadata } from '../../runner/ceph/image-ownership.ts';
 import type { CephPools } from '../../runner/ceph-pools.ts';
 import type { ImagePlace, OwnedImage } from './image-scan.ts';
 
@@ -34,9 +35,10 @@ export class TakeOver {
     for (const place of images) {
       const metadata = await this.#metadata(place);
       if (ownerOf(metadata)?.key !== place.claim) throw raceLost(place);
-      const entry = claimEntry(metadata, this.#vm, label);
+      const provider = this.#cephPools.provider(place.storage);
+      const entry = claimEntry(metadata, this.#vm, label, await identityOf(provider, place.image));
       this.#claims.push({ ...place, entry });
-      await this.#cephPools.provider(place.storage).setMetadata(place.image, entry);
+      await provider.setMetadata(place.image, entry);
     }
     const clients = new Map(images.map(({ storage }) => [storage, new Set<string>()]));
     for (const place of images) {
@@ -66,8 +68,8 @@ export class TakeOver {
     return results.every(({ status }) => status === 'fulfilled');
   }
 
-  #metadata({ storage, image }: ImagePlace): Promise<Record<string, string>> {
-    return this.#cephPools.provider(storage).getMetadata(image, metadataPrefix);
+  #metadata({ storage, image }: ImagePlace): Promise<ImageMetadata> {
+    return ownMetadata(this.#cephPools.provider(storage), image);
   }
 }
 

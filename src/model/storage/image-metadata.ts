@@ -12,12 +12,13 @@ export const metadataPrefix = 'holdfast.';
 
 /** `holdfast.KIND.VM-ID.NUMBER`, and for a client also `.ADDRESS`. */
 const keyPattern =
-  /^holdfast\.(owner|vm|client)\.([\w-]{1,64})\.(\d{1,15})(?:\.([\w.:[\]-]{1,100}\/\d{1,20}))?$/;
+  /^holdfast\.(owner|image|vm|client)\.([\w-]{1,64})\.(\d{1,15})(?:\.([\w.:[\]-]{1,100}\/\d{1,20}))?$/;
 
 export interface MetadataKey {
   readonly key: string;
-  /** `owner`: a claim, by generation. `vm`: a definition, by revision. `client`: a guest's Ceph client, by epoch. */
-  readonly kind: 'owner' | 'vm' | 'client';
+  /** `owner`: a claim, by generation. `image`: the image that the claim of this generation is for. `vm`: a definition, by
+   * revision. `client`: a guest's Ceph client, by epoch. */
+  readonly kind: 'owner' | 'image' | 'vm' | 'client';
   readonly vm: string;
   readonly number: number;
   readonly address: string | undefined;
@@ -47,9 +48,51 @@ export function isOwnedByOther(metadata: ImageMetadata, vm: VmId): boolean {
   return (ownerOf(metadata)?.vm ?? vm) !== vm;
 }
 
-/** The entry that makes `vm` the owner. `label` names the VM for people. */
-export function claimEntry(metadata: ImageMetadata, vm: VmId, label: string): ImageMetadata {
-  return { [metadataKey('owner', vm, (ownerOf(metadata)?.number ?? 0) + 1)]: label };
+export interface ImageIdentity {
+  readonly id: string;
+  readonly name: string;
+}
+
+/** The entries that make `vm` the owner, in the order in which to write them. `label` names the VM for people. */
+export function claimEntry(
+  metadata: ImageMetadata,
+  vm: VmId,
+  label: string,
+  image: ImageIdentity,
+): ImageMetadata {
+  const number = (ownerOf(metadata)?.number ?? 0) + 1;
+  return { ...identityEntry({ vm, number }, image), [metadataKey('owner', vm, number)]: label };
+}
+
+/** The entry that says which image a claim is for. */
+export function identityEntry(
+  { vm, number }: Pick<MetadataKey, 'vm' | 'number'>,
+  { id, name }: ImageIdentity,
+): ImageMetadata {
+  return { [metadataKey('image', vm, number)]: `${id}/${name}` };
+}
+
+/**
+ * The keys that `rbd clone` or `rbd cp` has copied from another image, in the order in which to remove them: all those of
+ * a VM whose claim is for an image with another id and another name. A renamed image keeps its id, and one that was
+ * mirrored or migrated keeps its name, so both keep their owner. So does an image whose claim names no image.
+ */
+export function inheritedKeys(
+  metadata: ImageMetadata,
+  image: { readonly name: string; readonly id?: string },
+): MetadataKey[] {
+  const identities = keysOf(metadata, 'image');
+  const isForThisImage = ({ key }: MetadataKey): boolean => {
+    const [id, name] = (metadata[key] ?? '').split('/');
+    return name === undefined || id === image.id || name === image.name;
+  };
+  const isInherited = ({ vm }: MetadataKey): boolean => {
+    const own = identities.filter((key) => key.vm === vm);
+    return own.length > 0 && !own.some(isForThisImage);
+  };
+  return keysOf(metadata)
+    .filter(isInherited)
+    .sort((a, b) => Number(a.kind === 'image') - Number(b.kind === 'image'));
 }
 
 export function ownerLabel(name: string, cluster: string): string {

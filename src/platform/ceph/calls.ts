@@ -25,7 +25,7 @@ export type CallName = keyof Calls;
 
 const reading: readonly CallName[] = [
   ...(['describe', 'clients', 'getMetadata', 'list', 'usage', 'check', 'probe'] as const),
-  ...(['open', 'read', 'allocated'] as const),
+  ...(['open', 'read', 'allocated', 'imageId'] as const),
 ];
 
 export const timeoutCodeOf = (name: CallName): ErrorCode =>

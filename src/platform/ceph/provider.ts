@@ -59,6 +59,7 @@ class RbdProvider implements ImageProvider {
   readonly describe = this.#ordinary('describe');
   readonly fence = this.#ordinary('fence');
   readonly clients = this.#ordinary('clients');
+  readonly imageId = this.#ordinary('imageId');
   readonly getMetadata = this.#ordinary('getMetadata');
   readonly setMetadata = this.#ordinary('setMetadata');
   readonly removeSnapshot = this.#ordinary('removeSnapshot');

@@ -5,15 +5,51 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import {
   claimEntry,
+  type ImageIdentity,
   type ImageMetadata,
+  inheritedKeys,
   isOwnedByOther,
+  type MetadataKey,
   metadataKey,
   metadataPrefix,
   ownerOf,
   ownerText,
   releaseOf,
+  removalOf,
 } from '../../model/storage/image-metadata.ts';
 import type { ImageProvider } from '../../ports/disk-provider.ts';
+
+export async function identityOf(provider: ImageProvider, name: string): Promise<ImageIdentity> {
+  return { id: await provider.imageId(name), name };
+}
+
+async function readMetadata(
+  provider: ImageProvider,
+  name: string,
+): Promise<{ readonly own: ImageMetadata; readonly inherited: readonly MetadataKey[] }> {
+  const all = await provider.getMetadata(name, metadataPrefix);
+  // The name settles the usual case, so a failover does not wait for the id.
+  if (inheritedKeys(all, { name }).length === 0) return { own: all, inherited: [] };
+  const inherited = inheritedKeys(all, await identityOf(provider, name));
+  const own = Object.entries(all).filter(([key]) => !inherited.some((one) => one.key === key));
+  return { own: Object.fromEntries(own), inherited };
+}
+
+/** Holdfast's metadata of the image, without the keys that a copy has inherited from its source. */
+export async function ownMetadata(provider: ImageProvider, image: string): Promise<ImageMetadata> {
+  return (await readMetadata(provider, image)).own;
+}
+
+/** Like `ownMetadata`, and removes the inherited keys. Call it before a claim: a host of release 0.7.0 would take an
+ * inherited claim for the owner's. */
+export async function dropInherited(
+  provider: ImageProvider,
+  image: string,
+): Promise<ImageMetadata> {
+  const { own, inherited } = await readMetadata(provider, image);
+  if (inherited.length > 0) await provider.setMetadata(image, removalOf(inherited));
+  return own;
+}
 
 /** Throws `name-in-use` if the image has an owner other than `vm`. */
 export async function assertAdoptable(
@@ -21,7 +57,7 @@ export async function assertAdoptable(
   image: string,
   vm: VmId,
 ): Promise<ImageMetadata> {
-  const metadata = await provider.getMetadata(image, metadataPrefix);
+  const metadata = await ownMetadata(provider, image);
   if (!isOwnedByOther(metadata, vm)) return metadata;
   throw new HoldfastError('name-in-use', `Image ${image} belongs to ${ownerText(metadata)}`, {
     hint: 'Remove that VM, or take it over with `holdfast vm recover --from STORAGE`.',
@@ -35,9 +71,11 @@ export async function claimImage(
   vm: VmId,
   label: string,
 ): Promise<void> {
+  await dropInherited(provider, image);
   const metadata = await assertAdoptable(provider, image, vm);
   if (ownerOf(metadata) !== undefined) return;
-  await provider.setMetadata(image, claimEntry(metadata, vm, label));
+  const identity = await identityOf(provider, image);
+  await provider.setMetadata(image, claimEntry(metadata, vm, label, identity));
   await assertAdoptable(provider, image, vm);
 }
 
@@ -54,7 +92,7 @@ export async function otherOwner(
     '1',
   ]);
   if (entries.length > 0) await provider.setMetadata(image, Object.fromEntries(entries));
-  const metadata = await provider.getMetadata(image, metadataPrefix);
+  const metadata = await ownMetadata(provider, image);
   return isOwnedByOther(metadata, vm) ? ownerText(metadata) : null;
 }
 
@@ -66,7 +104,7 @@ export async function releaseImage(
   vm: VmId,
   snapshots: readonly string[] = [],
 ): Promise<void> {
-  const metadata = await provider.getMetadata(image, metadataPrefix).catch((error: unknown) => {
+  const metadata = await ownMetadata(provider, image).catch((error: unknown) => {
     if (isError(error, 'unknown-object')) return {};
     throw error;
   });

@@ -150,13 +150,17 @@ export async function metadataOf(image: Handle, prefix: string): Promise<Record<
   }
 }
 
-/** The object that holds an image's metadata, watchers and lock. */
-export function headerOf(connection: Connection, name: string): Promise<string> {
+export function imageIdOf(connection: Connection, name: string): Promise<string> {
   return withImage(connection, name, 'read', async (image) => {
     const id = Buffer.alloc(256);
     must(libraries().rbd.id(image, id, id.length), `use image ${name}, which must have format 2`);
-    return `rbd_header.${stringsIn(id, id.length)[0]}`;
+    return stringsIn(id, id.length)[0] ?? '';
   });
+}
+
+/** The object that holds an image's metadata, watchers and lock. */
+export async function headerOf(connection: Connection, name: string): Promise<string> {
+  return `rbd_header.${await imageIdOf(connection, name)}`;
 }
 
 /** Ceph's encoding of a number, or of a string with its length. */

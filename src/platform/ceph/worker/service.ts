@@ -12,6 +12,7 @@ import { ImageIo } from './image-io.ts';
 import {
   createImage,
   describeImage,
+  imageIdOf,
   listImages,
   metadataOf,
   removeImage,
@@ -64,6 +65,7 @@ export class Service {
           const watchers = await withImage(connection, name, 'read', watchersOf);
           return watchers.filter((address) => address !== connection.address);
         }),
+      imageId: (name) => run(failover, ({ connection }) => imageIdOf(connection, name)),
       getMetadata: (name, prefix) => reading(failover, name, (image) => metadataOf(image, prefix)),
       setMetadata: (name, values) =>
         run(other, ({ connection }) => setMetadata(connection, name, values)),

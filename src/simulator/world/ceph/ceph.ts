@@ -54,6 +54,7 @@ export class VirtualCeph {
   createsWithLock = false;
   capacityBytes = 2 ** 40;
   readonly #clients = new Map<string, CephClient>();
+  readonly #ids = new Map<Image, string>();
   readonly #hosts: HostId[] = [];
 
   constructor(time: VirtualTime, random: SeededRandom, shape: PoolShape = scenarioCeph) {
@@ -72,6 +73,12 @@ export class VirtualCeph {
     const image = this.images.get(name);
     if (image === undefined) throw new HoldfastError('unknown-object', `there is no image ${name}`);
     return image;
+  }
+
+  idOf(image: Image): string {
+    const id = this.#ids.get(image) ?? (this.#ids.size + 1).toString(16);
+    this.#ids.set(image, id);
+    return id;
   }
 
   newClient(host: HostId, process: Process, guest: CephClient['guest']): CephClient {

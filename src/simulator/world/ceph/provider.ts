@@ -80,6 +80,10 @@ export class VirtualProvider implements ImageProvider {
     );
   }
 
+  imageId(name: string): Promise<string> {
+    return this.#onHeader('imageId', 'read', name, (image) => this.#ceph.idOf(image));
+  }
+
   getMetadata(name: string, prefix: string): Promise<Record<string, string>> {
     return this.#onHeader('getMetadata', 'read', name, ({ metadata }) =>
       Object.fromEntries([...metadata].filter(([key]) => key.startsWith(prefix))),

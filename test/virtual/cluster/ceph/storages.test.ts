@@ -97,7 +97,7 @@ it('adopts an image that nobody owns, and releases it with its VM', async () => 
   await expect(adopt('taken')).rejects.toThrow('belongs to VM taken of cluster lost');
   await adopt('old');
   await cluster.run(5000);
-  expect(metadata.size).toBe(2);
+  expect([...metadata.keys()].map((key) => key.split('.')[1])).toEqual(['image', 'owner', 'vm']);
   await cluster.wait(manager.removeVm('web'));
   expect([ceph.images.has('old'), metadata.size]).toEqual([true, 0]);
 });
