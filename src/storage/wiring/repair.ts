@@ -166,7 +166,6 @@ function wirePartials(
     isOn: () =>
       hasFeature(level?.() ?? supportedLevel, 'partialReplicas') && hasPartialReplicas(settings),
     isStopping: (host) => isAboutToStop(parts, host),
-    isGone: (host, store) => absence.isGone(host, store),
     isDead: ({ host, store }) => parts.heartbeats.isReachable(host) && absence.isGone(host, store),
   });
 }

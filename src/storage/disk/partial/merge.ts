@@ -22,6 +22,9 @@ export interface MergeContext extends PartialContext {
 
 const watchMs = 250;
 
+/** A replica that is only slow opens and flushes, and then stalls again. So it ends one merge in this time, and not the next. */
+const endOnceInMs = 600_000;
+
 class ReplicaBackError extends HoldfastError {}
 
 export class Merge {
@@ -50,6 +53,7 @@ export class Merge {
    * `again`: the merge is done, or an in-sync replica is back. */
   async beforeOpening(isGuestAhead: boolean): Promise<'again' | 'lost'> {
     this.#isOpening = true;
+    const wasBaseWritten = this.#partial.mayWriteBase;
     try {
       await this.#withBase(async (marks) => {
         if (isGuestAhead) return;
@@ -57,8 +61,10 @@ export class Merge {
         await this.#copyAndCommit(marks);
       });
     } catch (error) {
-      if (error instanceof ReplicaBackError) return 'again';
-      throw error;
+      if (!(error instanceof ReplicaBackError)) throw error;
+      // The base has got only what the partial replica holds, so the next opening may keep that.
+      if (this.#partial.mayWriteBase && !wasBaseWritten) await this.#partial.noteBaseLeft();
+      return 'again';
     }
     return isGuestAhead ? 'lost' : 'again';
   }
@@ -139,6 +145,8 @@ export class Merge {
    * replica is large, and until the record is changed that replica has missed nothing. */
   async #whileNeeded<Result>(work: Promise<Result>): Promise<Result> {
     const { clock, name } = this.#context.state.options;
+    const partial = this.#partial;
+    if (clock.now() - partial.mergeEndedAtMs < endOnceInMs) return partial.during(work, this.#base);
     let isOver = false;
     const watch = async (): Promise<never> => {
       do await pause(clock, watchMs);
@@ -146,10 +154,11 @@ export class Merge {
         !isOver &&
         !(await Promise.all(this.#lost.map((it) => this.#isBack(it)))).includes(true)
       );
+      if (!isOver) partial.mergeEndedAtMs = clock.now();
       throw new ReplicaBackError('conflict', `${name}: an in-sync replica is back`);
     };
     try {
-      return await Promise.race([this.#partial.during(work, this.#base), watch()]);
+      return await Promise.race([partial.during(work, this.#base), watch()]);
     } finally {
       isOver = true;
     }

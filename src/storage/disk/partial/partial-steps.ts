@@ -74,7 +74,8 @@ export function merged(
     inSync: [...inSync.filter((id) => !lost.includes(id)), partial.base],
   };
   // Not `withUpToDate`: a replica that leaves the layout here is not named again until it has been retired.
-  const listed = upToDate.length > 0 && { upToDate };
+  const all = [...(current.upToDate ?? []).filter(({ id }) => id !== partial.base), ...upToDate];
+  const listed = all.length > 0 && { upToDate: all };
   if (components(blueprint).some(({ id }) => id === partial.base)) return { ...next, ...listed };
   const base = retired.find(({ id }) => id === partial.base);
   if (base === undefined || !components(blueprint).some(({ id }) => id === lost[0])) return null;

@@ -44,6 +44,8 @@ export class StripePartial {
   isRefused = false;
   /** Its last fault was a write that its device refused, so it may still be readable. */
   isRefusing = false;
+  /** When an in-sync replica last ended its merge by coming back. */
+  mergeEndedAtMs = Number.NEGATIVE_INFINITY;
   readonly #context: PartialContext;
 
   constructor(context: PartialContext, entry: PartialReplica, onFault: (why: string) => void) {

@@ -33,7 +33,7 @@ import {
   stripesOf,
   wantedBases,
 } from './partial-plan.ts';
-import { type BlockedRebuild, isBlockedByPartial, type RoomView } from './room-for-rebuild.ts';
+import { type BlockedRebuild, isBlockedByPartial } from './room-for-rebuild.ts';
 
 const maxRunning = 32;
 /** Between two creations for one stripe. Each copies what the base has missed, so one that keeps failing must slow down. */
@@ -43,8 +43,7 @@ const giveWayMs = 60_000;
 
 interface PartialRepairOptions
   extends Omit<RemoteComponentsOptions, 'openDisk'>,
-    Omit<PartialView, 'awayMs'>,
-    Pick<RoomView, 'isGone'> {
+    Omit<PartialView, 'awayMs'> {
   readonly log: Log;
   readonly jobs: Jobs;
   readonly random: Random;

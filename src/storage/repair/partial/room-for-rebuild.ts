@@ -31,7 +31,7 @@ export interface RoomView {
   readonly peer: Peer;
   readonly directory: Directory;
   readonly placementHosts: () => PlacementHost[];
-  readonly isGone: (host: HostId, store: StoreId) => boolean;
+  readonly isMember: (host: HostId) => boolean;
 }
 
 /** Whether the rebuild would fit without the partial replicas that give way on the device of the stripe's newest one. */
@@ -59,7 +59,8 @@ export async function isBlockedByPartial(
   return fitsWith(own.store, sum(freed.map(([, bytes]) => bytes)));
 }
 
-/** Another disk that waits for a rebuild, and needs no more space, comes to the same verdict about its own partial replica. */
+/** Another disk that waits for a rebuild, and needs no more space, comes to the same verdict about its own partial replica.
+ * Not all of them may then get their rebuild, so this holds only for bases whose hosts were removed. */
 function givesWayToo(
   view: RoomView,
   disk: DiskRecord,
@@ -68,7 +69,7 @@ function givesWayToo(
 ): boolean {
   const base = namedComponents(disk).find(({ id }) => id === partial.base);
   if (base === undefined || disk.unreadable !== undefined) return false;
-  return partial.dataBytes <= neededBytes && view.isGone(base.host, base.store);
+  return partial.dataBytes <= neededBytes && !view.isMember(base.host);
 }
 
 /** The hosts as they would be if the device had so many more bytes free. */

@@ -134,6 +134,26 @@ it('merges the disk of a stopped VM', async () => {
   await writes();
 });
 
+it.each([1, 2])(
+  'returns to the replaced replica of a stopped VM if the base dies after the merge, with %d stripes',
+  async (stripes) => {
+    const { cluster, one, two, three, disk, covered, writes, merges } = await setUp({}, stripes);
+    two.crash();
+    await covered();
+    await cluster.wait(one.manager.stopVm('web', { force: true }));
+    one.crash();
+    await two.boot();
+    await cluster.until(() => merges() === stripes, 60_000, 500);
+    await cluster.run(20_000);
+    two.crash();
+    await cluster.run(5000);
+    await one.boot();
+    await cluster.until(() => disk().accessible.accessible, 60_000, 500);
+    await three.startVm('web');
+    await writes();
+  },
+);
+
 describe('a disk with a snapshot', () => {
   async function withSnapshot() {
     const web = await setUp();

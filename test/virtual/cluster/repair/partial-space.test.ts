@@ -1,6 +1,7 @@
 // A partial replica gives way to a whole one, but only if that then fits.
 
 import { expect, it } from 'vitest';
+import { limits } from '../../../../src/model/limits.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 
@@ -39,18 +40,27 @@ async function outage(vms: readonly string[], options = {}) {
 
 /** Leaves so much room below `fullAtPercent`, if the device has none of these partial replicas. */
 function limit(disk, partialsBytes: number, roomBytes: number): void {
-  disk.capacityBytes = Math.ceil((disk.usedBytes - partialsBytes + roomBytes) / 0.9);
+  disk.capacityBytes = Math.ceil(
+    (disk.usedBytes - partialsBytes + roomBytes) / (limits.fullAtPercent / 100),
+  );
 }
 
-it.each([
-  [['a'], 11],
-  [['a', 'b', 'c'], 19.5],
-])('gives way to the rebuild of %j on a device with room for %d MiB', async (vms, roomMiB) => {
-  const { cluster, disks, copies } = await outage(vms);
-  limit(cluster.machine('host-3').disk, vms.length * 6 * MiB, roomMiB * MiB);
+it('gives way to the rebuild', async () => {
+  const { cluster, disks, copies } = await outage(['a']);
+  limit(cluster.machine('host-3').disk, 6 * MiB, 11 * MiB);
+  await cluster.until(() => copies(disks()[0]) === 2, 150_000, 1000);
+  expect(disks()[0].components.map(({ host }) => host)).toContain('host-3');
+});
+
+it('gives way together with others only when the host of their bases is removed', async () => {
+  const { cluster, disks, isCovered, copies } = await outage(['a', 'b', 'c']);
+  const three = cluster.machine('host-3');
+  limit(three.disk, 18 * MiB, 19.5 * MiB);
+  await cluster.run(60_000);
+  expect(disks().map(isCovered)).toEqual([true, true, true]);
+  await cluster.wait(three.manager.removeHost('host-2', { force: true }));
   const rebuilt = () => disks().filter((disk) => copies(disk) === 2).length;
-  await cluster.until(() => rebuilt() >= Math.floor(roomMiB / 8), 150_000, 1000);
-  expect(rebuilt()).toBe(Math.floor(roomMiB / 8));
+  await cluster.until(() => rebuilt() === 2, 150_000, 1000);
 });
 
 it('stays if the rebuild would not fit without it', async () => {

@@ -403,6 +403,34 @@ describe('when the last whole replica returns during a merge', () => {
     expect(await it.read(0, MiB)).toEqual([2, 3]);
   });
 
+  it('a disk that is being opened keeps its partial replica for a further loss', async () => {
+    const { it } = await merging('copying', (one) => {
+      one.world.endSession();
+      one.crash(last);
+    });
+    await it.start(last);
+    await it.world.clock.until(() => it.disk.opened !== null);
+    it.slowWrites(base, 0.1);
+    it.world.endSession();
+    it.crash(last);
+    expect(await it.open()).toBe(true);
+    expect(await it.read(0, MiB)).toEqual([2, 3]);
+  });
+
+  it.each(['read', 'write'])('the next merge goes on if it is too slow to %s', async (slow) => {
+    const it = await Degraded.covered();
+    for (let at = 0; at < 16; at += 1) await it.disk.wait(it.disk.write(3, MiB + at * KiB));
+    await it.disk.wait(it.disk.flush());
+    it.world.disk(it.disk.host(last)).latencyMs = ({ kind, file }) =>
+      kind === slow && file.endsWith('.data') ? 4000 : 0.1;
+    const request = slow === 'read' ? it.disk.read(3 * MiB) : it.disk.write(4, 2 * MiB);
+    it.slowWrites(base, 300);
+    await it.disk.run(15_000);
+    await it.start(base);
+    await it.disk.wait(request, 100_000);
+    expect(it.has('partialMerged')).toBe(true);
+  });
+
   it('the merge goes on if it has lost writes that the guest has seen', async () => {
     const it = await Degraded.covered();
     for (let at = 0; at < 32; at += 1) await it.disk.wait(it.disk.write(3, MiB + at * KiB));
