@@ -21,7 +21,7 @@ export function addRecover(vm: Command, session: Session): void {
     .addOption(
       new Option(
         '--all',
-        'copy each VM whose votes are lost for good, as NAME-recovered (without --accept-data-loss: only list them)',
+        'copy each VM whose votes are lost for good, as NAME-recovered-ID (without --accept-data-loss: only list them)',
       ).conflicts(['as', 'from', 'dryRun', 'start']),
     )
     .option('--as <name>', 'create a VM with this name (default: only show what survives)', vmName)

@@ -61,7 +61,7 @@ async function outcomeOf(
 ): Promise<RecoveryOutcome> {
   const { survivors, recoverVm } = createVmRecoverer(context);
   const { id: vm, name } = original;
-  const newName = copyName(context, original);
+  const newName = copyName(original);
   const facts = { vm, name, newName, newVm: null, error: null, notes: [] };
   const present = context.storage.vmsNamed(newName).find((it) => it.lifecycle === 'ready');
   if (present !== undefined) return { ...facts, outcome: 'present', newVm: present.vm };
@@ -78,10 +78,8 @@ async function outcomeOf(
   }
 }
 
-/** The VM's id tells the copies of namesakes apart, and those of names that have to be cut. */
-function copyName({ storage }: ManagerContext, { id, name }: VmInfo): string {
-  const plain = `${name}-recovered`;
-  if (plain.length <= limits.maxNameLength && storage.vmsNamed(name).length < 2) return plain;
-  const suffix = `-${id.slice(0, 8)}-recovered`;
+/** The name has the original's id, so that no other VM passes for its copy. */
+function copyName({ id, name }: VmInfo): string {
+  const suffix = `-recovered-${id.slice(0, 8)}`;
   return name.slice(0, limits.maxNameLength - suffix.length) + suffix;
 }

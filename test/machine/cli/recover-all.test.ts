@@ -53,11 +53,11 @@ it('is named by the status, and copies each VM that has lost its vote', async ()
   const { status: exitCode, out, err } = await run(command);
   expect(exitCode).toBe(0);
   expect(err).toMatch(/VM \w+ \(\d of 2\)/);
-  expect(out).toMatch(/db +db-recovered +recovered\nweb +web-recovered +recovered/);
+  expect(out).toMatch(/db +db-recovered-\w{8} +recovered\nweb +web-recovered-\w{8} +recovered/);
   expect(out).not.toContain('lacks later writes');
   expect(outcomesIn((await run(`${command} -o json`)).out)).toEqual(['db present', 'web present']);
   for (const name of ['db', 'web']) expect((await run(`vm remove ${name} --yes`)).status).toBe(0);
-  expect((await run('vm set web-recovered --name web')).status).toBe(0);
+  expect((await run(`vm set ${/web-recovered-\w+/.exec(out)} --name web`)).status).toBe(0);
   await cluster.run(5000);
   expect(await status()).not.toContain('votes');
 });
@@ -66,12 +66,16 @@ it('goes on after a VM that fails', async () => {
   const { cluster, run, moveStoreAside } = await withDamagedNode('db', 'web');
   await moveStoreAside();
   // An unfinished import takes the name of the first copy.
-  const taken = { name: 'db-recovered', memoryBytes: 2 ** 27, disks: [{ sizeBytes: 2 ** 20 }] };
-  await cluster.wait(cluster.machine('host-2').manager.importVm(taken));
+  const { manager } = cluster.machine('host-2');
+  const name = `db-recovered-${manager.vm('db').id.slice(0, 8)}`;
+  const request = { memoryBytes: 2 ** 27, disks: [{ sizeBytes: 2 ** 20 }] };
+  await cluster.wait(manager.importVm({ ...request, name }));
+  // This VM is no copy of web.
+  await cluster.wait(manager.createVm({ ...request, name: 'web-recovered' }));
   const { status, out } = await run(command);
   expect(status).not.toBe(0);
-  expect(out).toMatch(/db +db-recovered +failed\nweb +web-recovered +recovered/);
-  expect(out).toContain('db: There is a VM named db-recovered already');
+  expect(out).toMatch(/db +db-recovered-\w{8} +failed\nweb +web-recovered-\w{8} +recovered/);
+  expect(out).toContain(`db: There is a VM named ${name} already`);
 });
 
 it('needs consent, and takes no name', async () => {

@@ -30,7 +30,7 @@ export const recoverRoutes = {
     role: 'admin',
     summary: 'Create a new VM from each one whose votes are lost for good.',
     details:
-      'Votes are lost if their host was removed, or is back with another store. The copy of `web` is named `web-recovered`, and is powered off. The originals are not changed. The reply is the task that does it, which also succeeds if some VMs fail.',
+      'Votes are lost if their host was removed, or is back with another store. The copy of `web` is named `web-recovered-` and the beginning of its id, and is powered off. The originals are not changed. The reply is the task that does it, which also succeeds if some VMs fail.',
     body: RecoverAllRequestSchema,
     taskResult: RecoverAllResultSchema,
     auditAs: 'recover the VMs whose votes are lost',
