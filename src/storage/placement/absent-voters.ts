@@ -31,12 +31,15 @@ export function absentVoters(options: AbsentVotersOptions): PlacementHost[] {
   });
 }
 
-/** A daemon that has started during the outage knows the host's store only from the objects on which that host votes. */
+/** A daemon that has started during the outage knows the host's store only from the objects on which that host votes. A
+ * tombstone comes last, because repair does not replace its voters. */
 function storeInRecords(directory: Pick<Directory, 'entries'>, host: HostId): StoreId | null {
+  let inTombstone: StoreId | null = null;
   for (const { record } of directory.entries()) {
-    if (record.kind === 'tombstone') continue;
     const voter = homeVoters(record).find((one) => one.host === host);
-    if (voter !== undefined) return voter.store;
+    if (voter === undefined) continue;
+    if (record.kind !== 'tombstone') return voter.store;
+    inTombstone = voter.store;
   }
-  return null;
+  return inTombstone;
 }

@@ -129,3 +129,17 @@ it.each(cases)(
     for (const name of ['clone', 'sleeper']) await cluster.wait(manager.startVm(name, {}));
   },
 );
+
+it('names an absent host whose store only a tombstone has', async () => {
+  const cluster = new Cluster({ hosts: 3, timings });
+  await cluster.start();
+  const maker = cluster.machine('host-1');
+  await cluster.wait(maker.manager.createVm(requestFor('web', 1)));
+  cluster.machine('host-2').crash();
+  maker.killDaemon();
+  await maker.boot();
+  await cluster.run(8000);
+  await cluster.wait(maker.manager.removeVm('web'));
+  await cluster.wait(maker.manager.createVm({ ...requestFor('web', 1), allowDegraded: true }));
+  expect(recordsOf(cluster).map(({ voters }) => voters.length)).toEqual([3, 3]);
+});
