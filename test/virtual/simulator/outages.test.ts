@@ -91,6 +91,10 @@ describe('the differential mode', () => {
   it.each([
     ['loneVoteLost', planWith('two-nodes', 45, loneVote)],
     ['newVotersFail', planWith('five-hosts', 35, newVoters('crash: HOST'))],
+    [
+      'partialCannotLeave',
+      planWith('three-hosts', 30, '{at: 1s, crash: h2}, {at: 12s, failDisk: h3}'),
+    ],
   ])('counts the listed sequence %s, and does not report it', async (sequence, plan) => {
     const run = await faultsOnly(plan, exploreDifferential);
     expect(problemsOf(run)).toEqual([]);

@@ -2,6 +2,7 @@
 
 import type { DiskRecord } from '../../../model/record.ts';
 import type { Point } from '../../../ports/probe.ts';
+import type { StepKind } from '../../../scenario/scenario.ts';
 import type { Erasure } from '../../world/disk/disk.ts';
 import type { Pages } from '../../world/disk/pages.ts';
 import { blockBytes, type DiskTruth } from '../../world/guest/disk-truth.ts';
@@ -27,6 +28,11 @@ export class LastCopies implements Observer {
     this.#ledger = ledger;
     this.#released = new ReleasedReplicas(world, spoiled);
     this.#report = report;
+  }
+
+  stepApplied(step: StepKind): void {
+    if (step.kind === 'pullDisk')
+      this.#released.pulled(this.#world.machine(step.host).device(step.device).disk);
   }
 
   reached(_machine: Machine, point: Point): void {

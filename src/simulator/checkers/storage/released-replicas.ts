@@ -9,6 +9,7 @@ import {
   type RetiredReplica,
   stripeCount,
 } from '../../../model/record.ts';
+import type { VirtualDisk } from '../../world/disk/disk.ts';
 import type { World } from '../../world/world.ts';
 import { type BlockCopy, currentCopies } from './current-copies.ts';
 import { fileOf } from './replicas.ts';
@@ -27,9 +28,15 @@ export class ReleasedReplicas {
   /** By the id of each partial replica, the copies that its base had at first. Nothing verifies those. */
   readonly #onBase = new Map<ComponentId, readonly BlockCopy[]>();
 
+  readonly #pulledAtMs = new Map<VirtualDisk, number>();
+
   constructor(world: World, spoiled: SpoiledCopies) {
     this.#world = world;
     this.#spoiled = spoiled;
+  }
+
+  pulled(drive: VirtualDisk): void {
+    if (!drive.isPulled) this.#pulledAtMs.set(drive, this.#world.time.now());
   }
 
   committed(record: DiskRecord): void {
@@ -44,7 +51,8 @@ export class ReleasedReplicas {
       const peers = (record.retired ?? []).filter(
         ({ stripe, partial }) => stripe === one.stripe && !partial === !one.partial,
       );
-      const isGivenUp = peers.length >= maxPerStripe || this.#hasMadeRoom(record, one);
+      const isGivenUp =
+        peers.length >= maxPerStripe || this.#hasMadeRoom(record, one) || this.#isOnLostDrive(one);
       const verified = this.#verifiedBlocks(record);
       const isOnBase = ({ block, serial }: BlockCopy): boolean =>
         this.#onBase.get(one.id)?.some((it) => it.block === block && it.serial === serial) === true;
@@ -57,6 +65,13 @@ export class ReleasedReplicas {
 
   mayTake(copy: BlockCopy): boolean {
     return this.#mayGo.get(copy.file)?.(copy) === true;
+  }
+
+  #isOnLostDrive({ host, id }: RetiredReplica): boolean {
+    const { time, options } = this.#world;
+    const drive = this.#world.machine(host).diskWith(fileOf(id));
+    const sinceMs = (drive?.isPulled === true && this.#pulledAtMs.get(drive)) || Infinity;
+    return time.now() - sinceMs >= options.timings.repairDelayMs;
   }
 
   /** Whether its device is full, and its disk is accessible. */

@@ -42,6 +42,7 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       listed.add(look.sequence);
       continue;
     }
+    if (look.isVoterFull && without.isVoterFull) continue;
     options.log?.(`\nThe first run again, with more time for ${vm} after ${atMs / 1000} s:`);
     const patient = explore(prolonged(plan, look), control);
     if (patient.violations.length > 0) return patient;

@@ -1,5 +1,5 @@
-// Recognises the sequences of failures that the retreat of votes makes less available, from the record of an object that has lost
-// its quorum. docs/internals/protocols/vote-retreat.md lists them under "What becomes less available".
+// Recognises the sequences of failures that the retreat of votes or a partial replica makes less available, from the record of an
+// object that can no longer be changed. docs/internals/protocols/vote-retreat.md lists them under "What becomes less available".
 
 import type { ObjectRecord, Voter } from '../../../model/record.ts';
 
@@ -9,6 +9,7 @@ export const listedSequences = {
   newVotersFail: 'two new voters fail',
   roomLosesVoters: 'a room loses most new voters',
   addedVotersFail: 'both added voters fail',
+  partialCannotLeave: 'a failed partial replica cannot leave the record',
 } as const;
 
 export type ListedSequence = keyof typeof listedSequences;
@@ -22,7 +23,7 @@ export interface Absences {
   readonly moveMs: number;
 }
 
-/** Null: no listed sequence explains why the object has no quorum. */
+/** Null: no listed sequence explains why the retreat has cost the object its quorum. */
 export function listedSequenceOf(
   { voters, nextVoters, retreat }: ObjectRecord,
   absences: Absences,

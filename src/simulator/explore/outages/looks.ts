@@ -2,13 +2,20 @@
 // its quorum. After the failures have ended, most of that can no longer be seen.
 
 import type { HostId } from '../../../model/ids.ts';
-import { isQuorum, type NamespaceRecord, type ObjectRecord } from '../../../model/record.ts';
+import {
+  type Component,
+  isQuorum,
+  type NamespaceRecord,
+  type ObjectRecord,
+  type Voter,
+} from '../../../model/record.ts';
 import type { StepKind } from '../../../scenario/scenario.ts';
 import { writingWithinMs } from '../../../scenario/verdicts.ts';
 import type { Invariants } from '../../checkers/invariants.ts';
 import { guestsOf } from '../../checkers/liveness.ts';
 import { Reachability, working } from '../../checkers/reachability.ts';
 import { currentCopies, hasSettledContent } from '../../checkers/storage/current-copies.ts';
+import { fileOf } from '../../checkers/storage/replicas.ts';
 import type { Observer } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import { type ListedSequence, listedSequenceOf } from './listed-sequences.ts';
@@ -20,7 +27,9 @@ export interface Look {
   readonly isWriting: boolean;
   /** The blocks whose last flushed write is on no working drive, although rot has not hit them. */
   readonly lostBlocks: number;
-  /** Why it is down, if the retreat of votes is known to cause that. */
+  /** Only full main devices keep a record from changing. Which vote is the first to find no room is a matter of chance. */
+  readonly isVoterFull: boolean;
+  /** Why it is down, if the mechanisms are known to cause that. */
   readonly sequence: ListedSequence | null;
 }
 
@@ -60,20 +69,28 @@ export class Looks implements Observer {
     const { ledger } = this.#invariants;
     const up = working(world);
     const reach = new Reachability(world, up, (object) => ledger.voting(object));
-    const hasQuorum = (record: ObjectRecord): boolean =>
+    const hasQuorum = (record: ObjectRecord, counts = (_voter: Voter): boolean => true): boolean =>
       up.some(({ machine }) =>
-        isQuorum(ledger.voting(record.id) ?? record, (voter) => reach.hasVote(machine.name, voter)),
+        isQuorum(
+          ledger.voting(record.id) ?? record,
+          (voter) => reach.hasVote(machine.name, voter) && counts(voter),
+        ),
       );
+    const hasRoom = ({ host }: Voter): boolean => !world.machine(host).disk.isFull;
     for (const vm of ledger.namespaces().filter(({ lifecycle }) => lifecycle === 'ready')) {
       const objects = [vm, ...vm.disks.flatMap((id) => ledger.disk(id) ?? [])];
       const silenced = objects.filter((record) => !hasQuorum(record));
+      const frozen = objects.filter((record) => !hasQuorum(record, hasRoom));
       this.#checkQuorums(atMs, vm, silenced);
       this.taken.push({
         atMs,
         vm: vm.name,
         isWriting: this.#isWriting(vm.name),
         lostBlocks: this.#lostBlocks(vm),
-        sequence: this.#sequenceOf(silenced),
+        isVoterFull: silenced.length === 0 && frozen.length > 0,
+        sequence: this.#waitsForPartial(vm, frozen)
+          ? 'partialCannotLeave'
+          : this.#sequenceOf(silenced),
       });
     }
   }
@@ -127,6 +144,24 @@ export class Looks implements Observer {
       .flushedBlocks()
       .filter(([disk, block]) => !copies.some((one) => one.disk === disk && one.block === block))
       .length;
+  }
+
+  /** Whether the guest runs, and a partial replica that takes no writes is in one of the records that cannot change. */
+  #waitsForPartial({ name }: NamespaceRecord, frozen: readonly ObjectRecord[]): boolean {
+    const refusesWrites = ({ host, id }: Component): boolean => {
+      const drive = this.#world.machine(host).diskThatHad(fileOf(id));
+      return (
+        drive === null || drive.isFull || drive.isFailed || drive.isPulled || !drive.has(fileOf(id))
+      );
+    };
+    return (
+      guestsOf(this.#world, name).length > 0 &&
+      frozen.some(
+        (record) =>
+          record.kind === 'disk' &&
+          record.partials?.some((one) => one.isComplete && refusesWrites(one)),
+      )
+    );
   }
 
   /** Null unless listed sequences explain each object that has no quorum. */

@@ -282,10 +282,13 @@ export class VirtualDisk implements Device {
   /** The pages at the start of a component's file that hold data. Checksums follow them. */
   #dataPages(name: string, file: StoredFile): number {
     const head = this.files.get(name.replace(/data$/, 'head'))?.content;
-    const [, size] =
-      /"sizeBytes":(\d+)/.exec(new TextDecoder().decode(head?.bytesAt(0, 512))) ?? [];
+    const text = new TextDecoder().decode(head?.bytesAt(0, 512));
+    // The log of checksums stays where it was when the component grows.
+    const sizes = [...text.matchAll(/"(?:sizeBytes|afterSizeBytes)":(\d+)/g)].map(
+      ([, size]) => size,
+    );
     const first = dataPages(this.#firstSizes.get(file) ?? file.content.sizeBytes);
-    return Math.min(first, Math.ceil(Number(size ?? Infinity) / pageBytes));
+    return Math.min(first, ...sizes.map((size) => Math.ceil(Number(size) / pageBytes)));
   }
 
   /** Reads up to a page of what would survive a loss of power; for a file of the device before this one, of what would
