@@ -146,6 +146,22 @@ export function operationsPage(): string {
       ],
     ),
     ...importSection(),
+    '## While Ceph is full or does not answer',
+    'QEMU waits for all disk requests of a guest before most operations, and would stand still. For a running VM with a disk on that [storage](../operating/ceph.md#a-full-pool):',
+    table(
+      ['operation', 'outcome'],
+      [
+        ...requested
+          .map((kind) => operationRules[kind])
+          .filter(({ drains }) => drains !== undefined)
+          .map(({ title, freesPool }) => [
+            title,
+            freesPool ? 'goes ahead in a full pool, and is refused otherwise' : verbs.refuse,
+          ]),
+        ['a reboot or reset', verbs.refuse],
+        ['a stop', verbs.overlap],
+      ],
+    ),
     '## With a PCI or USB device',
     'For a running VM with a [device of its host](../operating/passthrough.md#with-other-features), also an optional one:',
     table(

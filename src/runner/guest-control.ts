@@ -4,6 +4,7 @@ import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { affinityText, withSiteHosts } from '../model/ha/affinity.ts';
 import { haService, protectionKey, readProtection } from '../model/ha/protection.ts';
 import type { VmId } from '../model/ids.ts';
+import { remedyOf } from '../model/storage/remedy.ts';
 import { movingCards } from '../model/vm/card-state.ts';
 import { cdromNames, cdromOf } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
@@ -11,6 +12,7 @@ import type { GuestControl } from './api.ts';
 import type { RunnerContext } from './context.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { Operations } from './operations/operations.ts';
+import { cephStallOf } from './operations/readiness.ts';
 import type { PowerOff } from './power-off.ts';
 import type { Admission } from './start/admission.ts';
 import type { Starter } from './start/start.ts';
@@ -24,7 +26,7 @@ interface Parts {
 }
 
 export function createGuestControl(
-  { self, storage, emit, hostSites }: RunnerContext,
+  { self, storage, emit, hostSites, cephPools }: RunnerContext,
   { vms, operations, admission, starter, powerOff }: Parts,
 ): GuestControl {
   function runningHere(vm: VmId): { entry: LocalVm; guest: Guest } {
@@ -82,6 +84,14 @@ export function createGuestControl(
     async reset(vm) {
       await starter.pending(vm);
       const { entry, guest } = runningHere(vm);
+      // QEMU drains the disks for a reset.
+      const stall = cephStallOf({ cephPools }, storage.vm(vm)?.spec.disks ?? [], {
+        drains: 'osds',
+      });
+      if (stall !== null) {
+        const text = `VM ${entry.name} was not reset: it is waiting for storage ${stall.storage}`;
+        throw new HoldfastError('conflict', text, { hint: `${remedyOf(stall.problem)}.` });
+      }
       await changeHardware(entry, guest.reset());
       emit('vm.reset', `VM ${entry.name} was reset`, entry);
     },

@@ -18,8 +18,11 @@ export interface OperationRule {
   /** Like one that only `reads`, it changes nothing that a guest would read. The next backup of a stopped VM reads
    * everything after any other. */
   readonly keepsData?: true;
-  /** The disks that must answer, because QEMU drains them and cannot be interrupted then. */
-  readonly drains?: 'ceph' | 'all';
+  /** The disks that must answer, because QEMU drains them and cannot be interrupted then. `osds`: the RBD images,
+   * like `ceph`, but only the guest's own connection to Ceph's OSDs counts. */
+  readonly drains?: 'osds' | 'ceph' | 'all';
+  /** It frees space in Ceph, and leaves the guest alone. So a full pool does not hold it back. */
+  readonly freesPool?: true;
   /** It copies the VM as a whole, so no other operation may be left half done. */
   readonly copiesVm?: true;
   /** It copies the guest's memory, so the guest's devices must stay as they are, and none may be a PCI or USB device of
@@ -46,6 +49,7 @@ const rules = {
     power: 'running',
     duration: 'long',
     content: 'keeps',
+    drains: 'osds',
     copiesVm: true,
     copiesMemory: true,
     isSingle: true,
@@ -131,6 +135,7 @@ const rules = {
     content: 'keeps',
     keepsData: true,
     drains: 'ceph',
+    freesPool: true,
   },
   merge: {
     title: 'merge of a removed snapshot',
@@ -165,6 +170,7 @@ const rules = {
     power: 'any',
     duration: 'long',
     content: 'changes',
+    drains: 'ceph',
     finalStep: 'the VM is switching to the new disk',
   },
   diskResize: {

@@ -151,7 +151,7 @@ export class Captures {
       if (guest === null || guest.state === 'exited' || filter?.isUnsettled !== true) return;
       const isReady = guest.state === 'running' && entry.disks !== null && !guest.layers?.unsettled;
       try {
-        if (isReady && stallOf(this.#context, entry, 'all') === null) {
+        if (isReady && stallOf(this.#context, entry, { drains: 'all' }) === null) {
           return await this.#whileHeld(entry, () => filter.remove());
         }
       } catch (error) {

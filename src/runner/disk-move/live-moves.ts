@@ -2,11 +2,13 @@
 // argument is in docs/internals/protocols/disk-move.md.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { movedAt } from '../../model/storage/disk-move.ts';
-import { hardDisks } from '../../model/vm/vm.ts';
+import { diskMovesKey, movedAt, readMoveState } from '../../model/storage/disk-move.ts';
+import { hardDisks, runnerService } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
@@ -14,12 +16,13 @@ import type { MoveGarbage } from '../disk-changes/garbage.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
+import { cephStallOf } from '../operations/readiness.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
 import { CopyPace } from './copy-pace.ts';
 import type { Move } from './move.ts';
 
 const pollMs = 200;
-/** A guest whose block copy cannot be ended for so long is killed. */
+/** A guest whose block copy cannot be ended for so long is killed, unless it is waiting for Ceph. */
 const settleTimeoutMs = 60_000;
 
 export interface LiveParts {
@@ -133,8 +136,16 @@ export class LiveMoves {
       const limit = progress.isReady ? null : pace?.next(progress.copiedBytes);
       const isSet =
         pace === undefined || (await blockCopy.limit(limit ?? null).catch(ifBusy)) !== null;
-      isReady = progress.isReady && isSet;
+      isReady = progress.isReady && isSet && !this.#waitsForCeph(move.operation.vm);
     }
+  }
+
+  /** Whether QEMU would wait for Ceph if it drained the VM's disks, or either side of a move. */
+  #waitsForCeph(vm: VmId): boolean {
+    const { storage } = this.#context;
+    const { spares } = readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
+    const disks = [...(storage.vm(vm)?.spec.disks ?? []), ...spares.map(({ disk }) => disk)];
+    return cephStallOf(this.#context, disks, { drains: 'osds' }) !== null;
   }
 
   /** Lets the guest continue on the side that the record names, and removes the other. Returns whether it has moved. */
@@ -163,7 +174,7 @@ export class LiveMoves {
         await blockCopy.settle(isCommitted ? 'target' : 'source');
         return true;
       } catch (error) {
-        if (entry.guest?.state === 'paused') sinceMs = clock.now();
+        if (entry.guest?.state === 'paused' || this.#waitsForCeph(entry.vm)) sinceMs = clock.now();
         if (isError(error, 'conflict') || clock.now() - sinceMs > settleTimeoutMs) {
           this.#kill(entry, asHoldfastError(error));
           return false;

@@ -293,7 +293,7 @@ export class Operations implements VmOperations {
     if (isPatient && clock.now() - (waiter.hinderedSinceMs ?? 0) < turnTimeoutMs + graceMs) {
       return blocker.reason;
     }
-    throw new HoldfastError('conflict', blocker.reason, { hint: tryAgain });
+    throw new HoldfastError('conflict', blocker.reason, { hint: blocker.hint ?? tryAgain });
   }
 
   #perform<Result>(vm: VmId, turn: Turn, work: Work<Result>): Promise<Result> {

@@ -13,9 +13,11 @@ import {
   type PendingResize,
   readPendingResize,
 } from '../../model/storage/disk-resize.ts';
+import { remedyOf } from '../../model/storage/remedy.ts';
+import type { ImageProblem, StorageProblemKind } from '../../model/storage-problem.ts';
 import { type Offer, repositoryProblem } from '../../model/vm/capabilities.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
-import { imagesOf, runnerService } from '../../model/vm/vm.ts';
+import { type DiskSpec, imagesOf, runnerService } from '../../model/vm/vm.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { RunnerContext, RunnerStorage } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
@@ -24,7 +26,14 @@ export interface Blocker {
   readonly reason: string;
   /** It normally ends within seconds. Otherwise it is a fault. */
   readonly isPassing: boolean;
+  /** What to do about a fault. */
+  readonly hint?: string;
 }
+
+type Drain = Pick<OperationRule, 'drains' | 'freesPool'>;
+
+/** A guest that is connected needs neither the monitors, nor the host's key, configuration or packages. */
+const osdProblems: readonly StorageProblemKind[] = ['full', 'inactive', 'unresponsive'];
 
 const passing = (reason: string | null): Blocker | null =>
   reason === null ? null : { reason, isPassing: true };
@@ -40,26 +49,48 @@ export function blockerOf(
   if (life.is('starting', 'stopping')) return passing(`it is ${life.state}`);
   if (entry.isLost || guest === null) return passing('it is stopping');
   const state = life.is('running') ? guest.state : life.state;
-  const { drains } = operationRules[kind];
-  const fault = state === 'running' ? stallOf(context, entry, drains) : `it is ${state}`;
+  const rule = operationRules[kind];
+  const fault = state === 'running' ? stallOf(context, entry, rule) : `it is ${state}`;
   // A daemon that has just adopted the guest is reopening its disks.
   const isReopening = state === 'running' && entry.disks === null && entry.reopenProblem === null;
-  if (fault !== null) return { reason: fault, isPassing: isReopening };
+  if (fault !== null) {
+    const stall = cephStallOf(context, context.storage.vm(vm)?.spec.disks ?? [], rule);
+    return { reason: fault, isPassing: isReopening, ...(stall && { hint: wayOut(stall, kind) }) };
+  }
   return passing(unfinishedInGuest(context, entry, kind) ?? unfinishedResize(context, vm, kind));
+}
+
+function wayOut({ problem }: ImageProblem, kind: OperationKind): string {
+  const worksWhileOff = problem.kind === 'full' && (kind === 'diskMove' || kind === 'diskRemove');
+  return `${remedyOf(problem)}, and try again.${worksWhileOff ? ' It also works while the VM is off.' : ''}`;
+}
+
+/** The problem of Ceph for which QEMU would wait if it drained these disks now; null if there is none. */
+export function cephStallOf(
+  { cephPools }: Pick<RunnerContext, 'cephPools'>,
+  disks: readonly DiskSpec[],
+  { drains, freesPool }: Drain,
+): ImageProblem | null {
+  if (drains === undefined) return null;
+  const stalls = ({ problem: { kind } }: ImageProblem): boolean =>
+    drains === 'osds' ? osdProblems.includes(kind) : !(freesPool && kind === 'full');
+  const problems = Object.entries(imagesOf(disks) ?? {}).flatMap(
+    ([storage, images]) => cephPools.problemOf({ [storage]: images }) ?? [],
+  );
+  return problems.find(stalls) ?? null;
 }
 
 /** Why a guest would stand still if QEMU drained these of its disks now; null if it would not. */
 export function stallOf(
   { storage, cephPools }: RunnerContext,
   { vm, guest, disks }: LocalVm,
-  drains: 'ceph' | 'all' | undefined,
+  rule: Drain,
 ): string | null {
   const view = storage.vm(vm);
   if (disks === null || view === null) return 'it is waiting for its disks';
-  if (drains === undefined) return null;
-  const stalled = cephPools.problemOf(imagesOf(view.spec.disks));
+  const stalled = cephStallOf({ cephPools }, view.spec.disks, rule);
   if (stalled !== null) return `it is waiting for storage ${stalled.storage}`;
-  if (drains === 'ceph') return null;
+  if (rule.drains !== 'all') return null;
   if (!view.accessible.accessible) return 'it is waiting for its disks';
   const used = (guest?.disks ?? []).flatMap((name) => chainOf(view.spec, name));
   const away = storage

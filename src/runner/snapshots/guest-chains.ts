@@ -10,6 +10,7 @@ import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { cephStallOf } from '../operations/readiness.ts';
 import type { Teardown } from '../teardown.ts';
 
 const pollMs = 200;
@@ -78,7 +79,7 @@ export class GuestChains {
         }
         if (layers.unsettled === null) return true;
       } catch (error) {
-        if (entry.guest?.state === 'paused' || this.#waitsForSpace(entry)) sinceMs = clock.now();
+        if (entry.guest?.state === 'paused' || this.#waitsForStorage(entry)) sinceMs = clock.now();
         if (isError(error, 'conflict') || clock.now() - sinceMs > settleTimeoutMs) {
           const why = `its layers cannot be put in order: ${asHoldfastError(error).message}`;
           if (this.#mayKill(entry)) killUnable(this.#teardown, entry, 'storage', why);
@@ -90,9 +91,11 @@ export class GuestChains {
     return false;
   }
 
-  /** A merge cannot end while its writes wait for a full device. */
-  #waitsForSpace({ vm }: LocalVm): boolean {
+  /** A merge cannot end while its writes wait for a full device, and QEMU answers nothing while it drains a stalled image. */
+  #waitsForStorage({ vm }: LocalVm): boolean {
     const { storage } = this.#context;
+    const disks = storage.vm(vm)?.spec.disks ?? [];
+    if (cephStallOf(this.#context, disks, { drains: 'osds' }) !== null) return true;
     const objects = storage.vm(vm) === null ? [] : storage.objects(vm).map(({ object }) => object);
     return storage.space.shortage({ objects, freesSpace: true }, true) !== null;
   }

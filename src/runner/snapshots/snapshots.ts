@@ -55,6 +55,7 @@ import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
 import { type HeldVm, type Operation, withoutGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
+import { cephStallOf } from '../operations/readiness.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { Turn } from '../operations/turn.ts';
 import type { Teardown } from '../teardown.ts';
@@ -97,6 +98,8 @@ export class Snapshots implements Snapshotter {
   readonly #readers: SnapshotReaders;
   /** Who follows the background work on each VM. */
   readonly #followers = new Set<{ readonly vm: VmId; readonly report: Report }>();
+  /** The removals whose merges still wait for a full pool, and whose RBD snapshots are gone. */
+  readonly #freed = new WeakMap<LocalVm, ReadonlySet<number>>();
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
@@ -411,6 +414,7 @@ export class Snapshots implements Snapshotter {
     if (entry !== undefined && this.#unsettled(vm, 'creating').length > 0) {
       await ifIdle('recovery', (held) => this.#steps.abandonCreations(held));
     }
+    if (entry !== undefined) await this.#freeFullPool(entry);
     return ifIdle('merge', async (held) => {
       await this.#steps.abandonCreations(held);
       if (held.running === null) await this.#revertNow(held);
@@ -425,6 +429,21 @@ export class Snapshots implements Snapshotter {
           if (code !== 'no-capacity' && code !== 'disk-full') throw error;
           await this.#stopRemoval(vm, one.id, message);
         });
+      }
+    });
+  }
+
+  /** A merge has to wait while the pool is full, but the removal of the RBD snapshots may end that. */
+  async #freeFullPool(entry: LocalVm): Promise<void> {
+    const { vm } = entry;
+    const disks = this.#context.storage.vm(vm)?.spec.disks ?? [];
+    if (cephStallOf(this.#context, disks, { drains: 'osds' })?.problem.kind !== 'full') return;
+    const left = () => this.#removals(vm).filter(({ id }) => !this.#freed.get(entry)?.has(id));
+    if (left().length === 0) return;
+    await this.holdIfIdle(vm, 'snapshotRemoval', async (held) => {
+      for (const one of left()) {
+        await this.#steps.removeOutsideGuest(held, one);
+        this.#freed.set(entry, new Set(this.#freed.get(entry)).add(one.id));
       }
     });
   }

@@ -96,6 +96,13 @@ export class SnapshotSteps {
     this.#context.emit('snapshot.reverted', text, held, { snapshot: name });
   }
 
+  /** The part of a removal that leaves the guest alone, and frees the snapshot's space in Ceph. It may be repeated. */
+  async removeOutsideGuest(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
+    const parts = partsOf(held.objects.spec, snapshot.id);
+    if (!parts.some(({ media }) => media === 'layer')) return this.completeRemoval(held, snapshot);
+    for (const one of this.#participants) await one.remove?.(held, snapshot);
+  }
+
   /** For a snapshot that is `removing`. */
   async completeRemoval(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
     const { objects } = held;
