@@ -8,8 +8,9 @@ import type { PowerState } from '../model/vm/vm.ts';
 import type { Message } from '../peer/typed-peer.ts';
 
 export interface ManagerMessages {
-  /** Starts the VM on the receiver. The response is the epoch of its lock. */
-  'manager.start': Message<VmAction, Epoch>;
+  /** Starts the VM on the receiver. The response is the epoch of its lock. With `force`, another client of its RBD
+   * images does not prevent the start; release 0.7.0 always behaves so. */
+  'manager.start': Message<VmAction & { readonly force?: true }, Epoch>;
   /** Asks the master for the best host but these, and has it count the VM there. Release 0.3.0 does not know it. */
   'manager.place': Message<VmAction & { readonly except: readonly HostId[] }, HostId | null>;
   /** The start after `manager.place` has ended. */

@@ -276,6 +276,7 @@ export const plainErrorKinds = {
   'import-cancelled': 'The import was cancelled, or its client has left.',
   'pause-too-long':
     "The guest's QEMU has a defect, and avoiding it would pause the guest for too long.",
+  'image-in-use': "A Ceph client that is not the VM's has its image open. `force` starts the VM.",
   'replica-damaged': "A replica's files are not as Holdfast has left them.",
   'io-error': 'A disk has answered one request with an I/O error, and is still connected.',
   'unreadable-block':

@@ -121,6 +121,7 @@ export const eventTypes = {
   'vm.migrated': 'A VM has migrated and runs on its target.',
   'vm.migrationFailed': 'A live migration has failed or was cancelled.',
   'vm.fenced': "The Ceph clients of a VM's former guest were blocklisted.",
+  'vm.imageShared': 'A VM was started while another Ceph client had one of its images open.',
   'vm.protected': 'HA has recorded that it must restart the VM after a failure.',
   'vm.diskDetached': 'A VM was started without an optional disk that is inaccessible.',
   'vm.grown': 'vCPUs or memory were added to a running guest.',

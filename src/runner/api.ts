@@ -237,6 +237,8 @@ export interface StartOptions {
   readonly byHa: boolean;
   /** Returns false once the requesting host is unreachable: its user may have been told since that the VM is off. */
   readonly isWanted?: () => boolean;
+  /** Refuse the start if a Ceph client that the record does not list has one of the VM's images open. */
+  readonly needsImagesAlone?: boolean;
   /** Why HA restarts the VM. It is recorded in the same change that takes the lock. */
   readonly proof?: RestartReason;
   /** HA has not seen the VM running lately, so another cluster may have taken it over. */

@@ -116,7 +116,7 @@ export class Diagnostics {
 
 /** The attributes of a VM that do what the action does. */
 function settingsOf({ route, body }: Action): Readonly<Record<string, unknown>> {
-  if (route === 'POST /v1/vms/:vm/start') return { power: 'running' };
+  if (route === 'POST /v1/vms/:vm/start') return body === undefined ? { power: 'running' } : {};
   if (route === 'POST /v1/vms/:vm/stop') return body === undefined ? { power: 'off' } : {};
   return (route === 'PATCH /v1/vms/:vm' && body) || {};
 }

@@ -19,8 +19,9 @@ export function addPowerCommands(vm: Command, session: Session): void {
     .argument('<name...>', 'names or ids of the VMs, which start in this order')
     .option('--on <host>', 'host to start them on (default: chosen automatically)')
     .option('--wait', 'also wait until the service checks of each VM pass')
+    .option('--force', 'go ahead even if another Ceph client has an RBD image of the VM open')
     .examples('holdfast vm start db web --wait', 'holdfast vm start web --on h2')
-    .action(async (names, { on, wait }) => {
+    .action(async (names, { on, wait, force }) => {
       const client = await session.client();
       await forEachVm(session, names, {
         doing: 'starting',
@@ -31,7 +32,10 @@ export function addPowerCommands(vm: Command, session: Session): void {
         },
         async act(name) {
           const started = await client
-            .call('POST /v1/vms/:vm/start', { vm: name, body: on === undefined ? {} : { on } })
+            .call('POST /v1/vms/:vm/start', {
+              vm: name,
+              body: { ...(on !== undefined && { on }), ...(force && { force }) },
+            })
             .catch((error: unknown) => Promise.reject(withWhy(error, name)));
           if (started.warning !== undefined)
             session.tell(`warning: ${printable(started.warning)}.`);

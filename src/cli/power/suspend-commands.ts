@@ -34,8 +34,9 @@ export function addSuspendCommands(vm: Command, session: Session): void {
     .description('Let suspended VMs continue from their saved memory')
     .argument('<name...>', 'names or ids of the VMs, which resume in this order')
     .option('--on <host>', 'host to resume them on (default: chosen automatically)')
+    .option('--force', 'go ahead even if another Ceph client has an RBD image of the VM open')
     .examples('holdfast vm resume web', 'holdfast vm resume web --on h2')
-    .action(async (names, { on }) => {
+    .action(async (names, { on, force }) => {
       const client = await session.client();
       await forEachVm(session, names, {
         doing: 'resuming',
@@ -44,7 +45,7 @@ export function addSuspendCommands(vm: Command, session: Session): void {
         async act(name) {
           const begun = await client.call('POST /v1/vms/:vm/resume', {
             vm: name,
-            body: on === undefined ? {} : { on },
+            body: { ...(on !== undefined && { on }), ...(force && { force }) },
           });
           const result = await resultOf(session, begun);
           if (result.warning !== undefined) session.tell(`warning: ${printable(result.warning)}.`);

@@ -48,7 +48,7 @@ export function createSuspension(context: ManagerContext) {
     /** Resolves when the guest's process runs. `on`: the host to start it on. */
     async start(
       nameOrId: string,
-      how: { on?: HostId; onlyIfSuspended?: boolean },
+      how: { on?: HostId; onlyIfSuspended?: boolean; force?: boolean },
     ): Promise<VmInfo> {
       if (how.onlyIfSuspended) {
         await storage.caughtUp();
@@ -58,7 +58,7 @@ export function createSuspension(context: ManagerContext) {
           throw new HoldfastError('conflict', `VM ${view.name} is not suspended`, { hint });
         }
       }
-      const started = await power.start(nameOrId, how.on);
+      const started = await power.start(nameOrId, how.on, how.force);
       await owners.refresh();
       // Only a VM with a network card can disturb its twin.
       const info = started.spec.nics ? withDuplicate(started, owners.besides(started.id)) : started;

@@ -15,7 +15,7 @@ export function servePowerRequests(context: HostContext): void {
   const peer = typedPeer<ManagerMessages>(context.peer);
   const self = peer.self;
 
-  peer.serve('manager.start', async ({ vm, knowledge }, { from, isAwaited }) => {
+  peer.serve('manager.start', async ({ vm, knowledge, force }, { from, isAwaited }) => {
     assertRequestIsFresh(context);
     storage.importEntries(knowledge);
     // The requester cannot know of an operation that is still taking the lock.
@@ -30,7 +30,7 @@ export function servePowerRequests(context: HostContext): void {
     }
     const isRequester = (one: HaHostView) => one.host === from && isOnHaNetwork(one, timings);
     const isWanted = () => from === self || (isAwaited() && ha.hosts().some(isRequester));
-    return await runner.start(vm, { byHa: false, isWanted });
+    return await runner.start(vm, { byHa: false, isWanted, needsImagesAlone: !force });
   });
 
   peer.serve('manager.place', ({ vm, knowledge, except }) => {

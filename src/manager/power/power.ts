@@ -63,7 +63,7 @@ export class VmPower {
     this.#peer = typedPeer<ManagerMessages>(context.peer);
   }
 
-  async start(nameOrId: string, on?: HostId): Promise<VmInfo> {
+  async start(nameOrId: string, on?: HostId, force = false): Promise<VmInfo> {
     const { ha, views, inUse } = this.#context;
     const view = views.find(nameOrId);
     assertNoTemplate(view.spec);
@@ -83,19 +83,21 @@ export class VmPower {
     }
     assertHasPools(view, this.#context);
     await this.#awaitFirstProbes(view);
-    if (on !== undefined)
-      return this.#startOn(view.vm, on, this.#admission.isOn ? await this.#admit(view, on) : null);
+    if (on !== undefined) {
+      const admitted = this.#admission.isOn ? await this.#admit(view, on) : null;
+      return this.#startOn(view.vm, on, admitted, force);
+    }
     const placement = new StartPlacement(this.#context, view);
     let info: VmInfo | undefined;
     try {
-      info = await this.#startAnywhere(view, placement);
+      info = await this.#startAnywhere(view, placement, force);
       return info;
     } finally {
       placement.end(info !== undefined);
     }
   }
 
-  async #startAnywhere(view: VmView, placement: StartPlacement): Promise<VmInfo> {
+  async #startAnywhere(view: VmView, placement: StartPlacement, force: boolean): Promise<VmInfo> {
     const { ha, clock } = this.#context;
     for (;;) {
       const beganAtMs = clock.now();
@@ -104,7 +106,7 @@ export class VmPower {
       const admitted = this.#admission.isOn ? await this.#admit(view, best, placement.place) : null;
       const target = admitted?.host ?? best;
       try {
-        const info = await this.#startOn(view.vm, target, admitted);
+        const info = await this.#startOn(view.vm, target, admitted, force);
         const problem = placement.problem();
         if (problem === null || problem.code === 'rule-violation') return info;
         const detour = `An attempt on another host failed: ${problem.message}`;
@@ -130,8 +132,13 @@ export class VmPower {
     }
   }
 
-  async #startOn(vm: VmId, target: HostId, admitted: AdmittedStart | null): Promise<VmInfo> {
-    const epoch = await this.#askToStart(vm, target).catch((error: unknown) => {
+  async #startOn(
+    vm: VmId,
+    target: HostId,
+    admitted: AdmittedStart | null,
+    force: boolean,
+  ): Promise<VmInfo> {
+    const epoch = await this.#askToStart(vm, target, force).catch((error: unknown) => {
       const { code } = asHoldfastError(error);
       admitted?.end(unknownOutcomes.includes(code));
       throw code === 'lock-held' ? error : namingHost(error, target);
@@ -142,7 +149,7 @@ export class VmPower {
     return warnings.reduce((sum, text) => (text == null ? sum : warned(sum, text)), info);
   }
 
-  async #askToStart(vm: VmId, target: HostId): Promise<Epoch> {
+  async #askToStart(vm: VmId, target: HostId, force: boolean): Promise<Epoch> {
     const { views, inUse, storage, clock, timings } = this.#context;
     const askedAtMs = clock.now();
     let lock: Pick<LockStatus, 'holder' | 'epoch' | 'use'> = views.find(vm).lock;
@@ -152,7 +159,7 @@ export class VmPower {
         if (lock.holder !== null && lock.use === 'serve') await this.#makeWay(vm, lock.holder);
         await inUse.assertNotExported(views.find(vm));
         hasAsked = true;
-        return await this.#sendStart(vm, target);
+        return await this.#sendStart(vm, target, force);
       } catch (error) {
         if (!isError(error, 'lock-held')) throw error;
         // The copy of a live restore gives way, or its lease ends, even if its host has missed the request.
@@ -172,9 +179,9 @@ export class VmPower {
     }
   }
 
-  #sendStart(vm: VmId, target: HostId): Promise<Epoch> {
+  #sendStart(vm: VmId, target: HostId, force: boolean): Promise<Epoch> {
     const { storage } = this.#context;
-    const request = { vm, knowledge: storage.exportEntries(vm) };
+    const request = { vm, knowledge: storage.exportEntries(vm), ...(force && { force }) };
     const spec = storage.vm(vm)?.spec;
     const saved = savedMemoryOf(spec ?? {});
     const timeoutMs =

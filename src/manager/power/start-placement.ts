@@ -58,6 +58,7 @@ export class StartPlacement {
 
   /** Throws the error unless another host is worth trying. */
   failedOn(host: HostId, error: HoldfastError): void {
+    if (error.details?.kind === 'image-in-use') throw error;
     // The host's processor cannot continue from the saved memory.
     const cannotResume = error.code === 'conflict' && savedMemoryOf(this.#view.spec) !== null;
     if (!cannotResume && ![...refusals, ...failures].includes(error.code)) throw error;

@@ -120,6 +120,7 @@ export interface ActionInputs {
   'POST /v1/cluster/recover': { body?: { acceptDataLoss: true } };
   'PATCH /v1/vms/:vm': { body: VmChange };
   'POST /v1/vms/:vm/required': { body: { disk: string; required: false } };
+  'POST /v1/vms/:vm/start': { body?: { force: true } };
   'POST /v1/vms/:vm/stop': { body?: { force: true } };
   'POST /v1/vms/:vm/migrate': { body?: { to: string } };
   'POST /v1/vms/:vm/disks/:disk/policy': { body: { policy: string } };

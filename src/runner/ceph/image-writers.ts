@@ -140,6 +140,19 @@ export class ImageWriters {
     return opened.map(({ address }) => address);
   }
 
+  /** After a launch that has failed: lists the clients that have opened the images since `before` as idle. The guest has
+   * never run, but its watches last 30 s, and the next start would take them for foreign clients. Never rejects. */
+  async listAbandoned({ vm, name, epoch }: LockedVm, before: Watchers): Promise<void> {
+    const after = await this.watchers(name, before.images).catch(() => before);
+    const host = this.#context.self;
+    const left = after.images.flatMap(({ storage, image, addresses }, index) =>
+      addresses
+        .filter((one) => !before.images[index]?.addresses.includes(one))
+        .map((address): CephClient => ({ storage, image, address, host, epoch, state: 'idle' })),
+    );
+    if (left.length > 0) await this.#tryEdit(vm, (clients) => [...clients, ...left], epoch);
+  }
+
   /** Adds clients of this host to the record, and drops those that were `fenced`. Rejects unless the lock is still held
    * at the epoch. */
   async list(

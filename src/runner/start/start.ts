@@ -18,6 +18,11 @@ import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.t
 import { recordAbsentDisks } from '../absent-disks.ts';
 import type { StartOptions } from '../api.ts';
 import { assertMayRun, assertNoEntry } from '../assertions.ts';
+import {
+  assertNoForeignClients,
+  foreignClients,
+  reportForeignClients,
+} from '../ceph/foreign-clients.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { renewScratchDisks } from '../disk-changes/scratch.ts';
@@ -46,6 +51,7 @@ interface Start {
   readonly view: VmView;
   readonly cancellation: StartCancellation;
   readonly reservations: StartOptions['reservations'];
+  readonly needsImagesAlone: boolean;
   /** Set under the lock, if the VM is suspended. */
   resume?: Resume;
 }
@@ -150,7 +156,8 @@ export class Starter {
   }
 
   /** Adds the VM's entry, which reserves its memory and keeps a second start out. */
-  #admit(vm: VmId, { isWanted = () => true, reservations }: StartOptions): Start {
+  #admit(vm: VmId, options: StartOptions): Start {
+    const { isWanted = () => true, reservations, needsImagesAlone = false } = options;
     const { vms, admission } = this.#parts;
     const cancellation = new StartCancellation({
       vmName: () => vms.get(vm)?.name ?? this.#context.storage.vm(vm)?.name ?? vm,
@@ -164,7 +171,7 @@ export class Starter {
     entry.start = cancellation;
     vms.add(entry);
     vms.changed(entry);
-    return { entry, view, cancellation, reservations };
+    return { entry, view, cancellation, reservations, needsImagesAlone };
   }
 
   /** Changes to disks and the CD-ROM drive take effect at once, so these come from the current record. */
@@ -284,7 +291,7 @@ export class Starter {
 
   /** Fences the former writers of the VM's images, and lists the guest's clients in the record. */
   async #launchOnCeph(
-    { view }: Start,
+    { view, needsImagesAlone }: Start,
     epoch: Epoch,
     spec: VmSpec,
     launch: () => Promise<Guest>,
@@ -298,11 +305,16 @@ export class Starter {
       writers.assertOwner(locked, images),
     ]);
     const before = await writers.watchers(view.name, images);
+    const listed = [...fenced, ...writers.listed(view.vm)];
+    const foreign = await foreignClients(this.#context, view.vm, before, listed);
+    if (needsImagesAlone) assertNoForeignClients(view.name, foreign);
     const guest = await launch().catch(async (error: unknown) => {
       await admission.assertCephPools(view.name, spec); // then it is not the VM's fault
+      await writers.listAbandoned(locked, before);
       throw error;
     });
     await writers.listOpened(locked, before, fenced);
+    reportForeignClients(this.#context.emit, locked, foreign);
     return guest;
   }
 

@@ -2,8 +2,8 @@
 
 import { scenarioCeph } from '../cluster.ts';
 import { integer, oneOf, oneOrList } from '../fields.ts';
-import { itsHost, step } from './definition.ts';
-import { host, type Key, key, optional, word } from './keys.ts';
+import { itsHost, simulatorStep, step } from './definition.ts';
+import { host, type Key, key, optional, vm, word } from './keys.ts';
 import type { Done, StageCeph } from './stage.ts';
 
 const osds = key<readonly number[]>(oneOrList(integer(0, scenarioCeph.osds - 1)), (ids) =>
@@ -52,6 +52,16 @@ export const cephSteps = {
   startMonitors: wholeStep("Ceph's monitors are started", (ceph) => ceph.setMonitors(true)),
   fillPool: wholeStep("Ceph's pool is full", (ceph) => ceph.setFull(true)),
   freePool: wholeStep("Ceph's pool has free space again", (ceph) => ceph.setFull(false)),
+  openForeignWriter: simulatorStep({
+    keys: { vm },
+    text: ({ vm }) => `a client outside the cluster opens the images of ${vm} for writing`,
+    apply: ({ vm }, stage) => stage.setForeignWriter(vm, true),
+  }),
+  closeForeignWriter: simulatorStep({
+    keys: { vm },
+    text: ({ vm }) => `the client outside the cluster closes the images of ${vm}`,
+    apply: ({ vm }, stage) => stage.setForeignWriter(vm, false),
+  }),
   revokeKey: wholeStep("Holdfast's Ceph key is revoked", (ceph) => ceph.setKeyRevoked(true)),
   restoreKey: wholeStep("Holdfast's Ceph key is valid again", (ceph) => ceph.setKeyRevoked(false)),
 };

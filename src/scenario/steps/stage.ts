@@ -46,6 +46,8 @@ export interface SimulatedStage extends Stage {
     repair(bridge?: string): void;
   };
   guests(vm: string): SimulatedGuests;
+  /** A Ceph client outside the cluster opens the VM's RBD images for writing, or closes them. */
+  setForeignWriter(vm: string, isOpen: boolean): void;
   /** The request with which the VM was created at the beginning. */
   requestOf(vm: string): VmRequest;
   useDisk(via: string | null, vm: string, disk: string, forMs: number): Promise<unknown>;

@@ -168,6 +168,11 @@ export const StartRequestSchema = closed({
     'Host to start the VM on.',
     'chosen by placement',
   ),
+  force: optional(
+    Flag,
+    'Start the VM even if another Ceph client has one of its RBD images open.',
+    '`false`',
+  ),
 });
 
 export const StopRequestSchema = closed({

@@ -1,6 +1,7 @@
 // The simulated world, as the steps of a scenario see it.
 
 import type { Manager } from '../../manager/api.ts';
+import { rbdDisks } from '../../model/vm/vm.ts';
 import type { ScenarioVm } from '../../scenario/scenario.ts';
 import type { OnDevice, SimulatedDevice, SimulatedStage } from '../../scenario/steps/stage.ts';
 import { damageVotes } from '../world/disk/vote-damage.ts';
@@ -19,6 +20,16 @@ export function simulatedStage(world: World, vms: readonly ScenarioVm[]): Simula
     kept: world.kept,
     imports: world.imports,
     ceph: () => world.ceph.rados,
+    setForeignWriter(vm, isOpen) {
+      if (!isOpen) return world.ceph.closeForeign(vm);
+      const known = world
+        .manager()
+        ?.vms()
+        .find(({ name }) => name === vm);
+      const images = rbdDisks(known?.spec.disks ?? []).map(({ image }) => image);
+      for (const image of images.filter((one) => world.ceph.images.has(one)))
+        world.ceph.openForeign(image, vm);
+    },
     host: (name) => world.machine(name),
     freezeDaemon(host, forMs, thread) {
       const machine = world.machine(host);

@@ -130,7 +130,16 @@ const offers: Partial<Record<ActionRoute, Offer>> = {
     },
   ),
 };
-const forcedStop = offer('Power off :vm', 'VM :vm is turned off at once.', { warning: unsaved });
+/** For an action with `force`. */
+const forcedOffers: Partial<Record<ActionRoute, Offer>> = {
+  'POST /v1/vms/:vm/start': offer('Start :vm anyway', 'This powers VM :vm on.', {
+    warning: 'If the other Ceph client writes to the image, the data on that disk is destroyed.',
+    typeToConfirm: ':vm',
+  }),
+  'POST /v1/vms/:vm/stop': offer('Power off :vm', 'VM :vm is turned off at once.', {
+    warning: unsaved,
+  }),
+};
 
 /** An action leads to the first page that has its route, and whose arguments it gives. Each page's name comes first. */
 const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
@@ -236,7 +245,7 @@ export function suggestionFor({ route, params, query, body }: Action): Offer | L
     [...form.matchAll(argument)].every(([, key = '']) => key in values);
   const filled = (form: string, encode = (text: string) => text) =>
     form.replace(argument, (_, key: string) => encode(String(values[key])));
-  const found = route === 'POST /v1/vms/:vm/stop' && values['force'] ? forcedStop : offers[route];
+  const found = (values['force'] ? forcedOffers[route] : undefined) ?? offers[route];
   if (found === undefined) {
     const [page, [name] = ['']] =
       Object.entries(pages).find(([it, routes]) => routes.includes(route) && isGiven(it)) ?? [];

@@ -10,16 +10,16 @@ import type { Handlers } from '../handlers.ts';
 export function powerHandlers(manager: Manager): Handlers<typeof powerRoutes> {
   return {
     'POST /v1/vms/:vm/suspend': ({ params, user }) => manager.suspendVm(params.vm, user),
-    'POST /v1/vms/:vm/resume': async ({ params: { vm }, body: { on } }, reply) => {
+    'POST /v1/vms/:vm/resume': async ({ params: { vm }, body }, reply) => {
       await manager.showVm(vm); // an unknown VM gets no task
-      const how = { onlyIfSuspended: true, ...(on === undefined ? {} : { on: hostId(on) }) };
+      const how = { onlyIfSuspended: true, ...startOptions(body) };
       return replyWithTask(manager, reply, (user) =>
         vmActionTask(manager, user, { verb: 'resume', vm }, () => manager.startVm(vm, how)),
       );
     },
-    'POST /v1/vms/:vm/start': ({ params: { vm }, body: { on } }, reply) =>
+    'POST /v1/vms/:vm/start': ({ params: { vm }, body }, reply) =>
       replyAfterAction(manager, reply, { verb: 'start', vm }, () =>
-        manager.startVm(vm, on === undefined ? {} : { on: hostId(on) }),
+        manager.startVm(vm, startOptions(body)),
       ),
     'POST /v1/vms/:vm/stop': ({ params: { vm }, body: { force = false } }, reply) =>
       replyAfterAction(manager, reply, { verb: 'stop', vm }, () => manager.stopVm(vm, { force })),
@@ -27,4 +27,8 @@ export function powerHandlers(manager: Manager): Handlers<typeof powerRoutes> {
       replyAfterAction(manager, reply, { verb: 'reboot', vm }, () => manager.rebootVm(vm)),
     'POST /v1/vms/:vm/reset': ({ params }) => manager.resetVm(params.vm),
   };
+}
+
+function startOptions({ on, force }: { readonly on?: string; readonly force?: boolean }) {
+  return { ...(on !== undefined && { on: hostId(on) }), ...(force === true && { force }) };
 }

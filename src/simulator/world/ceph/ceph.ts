@@ -2,12 +2,13 @@
 // here and in `rados`. See docs/internals/simulator.md, "Ceph".
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { HostId } from '../../../model/ids.ts';
+import { type HostId, hostId } from '../../../model/ids.ts';
+import { append } from '../../../model/primitives/multimap.ts';
 import type { CephAccess, StorageDefinition } from '../../../model/storage/storage.ts';
 import type { StorageProblem } from '../../../model/storage-problem.ts';
 import type { StorageCheck } from '../../../ports/disk-provider.ts';
 import { scenarioCeph } from '../../../scenario/cluster.ts';
-import type { Process } from '../process.ts';
+import { MachineClock, Process } from '../process.ts';
 import type { SeededRandom } from '../random.ts';
 import type { VirtualTime } from '../time.ts';
 import { type CephClient, Image } from './image.ts';
@@ -34,6 +35,7 @@ export const cephDefinition = {
   createdAt: 0,
 } as const satisfies StorageDefinition;
 
+const foreignHost = hostId('elsewhere');
 const allGroups = Array.from({ length: groupCount }, (_, group) => group);
 
 export class VirtualCeph {
@@ -55,6 +57,7 @@ export class VirtualCeph {
   capacityBytes = 2 ** 40;
   readonly #clients = new Map<string, CephClient>();
   readonly #ids = new Map<Image, string>();
+  readonly #foreign = new Map<string, CephClient[]>();
   readonly #hosts: HostId[] = [];
 
   constructor(time: VirtualTime, random: SeededRandom, shape: PoolShape = scenarioCeph) {
@@ -87,6 +90,24 @@ export class VirtualCeph {
     const client = { address, host, process, guest };
     this.#clients.set(address, client);
     return client;
+  }
+
+  /** A client outside the cluster opens the image for writing, as another hypervisor would. It sends no write, because Ceph
+   * shows no difference, and the guest's checks of its data would fail. */
+  openForeign(name: string, user = name): CephClient {
+    const process = new Process(this.time, new MachineClock(this.time, 0));
+    const client = this.newClient(foreignHost, process, null);
+    this.image(name).watches.set(client, { heardMs: Number.POSITIVE_INFINITY, writesInFlight: 0 });
+    append(this.#foreign, user, client);
+    return client;
+  }
+
+  /** Closes the clients that `openForeign` has made for this `user`. */
+  closeForeign(user: string): void {
+    for (const client of this.#foreign.get(user) ?? []) {
+      for (const image of this.images.values()) image.evict(client);
+    }
+    this.#foreign.delete(user);
   }
 
   watchers(image: Image): CephClient[] {

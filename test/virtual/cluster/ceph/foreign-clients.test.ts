@@ -1,0 +1,63 @@
+import { expect, it, vi } from 'vitest';
+import { HoldfastError } from '../../../../src/model/errors.ts';
+import { ImageSession } from '../../../../src/simulator/world/ceph/session.ts';
+import { WebOnCeph } from './web-on-ceph.ts';
+
+const imageOf = ({ ceph }: WebOnCeph): string => [...ceph.images.keys()][0] ?? '';
+
+async function stopped(): Promise<WebOnCeph> {
+  const web = await WebOnCeph.running();
+  await web.cluster.wait(web.manager.stopVm('web', { force: true }));
+  return web;
+}
+
+const start = ({ cluster, manager }: WebOnCeph, force = false) =>
+  cluster.wait(manager.startVm('web', { force }));
+
+it("refuses a user's start while another client has the image open", async () => {
+  const web = await stopped();
+  const { address } = web.ceph.openForeign(imageOf(web));
+  await expect(start(web)).rejects.toMatchObject({
+    message: expect.stringContaining(`is in use by ${address}`),
+    hint: expect.stringContaining('`holdfast vm start web --force`'),
+    details: { kind: 'image-in-use' },
+  });
+  expect(web.cluster.boots('web')).toBe(1);
+  web.ceph.closeForeign(imageOf(web));
+  await web.cluster.run(1000);
+  await start(web);
+  expect(web.events('vm.imageShared')).toEqual([]);
+});
+
+it('starts beside the other client with force, and does not fence it', async () => {
+  const web = await stopped();
+  const { address } = web.ceph.openForeign(imageOf(web));
+  await start(web, true);
+  await web.writes();
+  await web.cluster.wait(web.manager.rebootVm('web'));
+  expect(web.events('vm.imageShared')).toEqual(Array(2).fill(expect.stringContaining(address)));
+  expect(web.ceph.rados.isBlocklisted(address)).toBe(false);
+});
+
+it('does not let another client block a failover', async () => {
+  const web = await WebOnCeph.running();
+  web.ceph.openForeign(imageOf(web));
+  web.cluster.machine('host-1').crash();
+  await web.restarted(30_000);
+  expect(web.events('vm.imageShared')).toHaveLength(1);
+});
+
+it('does not take the guest of a failed launch for another client', async () => {
+  const web = await stopped();
+  const { open } = ImageSession.prototype;
+  const failure = new HoldfastError('guest-failed', 'QEMU has exited after it opened the image');
+  vi.spyOn(ImageSession.prototype, 'open').mockImplementationOnce(function (
+    this: ImageSession,
+    isReadOnly,
+    done,
+  ) {
+    open.call(this, isReadOnly, () => done(failure));
+  });
+  expect((await start(web)).warning).toContain('QEMU has exited');
+  await web.writes();
+});
