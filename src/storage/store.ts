@@ -221,8 +221,7 @@ function disksApi(parts: StoreParts): StorageDisks {
         throw new HoldfastError('unknown-object', `There is no disk ${name}`);
       const damaged = parts.objectViews.damagedDisks().filter((one) => one.vm === vm);
       const layer = damaged.find(({ inGuest }) => inGuest.disk === disk)?.disk;
-      const mayUsePartials = parts.mayRetirePartials();
-      await acceptBlocks(parts.records, { object, name, layer, mayUsePartials }, host);
+      await acceptBlocks(parts.records, { object, name, layer }, host);
     },
     isGathered: (object) => directory.get(object)?.record.gathered === true,
     checkDiskPolicy: (vm, disk, policy) =>

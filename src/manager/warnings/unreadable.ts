@@ -19,7 +19,7 @@ export const ownerOf = ({ disk, vm }: Damaged): Subject =>
 
 interface Damaged
   extends Pick<DamagedDisk, 'vm' | 'disk' | 'bytes'>,
-    Partial<Pick<DamagedDisk, 'awayHosts' | 'retiredHosts'>> {
+    Partial<Pick<DamagedDisk, 'awayHosts' | 'retiredHosts' | 'partialHosts'>> {
   readonly inGuest?: GuestPlaces;
   /** `disk accept` would work on it. */
   readonly mayAccept?: boolean;
@@ -65,11 +65,15 @@ function acceptRetired(disks: readonly Damaged[]): Hint | string {
   if (found === undefined || host === undefined) return '';
   const [vm, disk] = found.disk.split('/');
   const accept = action('POST /v1/vms/:vm/disks/:disk/accept', { vm, disk, body: { host } });
-  return advise`${host} has a retired or partial replica of ${found.disk}. ${accept} takes the blocks from it; they are right unless they were written since. `;
+  return advise`${host} has an older replica of ${found.disk}. ${accept} takes the blocks from it; they are right unless they were written since. `;
 }
 
-function lastResort({ disk: name, mayAccept }: Damaged): Hint | string {
+function lastResort({ disk: name, mayAccept, partialHosts = [] }: Damaged): Hint | string {
   if (mayAccept !== true) return '';
   const [vm, disk] = name.split('/');
-  return advise` As a last resort, ${action('POST /v1/vms/:vm/disks/:disk/accept', { vm, disk })} takes them as one replica has them, right or wrong.`;
+  const host = partialHosts.at(-1);
+  const first = host
+    ? ` Try the partial replica on ${host} first: it has only blocks that were written while another replica was away, and the others stay as they are.`
+    : '';
+  return advise` As a last resort, ${action('POST /v1/vms/:vm/disks/:disk/accept', { vm, disk })} takes them as one replica has them, right or wrong.${first}`;
 }

@@ -34,6 +34,9 @@ export function about({ reason: _, awaited: __, cause: ___, ...fields }: Obstacl
   return fields;
 }
 
+const adoptFirst =
+  'If a former drive or store still has replicas, first take it over with `holdfast host add-device --adopt`';
+
 /** Null if this host reaches all objects that the VM requires. */
 export function storageObstacle(facts: VmFacts): Obstacle | null {
   const { view, objects, ref } = facts;
@@ -55,14 +58,16 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
     body: { disk, required: false },
   });
   const hasRecord = objects.some((it) => it.kind === 'namespace' && it.accessible.accessible);
+  const degraded = run('List the disks that lack copies', 'GET /v1/objects', {
+    query: { problems: true },
+  });
+  // The hosts answer, but with other stores.
+  const isReplaced =
+    facts.hasLostVotes && hosts.length > 0 && hosts.every((it) => facts.survey.own.ha.includes(it));
+  const repairs = hosts.length === 0 ? [degraded] : repairsOf(facts, hosts);
+  const because = hosts.length === 0 ? text : becauseOf(facts, hosts, `${part} cannot be read`);
   const actions = [
-    ...(hosts.length === 0
-      ? [
-          run('List the disks that lack copies', 'GET /v1/objects', {
-            query: { problems: true },
-          }),
-        ]
-      : repairsOf(facts, hosts)),
+    ...(!isReplaced ? repairs : facts.hasFoundReplicas ? [] : [byHand(adoptFirst)]),
     ...inspectHosts(hosts),
     ...(hasRecord && (isDataDisk || (memory && object === memory))
       ? [atNextBoot(facts, without)]
@@ -72,7 +77,7 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
   return {
     reason: 'storage',
     awaited: 'storage',
-    cause: hosts.length === 0 ? text : becauseOf(facts, hosts, `${part} cannot be read`),
+    cause: isReplaced ? `its votes on ${named(hosts)} are lost for good` : because,
     hosts,
     actions,
     object: object === undefined ? null : `${view.name}/${label}`,

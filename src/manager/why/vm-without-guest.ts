@@ -107,8 +107,9 @@ function withoutRecord(facts: VmFacts): Verdict {
   const main = blocked(lead, obstacle, {
     details: [last, ...(unseen.length === 0 ? [] : [doubt]), ...(obstacle.details ?? [])],
     since: failover?.downForMs == null ? null : at - failover.downForMs,
-    next:
-      failover === null
+    next: facts.hasLostVotes
+      ? 'It never starts by itself. A recovery copies it into a new VM.'
+      : failover === null
         ? 'Its state is known again when most of the hosts that store it answer.'
         : 'When its storage can be read again, HA restarts it unless it runs already.',
   });

@@ -81,7 +81,8 @@ export function mayMerge(disks: readonly WithStates[]): boolean {
   );
 }
 
-export const nothingLost = 'No VM has lost its votes for good.';
+export const nothingLost =
+  'No VM has lost its votes for good. Those in a failed store count once that store was moved aside.';
 
 interface Outcome {
   readonly name: string;

@@ -180,8 +180,10 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly isSpare: boolean;
   /** The hosts of its replicas, also retired ones, that are out of reach. */
   readonly awayHosts: readonly HostId[];
-  /** The hosts of the partial and retired replicas that `disk accept` can read. */
+  /** The hosts of the retired replicas that `disk accept` can read, the oldest first. */
   readonly retiredHosts: readonly HostId[];
+  /** The same for partial replicas, in use or retired. They hold only some blocks. */
+  readonly partialHosts: readonly HostId[];
   readonly inGuest: GuestPlaces;
 }
 

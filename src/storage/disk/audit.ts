@@ -4,7 +4,12 @@
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { type DiskRecord, isUnopenable } from '../../model/record.ts';
+import {
+  type DiskRecord,
+  isRetiredPartial,
+  isUnopenable,
+  placedPartials,
+} from '../../model/record.ts';
 import { isDamage } from '../block/messages.ts';
 import { diskOffset } from '../block/stripe-map.ts';
 import type { Mirror } from '../mirror/mirror.ts';
@@ -50,11 +55,12 @@ export class DiskAudit {
     this.#end();
   }
 
-  /** An operator may have accepted a disk that could not be opened at all. */
-  beforeOpening(record: DiskRecord): void {
-    if (!isUnopenable(record)) return;
+  /** An operator may have accepted a disk that could not be opened at all. Returns whether that is so. */
+  beforeOpening(record: DiskRecord): boolean {
+    if (!isUnopenable(record)) return false;
     for (const replica of this.#state.replicas)
       replica.isAccepted = replica.component.host === record.acceptFrom;
+    return record.acceptFrom !== undefined;
   }
 
   /** All in-sync replicas of a stripe are damaged. No later request would report that, or end a decision to accept them. */
@@ -102,12 +108,14 @@ export class DiskAudit {
       return current;
     });
     if (record.acceptFrom !== host) return;
+    const retired = (record.retired ?? []).filter((one) => !isRetiredPartial(one));
+    const kept = [...retired, ...placedPartials(record)];
     for (let piece = unreadable.next(0); piece !== null; piece = unreadable.next(piece.end)) {
       // A target layout would not get the blocks.
       if (state.isClosed || state.target !== null || state.layout !== layout) return;
       const mirror = state.mirror(piece.stripe);
       const source = mirror.replicas.find((one) => one.component.host === host && isServing(one));
-      await acceptFromRetired(state, record.retired ?? [], piece, source ? null : host);
+      await acceptFromRetired(state, kept, piece, source ? null : host);
       if (source !== undefined && state.target === null) await mirror.accept(source, piece);
     }
     await this.#endAcceptance(host);

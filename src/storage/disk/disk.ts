@@ -130,7 +130,7 @@ class Disk implements OpenDisk {
     );
     state.io = state.layout.io;
     state.noteSurplus(replicaCount(record.policy));
-    this.audits.beforeOpening(record);
+    const isAcceptedWhole = this.audits.beforeOpening(record);
     const results = await this.openStripes(record).catch(async (error: unknown) => {
       if (isDamage(error)) await this.audits.onUnopenable(record);
       throw error;
@@ -142,7 +142,7 @@ class Disk implements OpenDisk {
     const isAnyLost = results.some(({ mayHaveLost }) => mayHaveLost);
     // Must come before the first flush: after a flush the components would not report the loss to the next writer.
     if (isAnyLost && guestRuns) return this.inSync.writesLost();
-    if (record.partials !== undefined) await this.partials.dropUnusable();
+    if (record.partials !== undefined) await this.partials.dropUnusable(isAcceptedWhole);
     for (const [stripe, result] of results.entries())
       this.resyncer.reconcile(state.mirror(stripe), result);
     this.partials.begin();
@@ -263,8 +263,6 @@ class Disk implements OpenDisk {
   }
 
   async audit(mayConvert: boolean, acceptFrom?: HostId): Promise<void> {
-    // A partial replica would not get the accepted blocks.
-    if (acceptFrom !== undefined) await this.partials.remove(null, 'blocks are being accepted');
     if (!this.state.isClosed) await this.audits.run(mayConvert, acceptFrom);
   }
 

@@ -5,6 +5,7 @@ import { limits } from '../../model/limits.ts';
 import type { Range } from '../block/piece-map.ts';
 import { BadBlockQuery, hasEntry } from './bad-blocks.ts';
 import type { Stripe } from './copy/stripe.ts';
+import type { WriteTarget } from './partial/partial-copy.ts';
 import type { BadBlock } from './read-repair.ts';
 import type { Replica } from './replica.ts';
 import { toAll } from './to-all.ts';
@@ -46,6 +47,7 @@ export async function acceptRange(
   stripe: Stripe,
   source: AcceptSource,
   range: Range,
+  partial: () => WriteTarget | null,
 ): Promise<void> {
   const release = await new Promise<() => void>((resolve) => stripe.lock(range, resolve));
   const read = (block: Range, done: (bytes: Uint8Array | null) => void): void => {
@@ -59,8 +61,9 @@ export async function acceptRange(
       if (bytes === null || !stripe.gate.isOpen()) return landed();
       const region = Math.floor(offset / limits.regionBytes);
       const finished = stripe.dirty.write(region, region);
-      const targets = stripe.replicas.filter(({ state }) => state !== 'absent');
-      const write = (replica: Replica, next: () => void): void =>
+      const whole = stripe.replicas.filter(({ state }) => state !== 'absent');
+      const targets: WriteTarget[] = [...whole, ...[partial()].filter((one) => one !== null)];
+      const write = (replica: WriteTarget, next: () => void): void =>
         replica.write(offset, bytes, true, next);
       toAll(targets, write, () => {
         finished();

@@ -324,7 +324,7 @@ export class Mirror {
   /** See `acceptRange`. */
   accept(source: AcceptSource, range: Range): Promise<void> {
     this.versions.advance();
-    return acceptRange(this.stripe, source, range);
+    return acceptRange(this.stripe, source, range, () => this.partial);
   }
 
   /** See `healRange`. */

@@ -13,6 +13,7 @@ import {
   namedComponents,
   type PlacedComponent,
   placedComponents,
+  placedPartials,
   settledMirrors,
   stripeMoveOf,
   votersOf,
@@ -44,7 +45,6 @@ interface ObjectViewsOptions {
   readonly heartbeats: Heartbeats;
   readonly isReachable: StoreReachable;
   readonly sites: Sites;
-  readonly mayRetirePartials: () => boolean;
   /** The object's resync, on whichever host; null: there is none. */
   readonly resyncOf: (object: ObjectId) => ObjectResync | null;
 }
@@ -99,13 +99,17 @@ export class ObjectViews {
       const disk = vm === null ? record.id : `${vm.name}/${storedName(vm, record)}`;
       const canBeOpened = objectAccessibility(record, isReachable).accessible;
       const isHere = ({ host, store }: Component): boolean => isReachable(host, store);
-      const partials = this.#options.mayRetirePartials() ? (record.partials ?? []) : [];
-      const retired = [...partials, ...(record.retired ?? [])];
-      const away = [...components(record.blueprint), ...retired].filter((one) => !isHere(one));
+      const retired = (record.retired ?? []).filter((one) => !isRetiredPartial(one));
+      const partials = placedPartials(record);
+      const usable = (some: readonly Component[]): HostId[] =>
+        bytes < record.sizeBytes ? some.filter(isHere).map(({ host }) => host) : [];
+      const away = [...components(record.blueprint), ...retired, ...partials].filter(
+        (one) => !isHere(one),
+      );
       disks.push({
         awayHosts: away.map(({ host }) => host),
-        retiredHosts:
-          bytes < record.sizeBytes ? retired.filter(isHere).map(({ host }) => host) : [],
+        retiredHosts: usable(retired),
+        partialHosts: usable(partials),
         vm: record.vm,
         disk,
         bytes,

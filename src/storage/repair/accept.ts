@@ -17,8 +17,6 @@ interface Accepted {
   readonly name: string;
   /** The name of a damaged object of the same guest disk, such as a snapshot's layer. */
   readonly layer: string | undefined;
-  /** The feature level keeps a partial replica that the acceptance takes out of use. */
-  readonly mayUsePartials: boolean;
 }
 
 export async function acceptBlocks(
@@ -36,7 +34,7 @@ export async function acceptBlocks(
   await records.changeDisk(accepted.object, accept);
 }
 
-function acceptance({ name, layer, mayUsePartials }: Accepted, host: HostId) {
+function acceptance({ name, layer }: Accepted, host: HostId) {
   return (current: DiskRecord): DiskRecord => {
     assertSupported(current);
     if (current.unreadable === undefined) {
@@ -48,9 +46,7 @@ function acceptance({ name, layer, mayUsePartials }: Accepted, host: HostId) {
     const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
     const hosts = [...new Set(inSync.map((one) => one.host))];
     const { retired = [], partials = [] } = current;
-    const isRetired = [...retired, ...(mayUsePartials ? partials : [])].some(
-      (one) => one.host === host,
-    );
+    const isRetired = [...retired, ...partials].some((one) => one.host === host);
     if (hosts.includes(host) || (isRetired && !isUnopenable(current)))
       return { ...current, acceptFrom: host };
     const recover = action('GET /v1/vms/:vm/survivors', { vm: current.vm });

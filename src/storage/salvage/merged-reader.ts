@@ -185,7 +185,8 @@ function newestFirst(a: Part, b: Part): number {
     is('current') ||
     (a.survivor.component === b.survivor.component ? isOverlaid(b) - isOverlaid(a) : 0) ||
     compareFences(fence(b), fence(a)) ||
-    is('incomplete') ||
+    // A whole replica may have had writes after a partial one was retired.
+    (a.survivor.lonePartial || b.survivor.lonePartial ? 0 : is('incomplete')) ||
     version(b) - version(a)
   );
 }

@@ -139,7 +139,12 @@ async function readImage(
 
 /** The layers below the first that is missing show the disk at one instant. With those above it they would not. */
 function usableCount(layers: readonly Source[]): number {
-  const missing = layers.findIndex(({ view }) => view.state === 'lost' || view.state === 'partial');
+  const missing = layers.findIndex(
+    ({ view, stripes }) =>
+      view.state === 'lost' ||
+      view.state === 'partial' ||
+      stripes.some(([best]) => best?.lonePartial),
+  );
   return missing < 0 ? layers.length : missing;
 }
 

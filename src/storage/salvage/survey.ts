@@ -2,6 +2,7 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
 import {
   type Component,
@@ -9,7 +10,9 @@ import {
   components,
   type DiskRecord,
   isRetiredPartial,
+  isSameStripe,
   type PartialReplica,
+  type PlacedComponent,
   type PlacedPartial,
   placedComponents,
   placedPartials,
@@ -36,6 +39,8 @@ export interface Survivor {
   readonly partial?: PartialSurvivor;
   /** It is read together with `partial`, and `state` is that of both. This is its state without. */
   readonly stateAlone?: SurvivorState;
+  /** It is this partial replica, whose base cannot be read. It has zeros wherever it holds nothing. */
+  readonly lonePartial?: PlacedPartial;
 }
 
 interface PartialSurvivor extends Pick<Survivor, 'facts' | 'problem'> {
@@ -92,7 +97,7 @@ export async function surveyLayouts(
 async function surveyStripe(
   peer: TypedPeer<SalvageMessages>,
   record: DiskRecord,
-  all: readonly Component[],
+  all: readonly PlacedComponent[],
   use: PartialUse,
 ): Promise<Survivor[]> {
   const entries = use === 'none' ? [] : placedPartials(record);
@@ -100,7 +105,7 @@ async function surveyStripe(
     Promise.all(all.map((one) => inspect(peer, record, one))),
     Promise.all(
       entries
-        .filter(({ partial }) => all.some(({ id }) => id === partial.base))
+        .filter((one) => all.some((other) => isSameStripe(one, other)))
         .map(async (component) => ({ ...(await inspect(peer, record, component)), component })),
     ),
   ]);
@@ -115,14 +120,34 @@ async function surveyStripe(
     const needed = record.upToDate?.find(({ id }) => id === component.id)?.version ?? confirmed;
     return record.format === 2 && state === 'current' && (facts?.versions?.version ?? 0) < needed;
   };
-  return found
+  const survivors = found
     .map((one): Survivor => (hasGoneBack(one) ? { ...one, state: 'stale' } : one))
     .map((one) => {
       const own = partials.filter(({ component }) => component.partial.base === one.component.id);
       const partial = partialOver(record, one, own, confirmed);
       return partial === null ? one : withPartial(one, partial, use);
-    })
-    .sort(byWorth);
+    });
+  const isLone = ({ component }: FoundPartial): boolean =>
+    !found.some((one) => one.component.id === component.partial.base && one.facts !== null);
+  const isCurrent = survivors.some(({ state }) => state === 'current');
+  const lone = isCurrent ? [] : partials.filter(isLone).flatMap(asIncomplete);
+  return [...survivors, ...lone].sort(byWorth);
+}
+
+/** A partial replica without its base counts as a replica whose copy has not begun. */
+function asIncomplete({ component, facts, ...rest }: FoundPartial): Survivor[] {
+  if (facts === null) return [];
+  const { dataBytes } = component.partial;
+  const dirtyTailRegions = Math.ceil(dataBytes / limits.regionBytes);
+  return [
+    {
+      ...rest,
+      component: { ...component, sizeBytes: dataBytes },
+      state: 'incomplete',
+      facts: { ...facts, dirtyTailRegions },
+      lonePartial: component,
+    },
+  ];
 }
 
 /** Undefined: the partial replica is retired. */

@@ -183,6 +183,10 @@ export class SurvivorReader implements DiskReader {
   }
 }
 
+async function readNothing(_offset: number, end: number): Promise<Piece> {
+  return { offset: end, bytes: new Uint8Array(0), bad: [], unverifiedBytes: 0 };
+}
+
 export function pieceReader(
   peer: TypedPeer<SalvageMessages>,
   isCancelled: () => boolean,
@@ -205,17 +209,17 @@ export function pieceReader(
     });
   return (from, offset, end) => {
     const partial = overlayOf(from);
-    const base = from.component;
-    if (partial === null) return read(base, offset, end, from.isBare);
+    const { component: base, lonePartial } = from;
+    const layers = partial ? [...partial.earlier, partial.component] : lonePartial && [lonePartial];
+    if (layers === undefined) return read(base, offset, end, from.isBare);
     const layOver = (below: ReadRange, above: PlacedPartial): ReadRange => {
       const overlay = new Overlay(base, above, (one, at, to) =>
         one === base ? below(at, to) : read(one, at, to),
       );
       return (at, to) => overlay.piece(at, to);
     };
-    const overlaid =
-      overlays.get(from) ??
-      [...partial.earlier, partial.component].reduce(layOver, (at, to) => read(base, at, to));
+    const lowest: ReadRange = lonePartial ? readNothing : (at, to) => read(base, at, to);
+    const overlaid = overlays.get(from) ?? layers.reduce(layOver, lowest);
     overlays.set(from, overlaid);
     return overlaid(offset, end);
   };

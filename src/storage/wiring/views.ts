@@ -65,7 +65,6 @@ export function addViews(parts: WithDisks) {
     heartbeats,
     isReachable,
     sites,
-    mayRetirePartials: parts.mayRetirePartials,
     resyncOf: (object) => resyncReports.of(object),
   });
   const absence = createAbsence({

@@ -46,7 +46,9 @@ it('is named by the status, and copies each VM that has lost its vote', async ()
   await moveStoreAside();
   expect(await status()).toContain('The votes of 2 VMs (db, web) on host-2 are lost');
   expect(await status()).toContain(`holdfast ${command}`);
-  expect((await run('vm why web')).out).toContain('holdfast vm recover web');
+  const why = (await run('vm why web')).out;
+  expect(why).toMatch(/lost for good.*never starts by itself.*--adopt.*holdfast vm recover web/s);
+  expect(why).not.toMatch(/storage has failed|Repair the storage|HA restarts it/);
 
   const plan = await run('vm recover --all -o json');
   expect(outcomesIn(plan.out)).toEqual(['db recoverable', 'web recoverable']);

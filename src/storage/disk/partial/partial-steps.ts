@@ -29,8 +29,6 @@ export function withPartial(
     .find((one) => one?.id === added.base);
   if (base === undefined || partialBytes(base.sizeBytes) !== added.sizeBytes) return null;
   if (partials.some(({ stripe }) => stripe === added.stripe)) return null;
-  // It would not get the blocks that are being accepted.
-  if (current.acceptFrom !== undefined) return null;
   return withPartials(current, [...partials, added]);
 }
 

@@ -83,8 +83,9 @@ export class Partials {
     }
   }
 
-  /** Once the in-sync replicas are open: removes each partial replica that cannot go on, before the first I/O. */
-  async dropUnusable(): Promise<void> {
+  /** Once the in-sync replicas are open: removes each partial replica that cannot go on, before the first I/O.
+   * `isAcceptedWhole`: an operator has accepted a damaged replica as it is, so the partial one may differ anywhere. */
+  async dropUnusable(isAcceptedWhole: boolean): Promise<void> {
     const { state } = this.#context;
     const { change, object } = state.options;
     for (const [one, { mayHaveLost, marks }] of this.#opened) {
@@ -94,7 +95,7 @@ export class Partials {
         !mayHaveLost && !marks.isUnsettled && copy.replica.openedVersion >= confirmed;
       // The last writer may have died with a write that only the base has.
       const isUsable = this.#usable(entry.stripe) === one && entry.isBaseWritten !== true;
-      if (isUsable && isIntact) copy.replica.expectVersion(confirmed);
+      if (isUsable && isIntact && !isAcceptedWhole) copy.replica.expectVersion(confirmed);
       else this.noteRecord(await change(object, (it) => withoutPartial(it, state.fence, entry.id)));
     }
   }

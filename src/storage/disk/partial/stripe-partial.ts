@@ -58,7 +58,8 @@ export class StripePartial {
     this.mirror = state.mirror(entry.stripe);
     const onLinkFault = (error: HoldfastError | null): void => {
       this.isRefusing = error !== null && isRefusal(error);
-      onFault(error?.message ?? 'it does not respond, or has lost writes');
+      if (error?.code === 'disk-full') onFault('its device is full');
+      else onFault(error?.message ?? 'it does not respond, or has lost writes');
     };
     this.copy = this.#link(onLinkFault, () => onFault('it has a bad block'));
     this.copy.replica.isCatchingUp = !this.isSettled;

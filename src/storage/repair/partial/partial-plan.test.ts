@@ -46,3 +46,31 @@ it('lets no operation wait for the successor of a single replica', () => {
   const writer = { isResyncing: true, isFailing: () => false };
   expect(missingCopy(without('b'), disk(['a0 a1', 'a0 a1new'], 'a0 a1'), writer)).toBeNull();
 });
+
+it('moves a partial replica away from the device to which the last replica has moved, if there is another', () => {
+  const record = {
+    ...disk(['a0 a1', 'b0 b1'], 'a0 a1'),
+    policy: { failuresToTolerate: 1, stripes: 2 },
+  };
+  const beside = { ...part('a0'), id: componentId('partial') };
+  const partial: PartialReplica = { ...beside, stripe: 0, base: componentId('b0'), salt: '' };
+  const reasonWith = (...stores: string[]) => {
+    const devices = stores.map((name) => ({
+      store: storeId(name),
+      class: 'fast',
+      freeBytes: 2 ** 30,
+    }));
+    const host = {
+      host: beside.host,
+      kind: 'full',
+      store: beside.store,
+      freeBytes: 2 ** 30,
+      devices,
+    };
+    return reasonToRemove({ ...without('b'), placementHosts: () => [host] }, record, partial, true);
+  };
+  expect([reasonWith('a0'), reasonWith('a0', 'a2')]).toEqual([
+    null,
+    expect.stringContaining('moved'),
+  ]);
+});

@@ -149,6 +149,9 @@ export function reasonToRemove(
   const named = namedComponents(record).find(({ id }) => id === partial.base);
   if (named === undefined) return 'its base has been deleted';
   if (view.isDead(named)) return 'its base is on a dead device';
+  const isBeside = staying.length === 1 && staying[0]?.store === partial.store;
+  if (isBeside && partialTarget(view, record, partial.stripe) !== null)
+    return 'the last whole replica has moved to its device';
   const awayMs = view.awayMs(partial);
   if (awayMs !== null) return awayMs < view.timings.partialDelayMs ? null : 'it is out of reach';
   const device = deviceOf(view.placementHosts(), partial.store);

@@ -243,7 +243,7 @@ describe('a block that has rotted unnoticed', () => {
     expect(todo()).toMatch(/^Replicas that may have the blocks are out of reach on host-2/);
     await two.boot();
     await cluster.run(3000);
-    expect(todo()).toMatch(/^host-2 has a retired .*disk accept web\/disk0 --from host-2/);
+    expect(todo()).toMatch(/^host-2 has an older .*disk accept web\/disk0 --from host-2/);
     await cluster.wait(manager.acceptBlocks('web', 'disk0', two.name));
     await web.released();
     expect(await web.holds()).toBe(true);

@@ -182,3 +182,15 @@ it('has the writes on a retired partial replica, if it may merge', async () => {
   expect(await recover('web2', false)).toEqual([1, 1, 1]);
   expect(await recover('web3', true)).toEqual([2, 1, 1]);
 });
+
+it.each([false, true])(
+  'reads a partial replica whose base is lost too (merge: %s)',
+  async (merge) => {
+    const { cluster, one, three, write, recover } = await covered();
+    await write(3, 2 * MiB, 4096);
+    one.crash();
+    await cluster.run(10_000);
+    expect((await cluster.wait(three.manager.survivors('web'))).disks[0].state).toBe('incomplete');
+    expect(await recover('web2', merge)).toEqual([2, 3, 0]);
+  },
+);

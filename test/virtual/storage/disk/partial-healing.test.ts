@@ -154,6 +154,24 @@ describe('a block that has rotted unnoticed', () => {
   });
 });
 
+it.each([
+  ['the partial replica', spare],
+  ['the last replica', last],
+])('a partial replica stays complete when blocks are accepted from %s', async (_, from) => {
+  const it = await written();
+  it.rot(last, MiB + 5);
+  await it.disk.writeAndFlush(4, MiB + KiB);
+  expect(await it.read(MiB)).toEqual(['bad-block']);
+  await it.disk.run(2000);
+  const acceptFrom = it.disk.host(from);
+  it.world.record = { ...it.world.record, acceptFrom };
+  await it.disk.wait(it.disk.opened.audit(false, acceptFrom));
+  const accepted = await it.bytes(MiB, 2 * KiB);
+  expect([accepted[0], accepted[KiB], accepted[5] === 3]).toEqual([3, 4, from === spare]);
+  expect(await it.failOver()).toBe(true);
+  expect(await it.bytes(MiB, 2 * KiB)).toEqual(accepted);
+});
+
 describe('a retired partial replica is kept', () => {
   it('while a block is unreadable, and gives it when an operator accepts its bytes', async () => {
     const it = await written();
