@@ -85,12 +85,15 @@ describe('the summary', () => {
 describe('the differential mode', () => {
   const loneVote = `{at: 1s, crash: a}, {at: 12s, damageVotes: b, file: journal, how: deleted},
     {at: 14s, boot: a}`;
+  const relay = `{at: 1s, crash: h2}, {at: 12s, crash: h1}, {at: 13s, boot: h2},
+    {at: 18s, crash: h2}, {at: 20s, boot: h1}`;
   const newVoters = (fault: string): string =>
     `{at: 1s, crash: h3}, ${['h2', 'h4', 'h5'].map((host) => `{at: 12s, ${fault.replace('HOST', host)}}`)}, {at: 14s, boot: h3}`;
 
   it.each([
     ['loneVoteLost', planWith('two-nodes', 45, loneVote)],
     ['newVotersFail', planWith('five-hosts', 35, newVoters('crash: HOST'))],
+    ['ranMeanwhile', planWith('three-hosts', 35, relay)],
     [
       'partialCannotLeave',
       planWith('three-hosts', 30, '{at: 1s, crash: h2}, {at: 12s, failDisk: h3}'),

@@ -146,12 +146,18 @@ function drawStory(random: SeededRandom, layout: Layout, quiet: Scenario): Story
   const story: Story = { steps: [], looksMs: [], durationMs: firstFailureMs };
   const { hosts } = quiet.cluster;
   let standing: Failure[] = [];
-  let toBegin = random.pick([1, 2, 2, 2, 3, 3, 3, 4]);
-  const kinds = drawFailureKinds(random.stream('kinds'));
+  // In a relay, each failure begins before the previous one ends, and after the one before that has ended.
+  const isRelay = random.stream('relay').chance(0.3);
+  let toBegin = random.pick(isRelay ? [3, 3, 4] : [1, 2, 2, 2, 2, 3, 3, 4]);
+  const allKinds = drawFailureKinds(random.stream('kinds'));
   for (let phase = 0; toBegin + standing.length > 0; phase += 1) {
     const own = random.stream(`phase ${phase}`);
     const away = standing.flatMap((failure) => failure.away);
-    const begins = toBegin > 0 && own.chance([1, 0.85, 0.25][standing.length] ?? 0);
+    const counted = isRelay ? standing.filter(({ begin }) => begin.length > 0) : standing;
+    const chances = isRelay ? [1, 1] : [1, 0.85, 0.25];
+    const begins = toBegin > 0 && own.chance(chances[counted.length] ?? 0);
+    const isPlanned = isRelay && phase === 0 && own.chance(0.35);
+    const kinds = isPlanned ? ['maintenance' as const] : allKinds;
     const begun = begins ? drawFailure(own, layout, hosts, kinds, standing) : null;
     let acts: readonly Act[] = [];
     if (begins) toBegin -= 1;
@@ -160,7 +166,7 @@ function drawStory(random: SeededRandom, layout: Layout, quiet: Scenario): Story
       acts = begun.begin;
     } else if (standing.length > 0) {
       // Mostly the oldest failure ends first, because its host is the one with the stale replica.
-      const ended = own.chance(0.3) ? (standing[0] as Failure) : own.pick(standing);
+      const ended = ((isRelay || own.chance(0.3)) && counted[0]) || own.pick(standing);
       const others = standing.filter((one) => one !== ended);
       standing = [...(ended.remainder ? [ended.remainder] : []), ...others];
       acts = endOf(ended, others);

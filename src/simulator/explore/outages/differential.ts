@@ -35,9 +35,14 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       const shortfalls = [{ check: 'differential', atMs: foundMs, vm, text } as const];
       return { ...on, done: run.done, listed: [...listed], shortfalls };
     };
-    if (lostBlocks > 0 && without?.lostBlocks === 0)
-      return found(on, atMs, `has lost ${lostBlocks} blocks`);
-    if (!isDown(look) || without?.isWriting !== true) continue;
+    if (without === undefined) continue;
+    const hasLessData = lostBlocks > 0 && without.lostBlocks === 0;
+    if (!hasLessData && !(isDown(look) && without.isWriting)) continue;
+    if (ranMeanwhile(look, without)) {
+      listed.add('ranMeanwhile');
+      continue;
+    }
+    if (hasLessData) return found(on, atMs, `has lost ${lostBlocks} blocks`);
     if (look.sequence !== null) {
       listed.add(look.sequence);
       continue;
@@ -50,6 +55,13 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       return found(patient, atMs + patienceMs, 'is down');
   }
   return { ...on, listed: [...listed] };
+}
+
+/** Whether the replicas in reach are outdated only because the VM has run while it would otherwise have waited. */
+function ranMeanwhile({ aloneSinceMs, activeMs }: Look, without: Look): boolean {
+  const lastMs = activeMs.at(-1) ?? 0;
+  if (aloneSinceMs === null || lastMs < aloneSinceMs) return false;
+  return !without.activeMs.some((atMs) => atMs >= aloneSinceMs && atMs <= lastMs);
 }
 
 function endedAt(plan: Plan, atMs: number): Plan {

@@ -10,6 +10,7 @@ export const listedSequences = {
   roomLosesVoters: 'a room loses most new voters',
   addedVotersFail: 'both added voters fail',
   partialCannotLeave: 'a failed partial replica cannot leave the record',
+  ranMeanwhile: 'the VM ran while it would have waited',
 } as const;
 
 export type ListedSequence = keyof typeof listedSequences;

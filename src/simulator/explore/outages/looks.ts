@@ -1,14 +1,18 @@
 // Looks at the VMs while failures last: which of them write, which have lost data, and whether one absent host has cost an object
 // its quorum. After the failures have ended, most of that can no longer be seen.
 
-import type { HostId } from '../../../model/ids.ts';
+import type { HostId, ObjectId } from '../../../model/ids.ts';
+import { append } from '../../../model/primitives/multimap.ts';
 import {
   type Component,
+  components,
   isQuorum,
+  mergeablePair,
   type NamespaceRecord,
   type ObjectRecord,
   type Voter,
 } from '../../../model/record.ts';
+import type { Point } from '../../../ports/probe.ts';
 import type { StepKind } from '../../../scenario/scenario.ts';
 import { writingWithinMs } from '../../../scenario/verdicts.ts';
 import type { Invariants } from '../../checkers/invariants.ts';
@@ -16,7 +20,8 @@ import { guestsOf } from '../../checkers/liveness.ts';
 import { Reachability, working } from '../../checkers/reachability.ts';
 import { currentCopies, hasSettledContent } from '../../checkers/storage/current-copies.ts';
 import { fileOf } from '../../checkers/storage/replicas.ts';
-import type { Observer } from '../../world/machine.ts';
+import type { DiskWriter } from '../../world/guest/program.ts';
+import type { Machine, Observer } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import { type ListedSequence, listedSequenceOf } from './listed-sequences.ts';
 import type { OutageStates } from './states.ts';
@@ -27,6 +32,10 @@ export interface Look {
   readonly isWriting: boolean;
   /** The blocks whose last flushed write is on no working drive, although rot has not hit them. */
   readonly lostBlocks: number;
+  /** The times so far at which a guest of the VM has started, or had a write acknowledged. */
+  readonly activeMs: readonly number[];
+  /** Since when a disk has had only in-sync replicas that are out of reach now. Null if each has one in reach, or could be merged. */
+  readonly aloneSinceMs: number | null;
   /** Only full main devices keep a record from changing. Which vote is the first to find no room is a matter of chance. */
   readonly isVoterFull: boolean;
   /** Why it is down, if the mechanisms are known to cause that. */
@@ -51,6 +60,10 @@ export class Looks implements Observer {
   readonly #invariants: Invariants;
   readonly #states: OutageStates;
   readonly #lostVotes = new Set<string>();
+  /** By the name of each VM. */
+  readonly #activeMs = new Map<string, number[]>();
+  /** When a replica last left each disk's in-sync set. */
+  readonly #evictedMs = new Map<ObjectId, number>();
 
   constructor(world: World, invariants: Invariants, states: OutageStates) {
     this.#world = world;
@@ -62,6 +75,24 @@ export class Looks implements Observer {
   stepApplied(step: StepKind): void {
     if (step.kind === 'damageVotes' || (step.kind === 'failDisk' && step.device === undefined))
       this.#lostVotes.add(step.host);
+  }
+
+  acknowledged(_machine: Machine, { name }: DiskWriter): void {
+    append(this.#activeMs, name, this.#world.nowMs());
+  }
+
+  reached(_machine: Machine, point: Point): void {
+    if (point.at === 'guest.started')
+      append(
+        this.#activeMs,
+        this.#invariants.ledger.namespace(point.vm)?.name ?? '',
+        this.#world.nowMs(),
+      );
+    if (
+      point.at === 'partial.merged' ||
+      (point.at === 'disk.inSyncChanged' && point.removed.length > 0)
+    )
+      this.#evictedMs.set(point.object, this.#world.nowMs());
   }
 
   take(atMs: number): void {
@@ -87,6 +118,8 @@ export class Looks implements Observer {
         vm: vm.name,
         isWriting: this.#isWriting(vm.name),
         lostBlocks: this.#lostBlocks(vm),
+        activeMs: [...(this.#activeMs.get(vm.name) ?? [])],
+        aloneSinceMs: this.#aloneSinceMs(vm),
         isVoterFull: silenced.length === 0 && frozen.length > 0,
         sequence: this.#waitsForPartial(vm, frozen)
           ? 'partialCannotLeave'
@@ -130,6 +163,20 @@ export class Looks implements Observer {
         guest.state === 'running' &&
         (this.#invariants.lastAcknowledgedMs(guest) ?? Number.NEGATIVE_INFINITY) >= sinceMs,
     );
+  }
+
+  #aloneSinceMs(vm: NamespaceRecord): number | null {
+    const isHere = (one: Component): boolean => !this.#states.isAway(one);
+    const times = vm.disks
+      .flatMap((id) => this.#invariants.ledger.disk(id) ?? [])
+      .filter(
+        (disk) =>
+          !components(disk.blueprint).some((one) => disk.inSync.includes(one.id) && isHere(one)),
+      )
+      .map((disk) =>
+        mergeablePair(disk, 0)?.every(isHere) ? -1 : (this.#evictedMs.get(disk.id) ?? -1),
+      );
+    return times.length === 0 || times.includes(-1) ? null : Math.min(...times);
   }
 
   /** Rot hits other blocks in each run, so those blocks cannot be compared. */

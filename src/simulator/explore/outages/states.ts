@@ -104,7 +104,7 @@ export class OutageStates implements Observer {
     this.#followHosts(degraded.length > 0);
     for (const disk of degraded) {
       const { blueprint, partials = [], retreat, inSync } = disk;
-      const present = components(blueprint).filter((one) => !this.#isAway(one));
+      const present = components(blueprint).filter((one) => !this.isAway(one));
       const drives = [...present, ...partials].flatMap(
         ({ host, id }) => this.#world.machine(host).diskWith(fileOf(id)) ?? [],
       );
@@ -147,13 +147,19 @@ export class OutageStates implements Observer {
   #degraded(): DiskRecord[] {
     return this.#ledger
       .disks()
-      .filter(({ blueprint }) => components(blueprint).some((one) => this.#isAway(one)));
+      .filter(({ blueprint }) => components(blueprint).some((one) => this.isAway(one)));
   }
 
-  #isAway({ host, id }: Component): boolean {
+  /** Whether its host is gone, or its drive is dead, unplugged or replaced. */
+  isAway({ host, id }: Component): boolean {
     const machine = this.#world.machine(host);
     const drive = machine.diskThatHad(fileOf(id));
-    return this.#isGone(machine) || drive?.isFailed === true || drive?.isPulled === true;
+    return (
+      this.#isGone(machine) ||
+      drive?.isFailed === true ||
+      drive?.isPulled === true ||
+      drive?.hasLost(fileOf(id)) === true
+    );
   }
 
   /** Whether the host has no working daemon or no main device, or reaches fewer than half of the hosts. */
