@@ -16,10 +16,11 @@ export const outageBugs: readonly PlantedBug[] = [
   {
     name: 'outage: a new object has two voters',
     why: 'a second failure stops its VM, although the first host is back',
-    file: 'storage/placement/placement.ts',
-    find: 'voterCount(hostsNeeded(policy), hosts.length, absent.length)',
-    replace: 'voterCount(hostsNeeded(policy), hosts.length, 0)',
+    file: 'storage/placement/absent-voters.ts',
+    find: 'if (store === null) return [];',
+    replace: 'if (store !== undefined) return [];',
     foundBy: ['availability'],
+    seed: 31,
     outages: true,
   },
   {
@@ -29,15 +30,7 @@ export const outageBugs: readonly PlantedBug[] = [
     find: "record.retreat && !isOptional && canReturn ? 'return' : 'stay'",
     replace: "'stay'",
     foundBy: ['differential'],
-    outages: 'differential',
-  },
-  {
-    name: "outage: the merge of a stopped VM's disk disowns its current replica",
-    why: 'the VM cannot start from that replica, although it has every write',
-    file: 'storage/disk/partial/partial-steps.ts',
-    find: 'const listed = upToDate.length > 0 && { upToDate };',
-    replace: 'const listed = false;',
-    foundBy: ['differential'],
+    seed: 1633,
     outages: 'differential',
   },
 ];

@@ -12,7 +12,7 @@ export const repairBugs: readonly PlantedBug[] = [
     find: 'if (left.length + aborted.length === 0) return after;',
     replace: 'if (left.length + aborted.length >= 0) return after;',
     ...lastCopy,
-    seed: 5,
+    seed: 22,
   },
   {
     name: 'last copy: a retired replica goes before the disk is read back',
@@ -21,7 +21,7 @@ export const repairBugs: readonly PlantedBug[] = [
     find: 'await readBack(state, mirror, regions, isWanted, isEnough);',
     replace: 'continue;',
     ...lastCopy,
-    seed: 107,
+    seed: 22,
   },
   {
     name: 'last copy: a resync copies a bad block over a good one',

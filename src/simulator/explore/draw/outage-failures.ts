@@ -115,7 +115,12 @@ function ofHost(
 }
 
 function maintenanceOf(host: string): Failure {
-  const turn = (on: boolean): StepKind => ({ kind: 'maintenance', host, on, via: host });
+  const turn = (on: boolean): StepKind => ({
+    kind: 'maintenance',
+    host,
+    on,
+    via: on ? host : null,
+  });
   return {
     away: [host],
     hit: [host],

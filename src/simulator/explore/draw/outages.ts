@@ -166,7 +166,10 @@ function drawStory(random: SeededRandom, layout: Layout, quiet: Scenario): Story
       acts = begun.begin;
     } else if (standing.length > 0) {
       // Mostly the oldest failure ends first, because its host is the one with the stale replica.
-      const ended = ((isRelay || own.chance(0.3)) && counted[0]) || own.pick(standing);
+      const oldest = isRelay || own.chance(0.3) ? counted[0] : undefined;
+      // A maintenance ends before the last host of a relay returns, so that its host may run the VMs.
+      const rest = counted.length < 2 ? standing.find((one) => !counted.includes(one)) : undefined;
+      const ended = rest ?? oldest ?? own.pick(standing);
       const others = standing.filter((one) => one !== ended);
       standing = [...(ended.remainder ? [ended.remainder] : []), ...others];
       acts = endOf(ended, others);
