@@ -75,6 +75,12 @@ export class Jobs {
     return { cancel: () => job.stop() };
   }
 
+  /** Like `after`, for a step of one VM that must not be lost: if it throws, it is repeated with a back-off. */
+  afterUntilDone(name: string, vm: VmId, ms: number, step: () => void): Timer {
+    const job = this.start(name, { vm, intervalMs: ms, run: () => (step(), 'idle') });
+    return { cancel: () => job.stop() };
+  }
+
   /** Keeps a listener's exceptions from its caller and from the other listeners. */
   listener<Args extends unknown[]>(name: string, listener: (...args: Args) => unknown) {
     return (...args: Args): void => void this.failures.contain(name, '', () => listener(...args));

@@ -36,13 +36,13 @@ export class Fencing implements LeaseEvents {
   }
 
   lapsed(vm: VmId, onPaused: () => void): void {
-    const { storage, clock, log } = this.#context;
+    const { storage, log } = this.#context;
     const entry = this.#vms.get(vm);
     if (entry === undefined || entry.isLost || this.#vms.isClosed) return;
     entry.confirmPaused = () => {
       onPaused();
       if ((storage.vm(vm)?.spec ?? this.#vms.spec(entry))?.isolationResponse === 'kill') {
-        clock.after(pausedBeforeKillMs, () => this.#killIsolated(entry));
+        this.#afterPause(entry, () => this.#killIsolated(entry));
       }
     };
     // Not queued: pausing the guest must not wait for anything else.
@@ -112,7 +112,7 @@ export class Fencing implements LeaseEvents {
     this.#confirmIfPaused(entry);
     entry.life.become('paused', why);
     this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
-    this.#context.clock.after(pausedBeforeKillMs, () => {
+    this.#afterPause(entry, () => {
       if (!this.#vms.isClosed && this.#vms.isCurrent(entry)) this.#teardown.crashed(entry);
     });
   }
@@ -169,13 +169,19 @@ export class Fencing implements LeaseEvents {
     if (isQuiet && this.#deadlineOf(entry) === null) entry.confirmPaused();
   }
 
+  /** The guest is paused or has exited already, so safety does not depend on this step, and an exception in it need not
+   * end the daemon. */
+  #afterPause({ vm }: LocalVm, step: () => void): void {
+    this.#context.jobs.afterUntilDone('fencing', vm, pausedBeforeKillMs, step);
+  }
+
   /** Kills a paused guest whose isolation response is `kill`. */
   #killIsolated(entry: LocalVm): void {
     if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || !entry.life.is('paused')) return;
     // A daemon that has stalled is not isolated.
     const { clock, lastStall } = this.#context;
     if (lastStall !== undefined && clock.now() < lastStall.regainByMs)
-      return void clock.after(pausedBeforeKillMs, () => this.#killIsolated(entry));
+      return this.#afterPause(entry, () => this.#killIsolated(entry));
     this.#teardown.kill(entry, {
       cause: 'fencing',
       evidence: 'its lease lapsed, and its isolation response is kill',

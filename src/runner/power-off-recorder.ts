@@ -64,10 +64,12 @@ export class PowerOffRecorder {
 
   /** Retries until the power-off is recorded. This host may be shut down next, and then no host would know of it. */
   #askOtherHosts(entry: LocalVm, epoch: Epoch): void {
-    const { clock, timings } = this.#context;
+    const { jobs, timings } = this.#context;
     if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || entry.epoch !== epoch) return;
     const retry = () =>
-      void clock.after(timings.resyncRetryMs, () => this.#askOtherHosts(entry, epoch));
+      void jobs.afterUntilDone('power-off', entry.vm, timings.resyncRetryMs, () =>
+        this.#askOtherHosts(entry, epoch),
+      );
     this.recordElsewhere(entry.vm, epoch).then((isRecorded) => isRecorded || retry(), retry);
   }
 
@@ -75,7 +77,7 @@ export class PowerOffRecorder {
    * not known here yet, this host lists the VM as `stopping`. Otherwise the master would conclude that the guest has
    * crashed, and restart it. */
   async #removeWhenRecorded(entry: LocalVm): Promise<void> {
-    const { self, storage, clock, timings, emit } = this.#context;
+    const { self, storage, jobs, timings, emit } = this.#context;
     const vms = this.#vms;
     const lock = storage.vm(entry.vm)?.lock;
     const isReleased = lock && (lock.holder !== self || lock.epoch !== entry.epoch);
@@ -94,7 +96,7 @@ export class PowerOffRecorder {
       vms.changed(entry);
       return this.record(entry);
     }
-    clock.after(timings.heartbeatIntervalMs, () => {
+    jobs.afterUntilDone('power-off', entry.vm, timings.heartbeatIntervalMs, () => {
       if (vms.isClosed || !vms.isCurrent(entry)) return; // its VM may have been removed
       vms.step(entry, 'cleanup after power-off', () => this.#removeWhenRecorded(entry));
     });

@@ -162,7 +162,7 @@ export class ImageSnapshots implements SnapshotParticipant {
     const { promise: lost, reject } = new Deferred<never>();
     const session: Session = { images, lost, timer: null };
     const watch = (): void => {
-      session.timer = this.#context.clock.after(watchMs, () => {
+      session.timer = this.#context.jobs.afterUntilDone('ceph-snapshots', held.vm, watchMs, () => {
         if (!held.isOver()) return watch();
         if (this.#sessions.get(held.vm) === session) this.#abandon(held.vm);
         reject(lockLost(held));
