@@ -9,7 +9,7 @@ import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
 import { Gathering } from './sites/gathering.ts';
 import type { SiteLinks } from './sites/site-links.ts';
-import type { StuckContext } from './stuck/context.ts';
+import { peerFor, type StuckContext } from './stuck/context.ts';
 import { StuckGuests } from './stuck/stuck-guests.ts';
 
 interface HandoversOptions extends Omit<StuckContext, 'evacuation'> {
@@ -42,6 +42,7 @@ export class Handovers {
         const master = options.master();
         return master === null ? [] : targets.list(clock.now(), master);
       },
+      peerFor: (host) => peerFor(options, host),
       rules: (vms) => targets.rules(vms, clock.now()),
     });
     const context = { ...options, evacuation: this.evacuation };

@@ -11,9 +11,13 @@ export type StorageProblemKind =
   | 'no-monitors'
   /** The key is wrong or revoked, or lacks a capability. */
   | 'denied'
+  /** The host's Ceph library does not know the key's type. */
+  | 'key-type'
   | 'no-pool'
   /** The pool or the cluster is full, so writes wait. */
   | 'full'
+  /** `ceph osd pause` has stopped all reads or writes. */
+  | 'paused'
   /** The osdmap shows placement groups with too few OSDs. No host can use those. */
   | 'inactive'
   /** OSDs that are up in the osdmap do not answer this host: they are frozen, or the host cannot reach them. */
@@ -25,7 +29,7 @@ export type StorageProblem = {
   readonly kind: StorageProblemKind;
   /** A clause for people, without the lists below and without secrets. */
   readonly detail: string;
-  /** The host adds it to what the provider reports. */
+  /** The storage's pool, or another one that images use. */
   readonly pool?: string;
   /** The affected placement groups, such as `2.1f`, in ascending order. */
   readonly placementGroups?: readonly string[];
@@ -33,6 +37,8 @@ export type StorageProblem = {
   readonly osds?: readonly number[];
   /** The Debian package to install (`missing-package`). */
   readonly package?: string;
+  /** With `no-monitors`: the OSDs still answer, so guests that are connected go on. */
+  readonly reachesOsds?: true;
 };
 
 /** What a host announces about one storage. */
@@ -41,6 +47,8 @@ export type StorageState = {
   readonly problem: StorageProblem | null;
   /** Images that the host can use despite the problem. */
   readonly unaffected?: readonly string[];
+  /** If present, the problem concerns only these images, whose data or parent is in another pool. */
+  readonly affected?: readonly string[];
 };
 
 /** By the storage's name. */
@@ -68,12 +76,17 @@ export function imageProblem(
 ): ImageProblem | null {
   for (const [storage, names] of Object.entries(images ?? {})) {
     const state = states !== undefined && Object.hasOwn(states, storage) ? states[storage] : null;
-    const { problem, unaffected = [] } = state ?? { problem: notProbed };
-    if (problem !== null && !names.every((name) => unaffected.includes(name))) {
-      return { storage, problem };
-    }
+    const { problem, unaffected = [], affected } = state ?? { problem: notProbed };
+    const isAffected = (name: string) => affected?.includes(name) ?? !unaffected.includes(name);
+    if (problem !== null && names.some(isAffected)) return { storage, problem };
   }
   return null;
+}
+
+/** A guest that is connected already needs neither the host's packages, nor its key or configuration. */
+export function stallsGuests({ kind, reachesOsds }: StorageProblem): boolean {
+  if (kind === 'no-monitors') return reachesOsds !== true;
+  return ['no-pool', 'full', 'paused', 'inactive', 'unresponsive'].includes(kind);
 }
 
 /** A text names this many placement groups or OSDs. */

@@ -16,6 +16,7 @@
 //     `outcome-unknown`   a change, which may have happened or may still happen at any later time
 
 import { type HoldfastError } from '../model/errors.ts';
+import type { MonitorMap } from '../model/storage/monitors.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
 import type { StorageProblem } from '../model/storage-problem.ts';
 
@@ -25,6 +26,10 @@ export interface ProbeResult {
   /** Those of the disks that are known to be usable despite the problem, such as small images with no object in the
    * affected placement groups. Empty if there is no problem. */
   readonly unaffected: readonly string[];
+  /** Present if the problem is in another pool: the disks that have their data or a parent there. */
+  readonly affected?: readonly string[];
+  /** The monitors that Ceph has lately named. */
+  readonly monitors?: MonitorMap;
 }
 
 export interface FenceRequest {
@@ -89,10 +94,17 @@ export interface ImageProvider {
   create(image: string, sizeBytes: number): Promise<void>;
   /** Resolves if there is no such image. Also removes what an interrupted `create` or `remove` has left. */
   remove(image: string): Promise<void>;
-  /** Whether this host can use these images now. Never rejects, and resolves soon after `timeoutMs` at the latest. A pool
-   * is probed as a whole, also for an empty list: the cost does not grow with the number of images, and it is not
-   * checked that they exist. */
-  probe(images: readonly string[], timeoutMs: number): Promise<ProbeResult>;
+  /** Whether this host can use these images now. Never rejects, and resolves soon after `timeoutMs` at the latest. The
+   * storage's pool is probed as a whole, also for an empty list, and so is each pool in which the images have data or a
+   * parent. It is not checked that the images exist.
+   *
+   * An ordinary probe asks only some placement groups, and may not know the pools of a new image yet. With `inFullFor`, a
+   * result without a problem for those images means that every group of all their pools has answered during the call. */
+  probe(
+    images: readonly string[],
+    timeoutMs: number,
+    inFullFor?: readonly string[],
+  ): Promise<ProbeResult>;
   /** Shuts former writers out. When it resolves, no write of theirs can take effect after a read or write of a client
    * that connects later, and such a client does not wait for a lock that they held. It may be repeated. */
   fence(request: FenceRequest): Promise<void>;
@@ -121,7 +133,7 @@ export interface ImageProvider {
 
 export interface CephPort {
   /** Returns at once. The first call of any provider loads librados and librbd; if they are missing, `probe` reports
-   * `missing-package`. */
+   * `missing-package`. Each probe reads `access.conf` again, for the addresses of the monitors. */
   connect(access: CephAccess): ImageProvider;
 }
 

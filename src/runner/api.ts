@@ -20,6 +20,7 @@ import type { StaticIp } from '../model/snapshots/guest-conversion.ts';
 import type { Demotion } from '../model/standby/demotion.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
+import type { ImagesByStorage } from '../model/storage-problem.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { ServiceStatus } from '../model/vm/service-checks.ts';
 import type { RestoreSource } from '../model/vm/snapshot.ts';
@@ -271,8 +272,12 @@ export interface VmRunner {
   diskWaits(vm: VmId): readonly DiskWait[] | null;
   /** Rejects if this host lacks something other than room that a start of the VM needs. */
   assertResources(view: VmView): Promise<void>;
-  /** Probes these Ceph storages now, so that this host's offer is up to date. Never rejects. */
+  /** Probes all placement groups of these Ceph storages now, so that this host's offer is up to date. Never rejects. */
   probeStorages(names: readonly string[]): Promise<void>;
+  /** Whether every placement group that these images depend on has answered a new probe. Never rejects. */
+  reachesImages(images: ImagesByStorage): Promise<boolean>;
+  /** How many disk requests the VM's guest has completed; null if that is unknown. Never rejects. */
+  completedRequests(vm: VmId): Promise<number | null>;
   /** Records, here or through another host, that the VM was powered off at this epoch. Resolves with whether it is recorded. */
   recordPowerOff(vm: VmId, epoch: Epoch): Promise<boolean>;
   /** Kills a hung guest, as if it had crashed. Rejects with `conflict`, and does nothing, if the guest is not hung (any

@@ -1,11 +1,12 @@
-// This host's connections to the Ceph pools that the cluster settings define, and what its probes have found. A storage
-// is probed as a whole, so the cost does not depend on the number of images. Nothing waits for a probe: placement and
-// admission read its last result. Without a storage, this does nothing and loads nothing.
+// This host's connections to the Ceph pools that the cluster settings define, and what its probes have found. A pool
+// is probed as a whole, so the cost does not depend on the number of images. Only a kill waits for a probe: placement and
+// admission read the last result. Without a storage, this does nothing and loads nothing.
 
 import { HoldfastError } from '../model/errors.ts';
 import type { Emit } from '../model/events.ts';
 import type { HostId } from '../model/ids.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
+import { currentConf, type MonitorMap, monitorsToStore } from '../model/storage/monitors.ts';
 import { accessOf, type CephAccess, type StorageDefinition } from '../model/storage/storage.ts';
 import {
   type ImageProblem,
@@ -25,8 +26,8 @@ const probeIntervalMs = 2000;
 /** While there is a problem, VMs may be waiting for its end. */
 const troubledProbeIntervalMs = 1000;
 const probeTimeoutMs = 3000;
-/** Every list of VMs that the host sends names the unaffected images. Further ones count as affected. */
-const maxUnaffected = 256;
+/** Every list of VMs that the host sends names these images. Beyond this number, more images count as affected. */
+const maxNamedImages = 256;
 
 const noLibrary: StorageProblem = {
   kind: 'missing-package',
@@ -44,7 +45,10 @@ export interface CephPoolsOptions {
   /** A witness connects only on demand, and probes nothing. */
   readonly runsVms: boolean;
   readonly ceph: CephPort | undefined;
-  readonly settings: Pick<ClusterSettings, 'all' | 'get' | 'onChange' | 'isDamaged'>;
+  readonly settings: Pick<
+    ClusterSettings,
+    'all' | 'get' | 'set' | 'versionOf' | 'onChange' | 'isDamaged'
+  >;
   readonly hasRbdDriver: () => boolean;
   /** The images of all known VMs in this storage. */
   readonly imagesIn: (storage: string) => readonly string[];
@@ -58,6 +62,8 @@ interface Connection {
   provider: ImageProvider | null;
   state: StorageState;
   probing: Promise<void> | null;
+  /** The images for which the next probe must be a full one. */
+  inFullFor?: readonly string[] | undefined;
   job?: Job;
 }
 
@@ -98,7 +104,7 @@ export class CephPools {
 
   /** Throws `unknown-storage`. */
   access(name: string): CephAccess {
-    return this.#connection(name).access;
+    return { ...this.#connection(name).access };
   }
 
   /** The provider is shared: do not close it. Throws `unknown-storage` or `storage-refused`. */
@@ -129,6 +135,20 @@ export class CephPools {
     if (this.#options.runsVms) await Promise.all(connections.map((one) => this.#probe(one)));
   }
 
+  /** Like `problemOf`, but on the evidence of probes that begin after this call and ask every placement group of the images'
+   * pools. An ordinary probe may miss a silent group for minutes, so no guest is killed on its word. Never rejects. */
+  async probeInFull(images: ImagesByStorage): Promise<ImageProblem | null> {
+    const probe = async ([name, names]: [string, readonly string[]]): Promise<void> => {
+      const connection = this.#connections.get(name);
+      if (connection === undefined || !this.#options.runsVms) return;
+      connection.inFullFor = [...new Set([...(connection.inFullFor ?? []), ...names])];
+      await connection.probing;
+      if (this.#connections.get(name) === connection) await this.#probe(connection);
+    };
+    await Promise.all(Object.entries(images).map(probe));
+    return this.problemOf(images);
+  }
+
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
@@ -155,7 +175,7 @@ export class CephPools {
       // A newer release may define other types.
       if (this.#connections.has(name) || definition.type !== 'ceph') continue;
       const idle = { provider: null, probing: null, state: { problem: notProbed } };
-      const connection = { definition, access: accessOf(name, definition), ...idle };
+      const connection = { definition, access: this.#accessOf(name, definition), ...idle };
       this.#connections.set(name, connection);
       added.push(connection);
     }
@@ -172,24 +192,54 @@ export class CephPools {
     }
   }
 
+  /** Its `conf` follows the monitors, so that a provider need not be replaced when they are. */
+  #accessOf(name: string, definition: StorageDefinition): CephAccess {
+    const { settings } = this.#options;
+    return {
+      ...accessOf(name, definition),
+      get conf() {
+        return currentConf(settings, name, definition.conf);
+      },
+    };
+  }
+
+  async #followMonitors(name: string, map: MonitorMap): Promise<void> {
+    const { settings } = this.#options;
+    const next = monitorsToStore(settings, name, map);
+    if (next !== null) await settings.set('storageMonitors', next, name);
+  }
+
   #probe(connection: Connection): Promise<void> {
     connection.probing ??= this.#ask(connection).then((result) => {
       connection.probing = null;
       if (this.#connections.get(connection.access.name) !== connection) return;
       if (result.problem !== null) connection.job?.wake(troubledProbeIntervalMs);
-      this.#found(connection, result);
+      const { failures } = this.#options.jobs;
+      const { name } = connection.access;
+      const { monitors } = result;
+      failures.contain('ceph-probes', name, () => this.#found(connection, result));
+      if (monitors === undefined) return;
+      void failures.contain(
+        'ceph-monitors',
+        name,
+        () => this.#followMonitors(name, monitors),
+        true,
+      );
     });
     return connection.probing;
   }
 
   async #ask(connection: Connection): Promise<ProbeResult> {
     const { ceph, hasRbdDriver, imagesIn } = this.#options;
+    const { inFullFor } = connection;
+    connection.inFullFor = undefined;
     if (ceph === undefined) return { problem: noLibrary, unaffected: [] };
     try {
       connection.provider ??= ceph.connect(connection.access);
       const result = await connection.provider.probe(
         imagesIn(connection.access.name),
         probeTimeoutMs,
+        inFullFor,
       );
       const lacksDriver = result.problem?.kind !== 'missing-package' && !hasRbdDriver();
       return lacksDriver ? { problem: noDriver, unaffected: [] } : result;
@@ -198,7 +248,7 @@ export class CephPools {
     }
   }
 
-  #found(connection: Connection, { problem, unaffected }: ProbeResult): void {
+  #found(connection: Connection, { problem, unaffected, affected }: ProbeResult): void {
     const { self, emit } = this.#options;
     const { name, pool } = connection.access;
     const before = connection.state.problem;
@@ -206,8 +256,12 @@ export class CephPools {
       problem === null
         ? { problem }
         : {
-            problem: problem.kind === 'missing-package' ? problem : { ...problem, pool },
-            ...(unaffected.length === 0 ? {} : { unaffected: unaffected.slice(0, maxUnaffected) }),
+            problem:
+              problem.kind === 'missing-package'
+                ? problem
+                : { ...problem, pool: problem.pool ?? pool },
+            ...(unaffected.length === 0 ? {} : { unaffected: unaffected.slice(0, maxNamedImages) }),
+            ...(affected === undefined || affected.length > maxNamedImages ? {} : { affected }),
           };
     if (JSON.stringify(state) === JSON.stringify(connection.state)) return;
     connection.state = state;

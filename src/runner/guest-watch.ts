@@ -90,3 +90,13 @@ export async function activityOf(
   if (own === null) return null;
   return { requests: served.requests + own.requests, inFlight: served.inFlight + own.inFlight };
 }
+
+/** Counts the requests that a guest has completed on all its disks; null if that is unknown. */
+export async function completedRequests(
+  entry: { readonly guest: Guest | null; readonly disks: OpenDisks | null } | undefined,
+): Promise<number | null> {
+  const own = await entry?.guest?.pathActivity().catch(() => null);
+  if (own == null) return null;
+  const served = entry?.disks?.activity() ?? { requests: 0, inFlight: 0 };
+  return own.requests - own.inFlight + served.requests - served.inFlight;
+}

@@ -42,6 +42,7 @@ import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
 import { GuestEvents } from './guest-events.ts';
+import { completedRequests } from './guest-watch.ts';
 import { killOnOrder } from './kills.ts';
 import { LiveRestores } from './live-restore/live-restores.ts';
 import { RepositoryProbes } from './live-restore/repository-probes.ts';
@@ -224,7 +225,11 @@ export function createRunner(context: RunnerContext): Runner {
     stallsOf: (vm) => parts.vms.get(vm)?.guest?.stalls.current ?? [],
     diskWaits: (vm) => vms.get(vm)?.disks?.waits() ?? null,
     assertResources: (view) => admission.assertResources(view),
-    probeStorages: (names) => context.cephPools.refresh(names),
+    async probeStorages(names) {
+      await context.cephPools.probeInFull(Object.fromEntries(names.map((name) => [name, []])));
+    },
+    reachesImages: async (images) => (await context.cephPools.probeInFull(images)) === null,
+    completedRequests: (vm) => completedRequests(vms.get(vm)),
     killHung: (vm, epoch) => killOnOrder(context, parts, vm, epoch),
 
     running: () => vms.rows(),

@@ -197,6 +197,8 @@ export class FakeRunner implements VmRunner {
   diskWaits = () => [];
   assertResources = async () => {};
   probeStorages = async () => {};
+  reachesImages = async () => true;
+  completedRequests = async () => null;
   recordPowerOff = async () => false;
 
   async killHung(vm: VmId, at: Epoch): Promise<void> {

@@ -33,8 +33,12 @@ export function providerConformance(setUp: () => Promise<ProviderUnderTest>): vo
     expect((await settle(provider.describe(existing))).sizeBytes).toBe(conformanceBytes);
     expect(await outcome(provider.describe(missing))).toBe('unknown-object');
     const healthy = { problem: null, unaffected: [] };
-    expect(await settle(provider.probe([existing], 30_000))).toEqual(healthy);
-    expect(await settle(provider.probe([], 30_000))).toEqual(healthy);
+    const probe = async (images: string[]) => {
+      const { monitors: _, ...found } = await settle(provider.probe(images, 30_000));
+      return found;
+    };
+    expect(await probe([existing])).toEqual(healthy);
+    expect(await probe([])).toEqual(healthy);
   });
 
   it('fences, creates and removes', async () => {

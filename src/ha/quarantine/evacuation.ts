@@ -9,14 +9,14 @@ import { restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Quarantine } from '../../model/link-health.ts';
 import { majority } from '../../model/record.ts';
-import type { RunningVm, VmRunner } from '../../runner/api.ts';
+import type { RunningVm } from '../../runner/api.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { HaStorage } from '../api.ts';
 import type { Membership } from '../membership/membership.ts';
 import { holds, isSuited, type Need, placeable, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import type { VmRules } from '../placement/rule-index.ts';
-import { CutOffVms } from './cut-off-vms.ts';
+import { type CutOffOptions, CutOffVms } from './cut-off-vms.ts';
 
 /** How long a guest stays paused for another host to take its lock. */
 const leastOfferMs = 20_000;
@@ -29,16 +29,13 @@ const vmsAtOnce = 8;
 /** A flapping link is a reason to restart only those VMs whose leases have lapsed within this time. */
 const recentLapseMs = 60_000;
 
-interface EvacuationOptions {
-  readonly self: HostId;
+interface EvacuationOptions extends CutOffOptions {
   readonly leaseDurationMs: number;
   readonly storage: HaStorage;
-  readonly runner: Pick<VmRunner, 'running' | 'offer'>;
   readonly membership: Membership;
   /** The hosts on which this host's master can start VMs. */
   readonly targets: () => readonly Target[];
   readonly rules: (vms: readonly VmRules[]) => RuleCheck;
-  readonly isProtected: (vm: VmId) => boolean;
   readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
 }
 
@@ -57,11 +54,12 @@ interface History {
 
 export class Evacuation {
   readonly #options: EvacuationOptions;
-  readonly #cutOff = new CutOffVms();
+  readonly #cutOff: CutOffVms;
   readonly #histories = new Map<VmId, History>();
 
   constructor(options: EvacuationOptions) {
     this.#options = options;
+    this.#cutOff = new CutOffVms(options);
   }
 
   /** The lease of a VM of this host has lapsed. */
@@ -72,11 +70,11 @@ export class Evacuation {
 
   /** Call it once per heartbeat interval, with this host's quarantine. Nothing is transferred while HA is disarmed. */
   advance(quarantine: Quarantine | null, isArmed: boolean, nowMs: number): void {
-    const { self, storage, runner, targets } = this.#options;
+    const { self, storage } = this.#options;
     for (const [vm, { lapsedAtMs, offeredAtMs }] of this.#histories) {
       if (nowMs - Math.max(lapsedAtMs, offeredAtMs) >= retryMs) this.#histories.delete(vm);
     }
-    const cutOff = this.#cutOff.update({ self, storage, runner, targets }, nowMs);
+    const cutOff = this.#cutOff.update(quarantine !== null && isArmed, nowMs);
     if (!isArmed) return;
     if (cutOff.size > 0)
       this.#offerTo(this.#refuges([]), ({ vm }) => cutOff.get(vm) ?? null, nowMs);
@@ -162,7 +160,10 @@ export class Evacuation {
       if (this.#isBusy(nowMs)) return;
       const vms = rules.migratingWith(row.vm).filter((vm) => rows.has(vm));
       const group = vms.flatMap((vm) => rows.get(vm) ?? []);
-      if (group.every((it) => this.#mayOffer(it, nowMs)) && this.#reserve(vms, refuges, rules))
+      const able = refuges.filter(({ target }) =>
+        vms.every((vm) => this.#cutOff.mayTake(vm, target.host, nowMs)),
+      );
+      if (group.every((it) => this.#mayOffer(it, nowMs)) && this.#reserve(vms, able, rules))
         this.offer(group, reason, nowMs);
     }
   }

@@ -30,7 +30,7 @@ export interface StuckContext {
 
 /** The network that reaches the host; null if neither does. */
 export function peerFor<Messages extends MessageMap<Messages>>(
-  { membership, storage, peer, storagePeer }: StuckContext,
+  { membership, storage, peer, storagePeer }: Omit<StuckContext, 'evacuation'>,
   host: HostId,
 ): TypedPeer<Messages> | null {
   if (membership.member(host)?.condition === 'linked') return typedPeer(peer);

@@ -5,6 +5,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import { footprintOf, less } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
+import { imagesOf } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { holds, isSuited, placeable, type Target } from '../placement/placement.ts';
 import type { StuckContext } from './context.ts';
@@ -20,7 +21,9 @@ export async function answerTakeover(
   if (own === undefined) return [];
   // A VM that has just been taken over has its memory already.
   const wanted = units.map((vms) => vms.filter((vm) => own.running.every((it) => it.vm !== vm)));
-  const problems = await Promise.all(wanted.map((vms) => refusalOf(context, own, vms)));
+  const problems = await Promise.all(
+    wanted.map(async (vms) => (await refusalOf(context, own, vms)) ?? cephRefusal(context, vms)),
+  );
   let left = own;
   const refusals = wanted.map((vms, index) => {
     const problem = problems[index] ?? null;
@@ -52,6 +55,17 @@ export async function refusalOf(
     }
   }
   return null;
+}
+
+/** This host's last probe may have missed a silent placement group, at which the start would wait. */
+async function cephRefusal(
+  { storage, runner }: StuckContext,
+  vms: readonly VmId[],
+): Promise<string | null> {
+  const images = imagesOf(vms.flatMap((vm) => storage.vm(vm)?.spec.disks ?? []));
+  return images === undefined || (await runner.reachesImages(images))
+    ? null
+    : 'Ceph does not answer';
 }
 
 function placementRefusal(context: StuckContext, own: Target, view: VmView): string | null {

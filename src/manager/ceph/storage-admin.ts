@@ -11,6 +11,7 @@ import {
   isCephKey,
   withoutClientPrefix,
 } from '../../model/storage/ceph-conf.ts';
+import { currentConf } from '../../model/storage/monitors.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { within } from '../../ports/clock.ts';
@@ -45,15 +46,15 @@ export class NamedStorages {
 
   async list(): Promise<StorageReply[]> {
     const facts = this.#facts();
-    const pools = [...this.#context.settings.all('storage')].map(async ([name, definition]) =>
-      cephInfo(name, definition, await this.#usage(name), facts),
+    const pools = [...this.#context.settings.all('storage').keys()].map(async (name) =>
+      cephInfo(name, this.#inUse(name), await this.#usage(name), facts),
     );
     return [builtInInfo(facts), ...(await Promise.all(pools))];
   }
 
   async show(name: string): Promise<StorageReply> {
     if (name === builtInStorage) return builtInInfo(this.#facts());
-    return cephInfo(name, this.#definition(name), await this.#usage(name), this.#facts());
+    return cephInfo(name, this.#inUse(name), await this.#usage(name), this.#facts());
   }
 
   /** Rejects with `storage-refused` if a host fails the check, and stores nothing then. */
@@ -99,7 +100,12 @@ export class NamedStorages {
       throw changedMeanwhile(`Storage ${name}`);
     };
     const options = { outcome: `Storage ${name} was not changed`, force };
-    const saved = await this.#save(name, { ...current, ...change }, options, assertUnchanged);
+    const saved = await this.#save(
+      name,
+      { ...this.#inUse(name), ...change },
+      options,
+      assertUnchanged,
+    );
     const text = `Storage ${name} was changed: ${fields}`;
     this.#context.emit('storage.changed', text, undefined, { storage: name });
     return saved;
@@ -133,6 +139,7 @@ export class NamedStorages {
         throw new HoldfastError('conflict', `Storage ${name} is the default`, { hint });
       }
       const write = await set('storage', null, name);
+      if (settings.get('storageMonitors', name) !== null) await set('storageMonitors', null, name);
       emit('storage.removed', `Removed storage ${name}`, undefined, { storage: name });
       return write;
     });
@@ -166,6 +173,12 @@ export class NamedStorages {
     const definition = this.#context.settings.get('storage', name);
     if (definition !== null) return definition;
     throw new HoldfastError('unknown-storage', `There is no storage named ${name}`);
+  }
+
+  /** The definition with the monitors that Ceph has named last. */
+  #inUse(name: string): StorageDefinition {
+    const definition = this.#definition(name);
+    return { ...definition, conf: currentConf(this.#context.settings, name, definition.conf) };
   }
 
   #facts(): StorageFacts {

@@ -8,6 +8,7 @@ import {
   noAccessText,
   problemText,
   type StorageProblem,
+  stallsGuests,
 } from '../../model/storage-problem.ts';
 import { sentence } from '../../model/text/sentence.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
@@ -63,14 +64,9 @@ export function cephStall(facts: VmFacts, host: string): (Obstacle & { next: str
     hosts: [own.host],
     details: [sentence(`${able.map((it) => it.host).join(', ')} can use it`)],
     next: isMoved
-      ? 'If this lasts, HA restarts it on a host that can, provided that one has the capacity.'
+      ? 'If this lasts and its guest completes no disk I/O, HA restarts it on a host that can, provided that one has the capacity.'
       : `Its I/O continues when ${host} reaches Ceph again.`,
   };
-}
-
-/** A guest that is connected already needs neither the host's packages, nor its key or configuration. */
-function stallsGuests({ kind }: StorageProblem): boolean {
-  return ['no-monitors', 'no-pool', 'full', 'inactive', 'unresponsive'].includes(kind);
 }
 
 export function storages({ host: { name, capabilities } }: HostFacts): Condition[] {

@@ -15,6 +15,7 @@ import type { StoredPrivateNetwork } from '../network/private-networks.ts';
 import type { MemberFault, StoredMember, StoredPool } from '../passthrough/pool.ts';
 import type { PowerRecord } from '../qualification/power-record.ts';
 import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
+import type { FollowedMonitors } from '../storage/monitors.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
 import type { Fenced, Precondition } from './editor.ts';
@@ -84,6 +85,8 @@ export interface SettingValues {
   readonly email: EmailNotification;
   /** By name. It holds a secret. */
   readonly storage: StorageDefinition;
+  /** By the storage's name. */
+  readonly storageMonitors: FollowedMonitors;
   /** By name. It holds secrets. */
   readonly backupRepository: NamedRepository;
   /** By name. */
@@ -187,7 +190,8 @@ type RecordedKind =
   | 'addressClaim'
   | 'backupJobRuns'
   | 'standbyGaps'
-  // Any writer's value will do: it comes from the CA, the identity provider or the LDAP directory.
+  // Any writer's value will do: it comes from the CA, Ceph, the identity provider or the LDAP directory.
+  | 'storageMonitors'
   | 'addressCertificate'
   | 'userGroups'
   | 'ldapAccount'

@@ -1,5 +1,6 @@
 // The options of every Ceph client that Holdfast starts, in the daemon's worker or in a guest's process. They are the
-// client's whole local configuration: it reads nothing from /etc/ceph, and finds its monitors only by `mon_host`.
+// client's whole local configuration: it reads nothing from /etc/ceph, and finds its monitors only by `mon_host`. A local
+// option prevails over Ceph's central configuration (`ceph config set`), which supplies all others.
 
 import { HoldfastError } from '../errors.ts';
 import type { CephAccess } from './storage.ts';
@@ -12,7 +13,19 @@ const fixed = {
   // Find a monitor soon after an outage. By default the pauses grow to half a minute.
   mon_client_hunt_interval: '1',
   mon_client_hunt_interval_max_multiple: '3',
+  // A request that timed out would be an I/O error of the guest. The daemon's own clients set a timeout.
+  rados_osd_op_timeout: '0',
+  rados_mon_op_timeout: '0',
+  // No write may stay on this host, where a failover would lose it.
   rbd_cache: 'false',
+  rbd_persistent_cache_mode: 'disabled',
+  // Otherwise a request that waits would block QEMU's thread, and with it the monitor.
+  rbd_non_blocking_aio: 'true',
+  // Otherwise a guest that changes a buffer during its write would break the connection's checksums.
+  rbd_disable_zero_copy_writes: 'true',
+  // These load or run code as root.
+  rbd_plugins: '',
+  crush_location_hook: '',
 };
 
 /** Throws `storage-refused` if the storage names no monitors. */

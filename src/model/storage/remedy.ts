@@ -4,7 +4,10 @@ import type { StorageProblem, StorageProblemKind } from '../storage-problem.ts';
 
 const remedies: Readonly<Record<Exclude<StorageProblemKind, 'missing-package'>, string>> = {
   'bad-config': "Correct the storage's `ceph.conf`",
-  'no-monitors': "Check Ceph's monitors, and the network between them and the hosts",
+  'no-monitors':
+    "Check Ceph's monitors, their addresses in the storage's `ceph.conf`, and the network between them and the hosts",
+  'key-type': 'Upgrade the Ceph client of the host, or give the storage a key of the type `aes`',
+  paused: 'Run `ceph osd unpause` when the work on Ceph is done',
   denied: "Restore the storage's key and its capabilities in Ceph",
   'no-pool': "Restore the storage's pool in Ceph",
   full: 'Free space in Ceph, add OSDs, or raise the quota of the pool',

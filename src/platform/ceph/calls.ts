@@ -1,18 +1,24 @@
 // The calls between the daemon and its Ceph worker, a child process that has librados and librbd loaded.
 
 import type { ErrorCode } from '../../model/errors.ts';
-import type { StorageProblem } from '../../model/storage-problem.ts';
-import type { ImageProvider, OpenImage } from '../../ports/disk-provider.ts';
+import type { ImageProvider, OpenImage, ProbeResult } from '../../ports/disk-provider.ts';
 
 export interface Extent {
   offset: number;
   length: number;
 }
 
+export interface ProbeRequest {
+  readonly images: readonly string[];
+  readonly inFullFor: readonly string[] | undefined;
+  /** It replaces that of the `Setup` for later connections. */
+  readonly monHost: string;
+}
+
 export interface Calls
   extends Omit<ImageProvider, 'probe' | 'open'>,
     Omit<OpenImage, 'sizeBytes' | 'client'> {
-  probe(timeoutMs: number): Promise<StorageProblem | null>;
+  probe(request: ProbeRequest, timeoutMs: number): Promise<ProbeResult>;
   /** From then on the worker serves this image: the calls of `OpenImage`, and `close`. */
   open(
     image: string,

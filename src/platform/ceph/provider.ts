@@ -101,11 +101,15 @@ class RbdProvider implements ImageProvider {
   }
 
   /** No image is reported as unaffected: one of 1 GiB already has objects in most placement groups. */
-  async probe(_images: readonly string[], timeoutMs: number): Promise<ProbeResult> {
+  async probe(
+    images: readonly string[],
+    timeoutMs: number,
+    inFullFor?: readonly string[],
+  ): Promise<ProbeResult> {
     try {
       await this.#worker.started(); // a slow start says nothing about Ceph
-      const problem = await this.#worker.call('probe', [timeoutMs], timeoutMs + probeGraceMs);
-      return { problem, unaffected: [] };
+      const request = { images, inFullFor, monHost: clientOptions(this.#access)['mon_host'] ?? '' };
+      return await this.#worker.call('probe', [request, timeoutMs], timeoutMs + probeGraceMs);
     } catch (error) {
       if (isError(error, 'storage-refused')) {
         return { problem: { kind: 'bad-config', detail: error.message }, unaffected: [] };

@@ -1,5 +1,5 @@
 // Reads QEMU's counters of a guest's disk requests. A request is counted only on completion, so one that is blocked on
-// storage does not show.
+// storage does not show: whoever acts on a guest's silence must ask the storage itself.
 
 import type { DiskActivity } from '../../ports/guests.ts';
 import type { QmpClient, QmpObject } from './qmp.ts';

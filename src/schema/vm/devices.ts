@@ -227,12 +227,14 @@ const StorageStateReply = closed({
   problem: objectOrNull('Why the host cannot use the storage; null if it can.', {
     kind: text('Such as `no-monitors`, `inactive` or `missing-package`.'),
     detail: text('The same for people.'),
-    pool: optional(Type.String(), 'The pool of the storage.'),
+    pool: optional(Type.String(), 'The pool of the storage, or another one that images use.'),
     placementGroups: optional(Type.Array(Type.String()), 'The affected placement groups.'),
     osds: optional(Type.Array(Type.Integer()), 'The OSDs that are down or do not answer.'),
     package: optional(Type.String(), 'The Debian package to install.'),
+    reachesOsds: optional(Type.Boolean(), 'The OSDs still answer, so running guests go on.'),
   }),
   unaffected: optional(Type.Array(Type.String()), 'Images that it can use despite the problem.'),
+  affected: optional(Type.Array(Type.String()), 'If present, the only images that it cannot use.'),
 });
 
 export const CapabilitiesReply = closed({

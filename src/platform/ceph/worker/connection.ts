@@ -13,8 +13,21 @@ export const noMonitors = ({ options }: Setup): StorageError =>
     detail: `no quorum of Ceph monitors answers at ${options['mon_host']}`,
   });
 
+/** A key begins with its type: 1 is `aes`, and 2 is `aes256k`. A library that does not know the type says EINVAL. */
+function keyTypeError({ key, user, pool }: Setup): StorageError | null {
+  const [type] = Buffer.from(key, 'base64');
+  if (type !== 2) return null;
+  const detail =
+    `the key of client.${user} has the type aes256k, which needs librados2 from Ceph 19.2.6, 20.2.4 or later. ` +
+    'For an older library, run `ceph mon set auth_allowed_ciphers aes,aes256k`, wait 10 s, and create another user with ' +
+    `\`ceph auth get-or-create client.${user}-aes mon 'profile rbd' osd 'profile rbd pool=${pool}' --key-type aes\``;
+  return new StorageError({ kind: 'key-type', detail });
+}
+
 function connectError(number: number, setup: Setup): StorageError {
   if (number === errno.ETIMEDOUT) return noMonitors(setup);
+  const unknownType = number === errno.EINVAL ? keyTypeError(setup) : null;
+  if (unknownType !== null) return unknownType;
   if (number === errno.EACCES || number === errno.EPERM) {
     const detail = `Ceph refuses the key of client.${setup.user}: it is wrong or revoked, or has no capability for the monitors`;
     return new StorageError({ kind: 'denied', detail });
@@ -32,6 +45,7 @@ export class Connection {
   readonly setup: Setup;
   readonly cluster: Handle;
   readonly #pools = new Map<string, Handle>();
+  readonly #otherPools = new Map<number, Handle>();
   #users = 0;
   #isRetired = false;
   #isShutDown = false;
@@ -63,6 +77,18 @@ export class Connection {
   /** Also the pool for the data of new images, if that is another one. */
   get pools(): ReadonlyMap<string, Handle> {
     return this.#pools;
+  }
+
+  /** Any pool of the cluster, in its default namespace. Call it within `use`. */
+  async poolById(id: number): Promise<Handle> {
+    const { rados } = libraries();
+    if (!this.#otherPools.has(id)) {
+      const io: [Handle | null] = [null];
+      must(await rados.openPoolById(this.cluster, id, io), `open pool ${id}`);
+      if (this.#otherPools.has(id)) rados.closePool(io[0]);
+      else this.#otherPools.set(id, io[0] as Handle);
+    }
+    return this.#otherPools.get(id) as Handle;
   }
 
   get fsid(): string {
@@ -120,7 +146,7 @@ export class Connection {
     if (!this.#isRetired || this.#users > 0 || this.#isShutDown) return;
     this.#isShutDown = true;
     const { rados } = libraries();
-    for (const io of this.#pools.values()) rados.closePool(io);
+    for (const io of [...this.#pools.values(), ...this.#otherPools.values()]) rados.closePool(io);
     void rados.shutdown(this.cluster);
   }
 

@@ -55,6 +55,9 @@ function loadRados() {
     ),
     waitForLatestOsdmap: blocking('int rados_wait_for_latest_osdmap(void *cluster)'),
     openPool: blocking('int rados_ioctx_create(void *cluster, const char *pool, _Out_ void **io)'),
+    openPoolById: blocking('int rados_ioctx_create2(void *cluster, int64_t pool, _Out_ void **io)'),
+    poolId: direct<number | bigint>('int64_t rados_ioctx_get_id(void *io)'),
+    useNamespace: direct('void rados_ioctx_set_namespace(void *io, const char *name)'),
     closePool: direct('void rados_ioctx_destroy(void *io)'),
     setFullTry: direct('void rados_set_pool_full_try(void *io)'),
     newCompletion: direct('int rados_aio_create_completion2(void *, void *, _Out_ void **made)'),
@@ -99,6 +102,13 @@ function loadRbd() {
     openReadOnly: blocking(
       'int rbd_open_read_only(void *io, const char *name, _Out_ void **image, const char *snapshot)',
     ),
+    openReadOnlyById: blocking(
+      'int rbd_open_by_id_read_only(void *io, const char *id, _Out_ void **image, const char *snapshot)',
+    ),
+    dataPoolId: blocking('int64_t rbd_get_data_pool_id(void *image)'),
+    parent: blocking('int rbd_get_parent(void *image, void *parent, void *snapshot)'),
+    freeParent: direct('void rbd_linked_image_spec_cleanup(void *parent)'),
+    freeSnapshot: direct('void rbd_snap_spec_cleanup(void *snapshot)'),
     close: blocking('int rbd_close(void *image)'),
     id: direct('int rbd_get_id(void *image, void *id, size_t bytes)'),
     size: blocking('int rbd_get_size(void *image, _Out_ uint64_t *bytes)'),

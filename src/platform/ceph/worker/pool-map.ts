@@ -1,9 +1,9 @@
-// What the osdmap says about a storage's pools: their placement groups, whether they are full, and which OSDs are down.
+// What the osdmap says about a storage's pools, or about one other pool: their placement groups, whether they are full, and which OSDs are down.
 // It needs only the monitors, because the manager's statistics are late and may be missing.
 
 import { monotonicMs } from '../calls.ts';
 import { type Connection, noPool } from './connection.ts';
-import type { Handle } from './library.ts';
+import { type Handle, libraries } from './library.ts';
 import { probeObjects } from './placement.ts';
 import { joined } from './waiting.ts';
 
@@ -18,15 +18,20 @@ export interface PlacementGroup {
 
 export interface PoolState {
   readonly epoch: number;
+  /** The name of the first pool. */
+  readonly name: string;
   /** The same array for as long as the pools keep their placement groups. */
   readonly groups: readonly PlacementGroup[];
   /** Why writes wait; null if they do not. */
   readonly full: string | null;
+  /** The cluster has the flag `pauserd` or `pausewr`. */
+  readonly isPaused: boolean;
   readonly downOsds: readonly number[];
 }
 
 interface OsdDump {
   readonly epoch: number;
+  readonly flags: string;
   readonly pools: readonly {
     readonly pool: number;
     readonly pool_name: string;
@@ -41,16 +46,21 @@ interface OsdDump {
 const noOsd = 0x7fffffff;
 const action = 'read the osdmap';
 
+export const poolIdOf = (io: Handle): number => Number(libraries().rados.poolId(io));
+
 export class PoolMap {
   readonly #connection: Connection;
+  readonly #pools: ReadonlyMap<string, Handle>;
   #state: PoolState | null = null;
   #shape = '';
   #readAtMs = 0;
   readonly #acting = new Map<string, readonly number[]>();
   readonly #refresh = joined(() => this.#connection.use(() => this.#read()));
 
-  constructor(connection: Connection) {
+  /** The keys of `pools` name a pool that has disappeared. */
+  constructor(connection: Connection, pools = connection.pools) {
     this.#connection = connection;
+    this.#pools = pools;
   }
 
   /** Each query of a monitor is a line in Ceph's audit log, so callers say how old an answer may be. */
@@ -84,10 +94,12 @@ export class PoolMap {
     return this.#state;
   }
 
-  #stateOf({ epoch, pools, osds }: OsdDump): PoolState {
-    const own = [...this.#connection.pools].map(([name, io]) => {
-      const pool = pools.find(({ pool_name }) => pool_name === name);
-      if (pool === undefined) throw noPool(name);
+  #stateOf({ epoch, flags, pools, osds }: OsdDump): PoolState {
+    const own = [...this.#pools].map(([name, io]) => {
+      const pool = pools.find((one) => one.pool === poolIdOf(io));
+      // New clients find the storage's own pools by name.
+      const isRenamed = this.#pools === this.#connection.pools && pool?.pool_name !== name;
+      if (pool === undefined || isRenamed) throw noPool(name);
       return { ...pool, io, flags: pool.flags_names.split(',') };
     });
     const shape = JSON.stringify(own.map((pool) => [pool.pool, pool.pg_num, pool.min_size]));
@@ -110,7 +122,9 @@ export class PoolMap {
     const downAndIn = down.filter((osd) => osd.in === 1);
     return {
       epoch,
+      name: own[0]?.pool_name ?? '',
       groups,
+      isPaused: flags.split(',').some((flag) => flag === 'pauserd' || flag === 'pausewr'),
       full: full === undefined ? null : `pool ${full.pool_name} ${how}`,
       downOsds: (downAndIn.length > 0 ? downAndIn : down).map(({ osd }) => osd),
     };

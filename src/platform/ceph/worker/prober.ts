@@ -28,57 +28,76 @@ interface Explained {
 export class Prober {
   readonly #connection: Connection;
   readonly #map: PoolMap;
-  readonly #pings: Pings;
+  readonly #pings: Pick<Pings, 'send'>;
   readonly #queries = new Semaphore(4);
   /** At most one ping for each group. */
   readonly #underWay = new Map<PlacementGroup, Promise<void>>();
   /** Groups whose last ping is unanswered. They are part of every probe. */
   readonly #silent = new Set<PlacementGroup>();
   #turn = 0;
+  #lacksMonitors = false;
   #downOsds: readonly number[] = [];
   #last: PoolState | null = null;
   readonly #askMonitors = joined(() =>
     this.#connection.use(() => libraries().rados.waitForLatestOsdmap(this.#connection.cluster)),
   );
 
-  constructor(connection: Connection, map: PoolMap, pings: Pings) {
+  constructor(connection: Connection, map: PoolMap, pings: Pick<Pings, 'send'>) {
     this.#connection = connection;
     this.#map = map;
     this.#pings = pings;
   }
 
-  /** Rejects if the monitors are silent, or a request is refused. */
-  async probe(deadlineMs: number): Promise<StorageProblem | null> {
-    const fromMonitors = async <T>(work: Promise<T>): Promise<T> => {
-      const answer = await until(deadlineMs, work);
-      if (answer === late) throw noMonitors(this.#connection.setup);
-      return answer;
-    };
-    must(await fromMonitors(this.#askMonitors()), 'read the osdmap');
-    const state = await fromMonitors(this.#map.state(mapAgeMs));
-    const chosen = this.#choose(state);
+  /** With `isInFull`, it pings every placement group. Rejects if a request is refused. */
+  async probe(deadlineMs: number, isInFull: boolean): Promise<StorageProblem | null> {
+    // Without monitors, the last osdmap serves to find out whether connected guests can go on.
+    const known = this.#lacksMonitors ? this.#last?.groups : undefined;
+    const pinged = known && Promise.all(known.map((group) => this.#ping(group)));
+    pinged?.catch(() => undefined);
+    const state = await this.#readMap(deadlineMs, isInFull);
+    this.#lacksMonitors = state === null;
+    if (state === null) {
+      const { problem } = noMonitors(this.#connection.setup);
+      const reachesOsds = known !== undefined && this.#silent.size === 0;
+      return reachesOsds ? { ...problem, reachesOsds } : problem;
+    }
+    if (state.isPaused) return { kind: 'paused', detail: "Ceph's OSDs are paused" };
+    const chosen = this.#choose(state, isInFull);
     const answered = Promise.all(chosen.map((group) => this.#ping(group)));
     const silent = () => chosen.filter((group) => this.#silent.has(group));
     await until(Math.min(deadlineMs, monotonicMs() + suspectAfterMs), answered);
     if (silent().length > 0) {
       const explained = await until(deadlineMs, this.#explain(silent()));
-      const inactive = explained === late ? null : this.#inactive(explained);
+      const inactive = explained === late ? null : this.#inactive(state.name, explained);
       if (inactive !== null) return inactive;
       await until(deadlineMs, answered);
       if (silent().length > 0)
-        return this.#unresponsive(silent(), explained === late ? [] : explained);
+        return this.#unresponsive(state.name, silent(), explained === late ? [] : explained);
     }
-    return state.full === null ? null : { kind: 'full', detail: state.full };
+    return state.full === null ? null : { kind: 'full', detail: state.full, pool: state.name };
   }
 
-  #choose(state: PoolState): readonly PlacementGroup[] {
+  /** Null: the monitors are silent. */
+  async #readMap(deadlineMs: number, mustBeFresh: boolean): Promise<PoolState | null> {
+    const read = async (): Promise<PoolState> => {
+      must(await this.#askMonitors(), 'read the osdmap');
+      return this.#map.state(mustBeFresh ? 0 : mapAgeMs);
+    };
+    const state = await until(deadlineMs, this.#connection.use(read)).catch((error: unknown) => {
+      if (!hasErrno(error, errno.ETIMEDOUT)) throw error;
+      return null;
+    });
+    return state === late ? null : state;
+  }
+
+  #choose(state: PoolState, isInFull: boolean): readonly PlacementGroup[] {
     const { groups, downOsds } = state;
     const before = this.#last;
     this.#last = state;
     if (before?.groups !== groups) this.#silent.clear();
     const isNews =
       before?.groups !== groups || downOsds.some((osd) => !before.downOsds.includes(osd));
-    if (isNews) return groups;
+    if (isNews || isInFull) return groups;
     const turns = Math.ceil(groups.length / groupsPerProbe);
     const turn = (this.#turn += 1) % turns;
     return groups.filter((group, number) => number % turns === turn || this.#silent.has(group));
@@ -112,18 +131,20 @@ export class Prober {
     return Promise.all(silent.slice(0, explainedGroups).map(explain));
   }
 
-  #inactive(explained: readonly Explained[]): StorageProblem | null {
+  #inactive(pool: string, explained: readonly Explained[]): StorageProblem | null {
     const inactive = explained.filter(({ group, acting }) => acting.length < group.minSize);
     if (inactive.length === 0) return null;
     return {
       kind: 'inactive',
-      detail: `pool ${this.#connection.setup.pool} has inactive placement groups`,
+      detail: `pool ${pool} has inactive placement groups`,
+      pool,
       placementGroups: inactive.map(({ group }) => group.id),
       osds: this.#downOsds,
     };
   }
 
   #unresponsive(
+    pool: string,
     silent: readonly PlacementGroup[],
     explained: readonly Explained[],
   ): StorageProblem {
@@ -132,7 +153,8 @@ export class Prober {
     );
     return {
       kind: 'unresponsive',
-      detail: `placement groups of pool ${this.#connection.setup.pool} do not answer`,
+      detail: `placement groups of pool ${pool} do not answer`,
+      pool,
       placementGroups: silent.slice(0, explainedGroups).map(({ id }) => id),
       osds: [...new Set(primaries)].sort((a, b) => a - b),
     };

@@ -79,7 +79,7 @@ export class Service {
           return checkCapabilities(connection).finally(() => connection.retire());
         }),
       // The time that the request took to arrive does not count against Ceph.
-      probe: (timeoutMs) => this.#connector.probe(monotonicMs() + timeoutMs),
+      probe: (request, timeoutMs) => this.#connector.probe(request, monotonicMs() + timeoutMs),
       fence: (request) => run(failover, ({ fencer }) => fencer.fence(request)),
       open: async (name, readOnly, snapshot) => {
         const connection = await this.#connector.separate(deadlineMs);
