@@ -16,6 +16,9 @@ const storage: Key<undefined> = {
   write: () => scenarioCeph.storage,
 };
 
+/** The last one holds no data. */
+const group = key<number>(integer(0, 8), (number) => number);
+
 const partTexts = { monitors: "Ceph's monitors", osds: "Ceph's OSDs", all: 'Ceph' };
 
 function osdStep(done: string, apply: (ceph: StageCeph, osds: readonly number[]) => Done) {
@@ -50,6 +53,36 @@ export const cephSteps = {
   thawOsd: osdStep('thawed', (ceph, osds) => ceph.thawOsds(...osds)),
   stopMonitors: wholeStep("Ceph's monitors are killed", (ceph) => ceph.setMonitors(false)),
   startMonitors: wholeStep("Ceph's monitors are started", (ceph) => ceph.setMonitors(true)),
+  replaceMonitors: simulatorStep({
+    keys: { storage },
+    text: () => "Ceph's monitors are replaced by others at new addresses",
+    apply: (_, { cephFaults }) => cephFaults.replaceMonitors(),
+  }),
+  silenceGroup: simulatorStep({
+    keys: { group },
+    text: ({ group }) => `placement group 1.${group} falls silent`,
+    apply: ({ group }, { cephFaults }) => cephFaults.setGroupSilent(group, true),
+  }),
+  reviveGroup: simulatorStep({
+    keys: { group },
+    text: ({ group }) => `placement group 1.${group} answers again`,
+    apply: ({ group }, { cephFaults }) => cephFaults.setGroupSilent(group, false),
+  }),
+  useSecondPool: simulatorStep({
+    keys: { use: word('data', 'parent') },
+    text: ({ use }) => `the images have their ${use} in a second pool`,
+    apply: ({ use }, { cephFaults }) => cephFaults.useSecondPool(use),
+  }),
+  silenceSecondPool: simulatorStep({
+    keys: { storage },
+    text: () => "Ceph's second pool falls silent",
+    apply: (_, { cephFaults }) => cephFaults.setSecondPoolSilent(true),
+  }),
+  reviveSecondPool: simulatorStep({
+    keys: { storage },
+    text: () => "Ceph's second pool answers again",
+    apply: (_, { cephFaults }) => cephFaults.setSecondPoolSilent(false),
+  }),
   fillPool: wholeStep("Ceph's pool is full", (ceph) => ceph.setFull(true)),
   freePool: wholeStep("Ceph's pool has free space again", (ceph) => ceph.setFull(false)),
   openForeignWriter: simulatorStep({

@@ -30,6 +30,12 @@ export interface Stage {
 
 /** Adds what only the simulator can do. */
 export interface SimulatedStage extends Stage {
+  readonly cephFaults: {
+    setGroupSilent(group: number, isSilent: boolean): void;
+    useSecondPool(use: 'data' | 'parent'): void;
+    setSecondPoolSilent(isSilent: boolean): void;
+    replaceMonitors(): void;
+  };
   readonly network: Stage['network'] & {
     dropLargeFrames(network: NetworkChoice, host: string): void;
     slowLink(

@@ -77,7 +77,7 @@ export class Invariants implements Observer {
     this.#registers = new Registers(report);
     this.#votes = new Votes(report);
     this.#guests = new Guests(ledger, report);
-    this.#kills = new Kills(ledger, report);
+    this.#kills = new Kills(world, ledger, report);
     this.#disks = new Disks(ledger, copies, (vm) => this.#guests.readEpoch(vm), report);
     this.rules = new HardRules(ledger, world.machines, report);
     this.images = new Images(world.ceph, ledger, report);

@@ -1,11 +1,13 @@
 // Checks that no guest is killed that would have gone on, except by fencing or by a user. It looks at every end of a
-// process that a daemon asks for, so it also sees a kill that bypasses the product's one place for them.
+// process that a daemon asks for, so it also sees a kill that bypasses the product's one place for them. The reasons that it
+// accepts are listed in docs/reference/failures.md, "When Holdfast kills a guest".
 
 import type { ClusterEvent } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
+import { Handovers, type Surroundings } from './handovers.ts';
 import type { Ledger } from './ledger.ts';
 import type { Report } from './violation.ts';
 
@@ -15,25 +17,36 @@ export class Kills {
   /** What the guest's host has announced about its kill. */
   readonly #details = new WeakMap<VirtualGuest, ClusterEvent['details']>();
   readonly #judged = new WeakSet<VirtualGuest>();
+  readonly #handovers: Handovers;
+  /** Guests that are paused for a handover, with what kept all other hosts from running them. */
+  readonly #futile = new WeakMap<VirtualGuest, string>();
 
-  constructor(ledger: Ledger, report: Report) {
+  constructor(world: Surroundings, ledger: Ledger, report: Report) {
+    this.#handovers = new Handovers(world, ledger);
     this.#ledger = ledger;
     this.#report = report;
   }
 
-  emitted({ guests }: Machine, { type, vm, details }: ClusterEvent): void {
-    const guest = type === 'vm.exited' ? guests.get(vm as VmId) : undefined;
-    if (guest !== undefined && !this.#details.has(guest)) this.#details.set(guest, details);
+  emitted({ name, guests }: Machine, { type, vm, details }: ClusterEvent): void {
+    this.#handovers.noteHosts();
+    const guest = guests.get(vm as VmId);
+    if (guest === undefined) return;
+    if (type === 'vm.exited' && !this.#details.has(guest)) this.#details.set(guest, details);
+    if (type === 'vm.resumed') this.#futile.delete(guest);
+    const obstacle = type === 'vm.evacuating' ? this.#handovers.obstacle(name, guest) : null;
+    if (obstacle !== null) this.#futile.set(guest, obstacle);
   }
 
   guestChanged(machine: Machine, guest: VirtualGuest): void {
     if (guest.killedWhile === null || this.#judged.has(guest)) return;
     this.#judged.add(guest);
-    if (guest.isHeld || guest.isWantedDown || this.#isFenced(machine, guest)) return;
-    const problem = this.#problemOf(guest);
-    if (problem === null) return;
+    if (guest.isHeld || guest.isWantedDown) return;
     const which = `${guest.name} was killed on ${machine.name} (epoch ${guest.epoch})`;
-    this.#report('spares-healthy-guests', `${which} ${problem}`);
+    const obstacle = this.#futile.get(guest);
+    if (obstacle !== undefined)
+      this.#report('handover-has-a-target', `${which} for a handover, although ${obstacle}`);
+    const problem = this.#isFenced(machine, guest) ? null : this.#problemOf(guest);
+    if (problem !== null) this.#report('spares-healthy-guests', `${which} ${problem}`);
   }
 
   #isFenced({ name, config }: Machine, guest: VirtualGuest): boolean {

@@ -12,6 +12,8 @@ export const invariantNames = [
   'ends-only-hung',
   /** No guest that would have gone on is killed, except by fencing or by a user. Any other kill has its evidence. */
   'spares-healthy-guests',
+  /** A guest is killed for a handover only if another host could run its VM when it was paused. */
+  'handover-has-a-target',
   /** With keepers, HA takes no guest whose daemon alone has failed, until the grace is over. */
   'daemon-fault-spares-guests',
   /** With keepers, HA waits no longer for a dead or cut-off host, and for a silent daemon no longer than the grace. */

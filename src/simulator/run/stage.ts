@@ -4,6 +4,7 @@ import type { Manager } from '../../manager/api.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import type { ScenarioVm } from '../../scenario/scenario.ts';
 import type { OnDevice, SimulatedDevice, SimulatedStage } from '../../scenario/steps/stage.ts';
+import { groupCount, secondPool } from '../world/ceph/rados.ts';
 import { damageVotes } from '../world/disk/vote-damage.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
@@ -30,6 +31,7 @@ export function simulatedStage(world: World, vms: readonly ScenarioVm[]): Simula
       for (const image of images.filter((one) => world.ceph.images.has(one)))
         world.ceph.openForeign(image, vm);
     },
+    cephFaults: cephFaultsOf(world),
     host: (name) => world.machine(name),
     freezeDaemon(host, forMs, thread) {
       const machine = world.machine(host);
@@ -144,5 +146,15 @@ function guestsOf(world: World, vm: string): ReturnType<SimulatedStage['guests']
         if (on === null || on.includes(name)) startsFailUntilMs.set(vm, untilMs);
       }
     },
+  };
+}
+
+function cephFaultsOf({ ceph }: World): SimulatedStage['cephFaults'] {
+  const second = Array.from({ length: groupCount }, (_, group) => secondPool + group);
+  return {
+    setGroupSilent: (group, isSilent) => ceph.rados.setGroupsSilent([group], isSilent),
+    useSecondPool: (use) => ceph.useSecondPool(use),
+    setSecondPoolSilent: (isSilent) => ceph.rados.setGroupsSilent(second, isSilent),
+    replaceMonitors: () => ceph.rados.replaceMonitors(),
   };
 }

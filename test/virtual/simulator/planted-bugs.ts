@@ -597,6 +597,15 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     scenario: 'ceph/ceph-late-write.yaml',
   },
   {
+    name: 'Ceph handover trusts a host that announces no problem',
+    why: 'the first host to notice a silent placement group gives up guests that no host can start',
+    file: 'ha/quarantine/cut-off-vms.ts',
+    find: 'options.runner.reachesImages(images)',
+    replace: 'Promise.resolve(images !== undefined)',
+    foundBy: ['handover-has-a-target'],
+    scenario: 'ceph/ceph-silent-placement-group.yaml',
+  },
+  {
     name: 'Ceph client is recorded after its guest runs',
     why: 'a successor cannot fence a client that the record does not list',
     file: 'runner/start/start.ts',

@@ -2,6 +2,7 @@
 
 import { scenarioCeph } from '../../../scenario/cluster.ts';
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../../scenario/scenario.ts';
+import { groupCount } from '../../world/ceph/rados.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { type Plan } from '../plan.ts';
 import { type Act, type Draw, drawSpan, lasting, some, timed } from './choices.ts';
@@ -19,6 +20,9 @@ const faultsOfCeph: Kinds = {
   full: [(random) => during(random, { kind: 'fillPool' }, { kind: 'freePool' }), 0.2],
   key: [(random) => during(random, { kind: 'revokeKey' }, { kind: 'restoreKey' }), 0.15],
   cut: [drawCut, 0.5],
+  silentGroup: [drawSilentGroup, 0.35],
+  secondPool: [drawSecondPool, 0.25],
+  newMonitors: [() => [[0, { kind: 'replaceMonitors' }]], 0.25],
 };
 
 const faultsOfHosts: Kinds = {
@@ -96,6 +100,21 @@ function drawOsds(
   const one = random.pick(allOsds);
   const osds = random.pick([[one], allOsds.filter((id) => id !== one), allOsds]);
   return during(random, { kind: begin, osds }, { kind: end, osds });
+}
+
+/** It lasts long enough for the hosts to notice it one after the other. Half of the time the group holds no data. */
+function drawSilentGroup(random: SeededRandom): Act[] {
+  const group = random.chance(0.5) ? groupCount : random.below(groupCount);
+  const forMs = 10_000 + random.below(60_000);
+  return lasting(forMs, { kind: 'silenceGroup', group }, { kind: 'reviveGroup', group });
+}
+
+function drawSecondPool(random: SeededRandom): Act[] {
+  const forMs = 10_000 + random.below(60_000);
+  return [
+    [0, { kind: 'useSecondPool', use: random.pick(['data', 'data', 'parent'] as const) }],
+    ...lasting(forMs, { kind: 'silenceSecondPool' }, { kind: 'reviveSecondPool' }),
+  ];
 }
 
 function drawCut(random: SeededRandom, scenario: Scenario): Act[] {

@@ -2,6 +2,7 @@
 
 import { scenarioCeph } from '../../../scenario/cluster.ts';
 import type { ScenarioCluster, StepKind } from '../../../scenario/scenario.ts';
+import { groupCount } from '../../world/ceph/rados.ts';
 
 /** The host `cut` loses Ceph instead. */
 export function cephEnds({ backend, hosts }: ScenarioCluster, cut?: string): StepKind[] {
@@ -11,6 +12,11 @@ export function cephEnds({ backend, hosts }: ScenarioCluster, cut?: string): Ste
     { kind: 'startOsd', osds },
     { kind: 'thawOsd', osds },
     { kind: 'startMonitors' },
+    ...Array.from(
+      { length: groupCount + 1 },
+      (_, group): StepKind => ({ kind: 'reviveGroup', group }),
+    ),
+    { kind: 'reviveSecondPool' },
     { kind: 'freePool' },
     { kind: 'restoreKey' },
     ...hosts.map(

@@ -4,15 +4,16 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import { type HostId, hostId } from '../../../model/ids.ts';
 import { append } from '../../../model/primitives/multimap.ts';
+import type { MonitorMap } from '../../../model/storage/monitors.ts';
 import type { CephAccess, StorageDefinition } from '../../../model/storage/storage.ts';
 import type { StorageProblem } from '../../../model/storage-problem.ts';
-import type { StorageCheck } from '../../../ports/disk-provider.ts';
+import type { ProbeResult, StorageCheck } from '../../../ports/disk-provider.ts';
 import { scenarioCeph } from '../../../scenario/cluster.ts';
 import { MachineClock, Process } from '../process.ts';
 import type { SeededRandom } from '../random.ts';
 import type { VirtualTime } from '../time.ts';
 import { type CephClient, Image } from './image.ts';
-import { groupCount, type PoolShape, Rados } from './rados.ts';
+import { groupCount, type PoolShape, Rados, secondPool } from './rados.ts';
 
 export interface CephObserver {
   /** The client may read and write the image from now on. A daemon's client could have since it was opened. */
@@ -37,6 +38,9 @@ export const cephDefinition = {
 
 const foreignHost = hostId('elsewhere');
 const allGroups = Array.from({ length: groupCount }, (_, group) => group);
+
+const groupName = (group: number): string =>
+  group < secondPool ? `1.${group.toString(16)}` : `2.${(group - secondPool).toString(16)}`;
 
 export class VirtualCeph {
   readonly rados: Rados;
@@ -72,6 +76,23 @@ export class VirtualCeph {
     return image;
   }
 
+  /** Moves the data of all present images to the second pool, or gives them a parent there. */
+  useSecondPool(use: 'data' | 'parent'): void {
+    for (const image of this.images.values()) image.inSecondPool = use;
+    this.rados.changedAtMs = this.time.now();
+  }
+
+  get monitors(): MonitorMap {
+    const epoch = this.rados.monitorEpoch;
+    return { epoch, monHost: `10.0.${epoch + 1}.1` };
+  }
+
+  /** Whether a new client with this configuration finds the monitors. */
+  namesMonitors({ conf }: CephAccess): boolean {
+    const epoch = Number(/^mon_host = 10\.0\.(\d+)\./m.exec(conf)?.[1] ?? 2) - 1;
+    return this.rados.oldestMonitors === 1 || epoch >= this.rados.oldestMonitors;
+  }
+
   image(name: string): Image {
     const image = this.images.get(name);
     if (image === undefined) throw new HoldfastError('unknown-object', `there is no image ${name}`);
@@ -84,9 +105,14 @@ export class VirtualCeph {
     return id;
   }
 
-  newClient(host: HostId, process: Process, guest: CephClient['guest']): CephClient {
+  /** Counts the hosts from 0, in the order of their first clients. */
+  numberOf(host: HostId): number {
     if (!this.#hosts.includes(host)) this.#hosts.push(host);
-    const address = `10.0.2.${101 + this.#hosts.indexOf(host)}:0/${this.#clients.size + 1}`;
+    return this.#hosts.indexOf(host);
+  }
+
+  newClient(host: HostId, process: Process, guest: CephClient['guest']): CephClient {
+    const address = `10.0.2.${101 + this.numberOf(host)}:0/${this.#clients.size + 1}`;
     const client = { address, host, process, guest };
     this.#clients.set(address, client);
     return client;
@@ -128,21 +154,29 @@ export class VirtualCeph {
     const clients = addresses.flatMap((address) => this.#clients.get(address) ?? []);
     for (const client of clients) for (const one of this.observers) one.blocklisted?.(client);
     const groups = images.flatMap((image) => image.groups());
+    // A fence carries the osdmap to every group of the storage's pool.
     const isKnown = () =>
-      rados.haveMap(groups, epoch) && groups.every((one) => rados.isActive(one));
+      rados.haveMap(groups, epoch) &&
+      groups.every((one) => rados.isActive(one)) &&
+      rados.silentGroups.every((one) => one >= secondPool);
     rados.when(isKnown, () => {
       for (const image of images) for (const client of clients) image.evict(client);
       done();
     });
   }
 
-  /** Why the host cannot connect now; null: it can. */
-  connectProblem(host: string, access: CephAccess | null = null): StorageProblem | null {
+  /** Why the host cannot connect now; null: it can. A client that `wasConnected` has followed the monitors. */
+  connectProblem(
+    host: string,
+    access: CephAccess | null = null,
+    wasConnected = false,
+  ): StorageProblem | null {
     const { pool, user, key, fsid } = cephDefinition;
     if (this.lacksLibrary.has(host)) {
       return { kind: 'missing-package', detail: 'librbd is not installed', package: 'librbd1' };
     }
-    if (!this.rados.reachesMonitors(host)) {
+    const findsMonitors = wasConnected || access === null || this.namesMonitors(access);
+    if (!findsMonitors || !this.rados.reachesMonitors(host)) {
       return { kind: 'no-monitors', detail: 'no monitor answers' };
     }
     if ((access?.fsid ?? fsid) !== fsid) {
@@ -158,13 +192,45 @@ export class VirtualCeph {
     return { kind: 'no-pool', detail: `there is no pool ${access.pool}` };
   }
 
-  /** Why the host cannot use the whole pool now; null: it can. `groups`: the affected placement groups. */
+  /** What these silent placement groups mean for the images. */
+  silence(groups: readonly number[], images: readonly string[]): ProbeResult {
+    const own = groups.filter((group) => group < secondPool);
+    const affected = images.filter((name) => this.images.get(name)?.inSecondPool != null);
+    const found = own.length > 0 || affected.length === 0 ? own : groups;
+    if (found.length === 0) return { problem: null, unaffected: [] };
+    const detail = 'placement groups do not answer';
+    const problem = {
+      kind: 'unresponsive',
+      detail,
+      placementGroups: found.map(groupName),
+    } as const;
+    if (own.length > 0) return { problem, unaffected: [] };
+    return { problem: { ...problem, pool: 'second' }, unaffected: [], affected };
+  }
+
+  /** Whether every placement group would answer the host. */
+  osdsAnswer(host: string): boolean {
+    const { rados } = this;
+    const isSilent = rados.silentOsds(host).length > 0 || rados.silentGroups.length > 0;
+    return !isSilent && allGroups.every((group) => rados.isActive(group));
+  }
+
+  /** Whether the host could start a guest with these images now. */
+  serves(host: string, images: readonly string[]): boolean {
+    const groups = images.flatMap((name) => this.images.get(name)?.groups() ?? []);
+    const failed = this.problem(host)?.groups ?? [];
+    const isSilent = this.silence(this.rados.silentGroups, images).problem !== null;
+    return !isSilent && !groups.some((group) => failed.includes(group));
+  }
+
+  /** Why the host cannot use the whole pool now, apart from `silence`; null: it can. `groups`: the affected placement groups. */
   problem(
     host: string,
     access: CephAccess | null = null,
+    wasConnected = false,
   ): { readonly problem: StorageProblem; readonly groups: readonly number[] } | null {
     const { rados } = this;
-    const refusal = this.connectProblem(host, access);
+    const refusal = this.connectProblem(host, access, wasConnected);
     if (refusal !== null) return { problem: refusal, groups: allGroups };
     if (rados.isFull) {
       return { problem: { kind: 'full', detail: 'the pool is full' }, groups: allGroups };
@@ -175,7 +241,7 @@ export class VirtualCeph {
       (group) => inactive.includes(group) || rados.acting(group).some((id) => silent.includes(id)),
     );
     if (groups.length === 0) return null;
-    const named = (some: readonly number[]) => some.map((group) => `1.${group.toString(16)}`);
+    const named = (some: readonly number[]) => some.map(groupName);
     const problem: StorageProblem =
       inactive.length > 0
         ? {

@@ -11,6 +11,7 @@ const fencedError = 108;
 const openTimeoutMs = 10_000;
 
 export class GuestImage implements DiskClient {
+  /** Like QEMU, it counts a request only on completion. */
   readonly activity = { requests: 0, inFlight: 0 } satisfies DiskActivity;
   readonly session: ImageSession;
   readonly #ceph: VirtualCeph;
@@ -42,20 +43,17 @@ export class GuestImage implements DiskClient {
   }
 
   read(offset: number, length: number, done: (data: Uint8Array, error: number) => void): void {
-    this.#began();
     this.session.read(offset, length, (data) =>
       done(data ?? new Uint8Array(0), this.#ended(data === null)),
     );
   }
 
   write(offset: number, data: Uint8Array, _fua: boolean, done: (error: number) => void): void {
-    this.#began();
     this.session.write(offset, data.length, data, (isFenced) => done(this.#ended(isFenced)));
   }
 
   /** A write is durable when it is acknowledged. */
   flush(done: (error: number) => void): void {
-    this.#began();
     this.#ceph.time.after(0.1, () => done(this.#ended(false)), this.session.client.process);
   }
 
@@ -66,13 +64,8 @@ export class GuestImage implements DiskClient {
   /** The end of the process tells Ceph nothing. */
   close(): void {}
 
-  #began(): void {
-    this.activity.requests += 1;
-    this.activity.inFlight += 1;
-  }
-
   #ended(isFenced: boolean): number {
-    this.activity.inFlight -= 1;
+    this.activity.requests += 1;
     if (isFenced) this.#onError();
     return isFenced ? fencedError : 0;
   }

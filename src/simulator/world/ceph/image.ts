@@ -43,6 +43,8 @@ export class Image {
   /** The feature `exclusive-lock`. Without it, any client writes at any time. */
   hasExclusiveLock = true;
   lockOwner: CephClient | null = null;
+  /** What it has in the second pool. Only reads need a parent. */
+  inSecondPool: 'data' | 'parent' | null = null;
   /** The placement group of its header. */
   readonly headerGroup: number;
 

@@ -18,6 +18,7 @@ import { type Pages, pageBytes } from '../disk/pages.ts';
 import type { Process } from '../process.ts';
 import { cephDefinition, type VirtualCeph } from './ceph.ts';
 import { type CephClient, headerGroupOf, type Image } from './image.ts';
+import { VirtualProber } from './prober.ts';
 import type { RadosRequest } from './rados.ts';
 import { ImageSession } from './session.ts';
 
@@ -36,12 +37,14 @@ export class VirtualProvider implements ImageProvider {
   readonly #ceph: VirtualCeph;
   readonly #client: CephClient;
   readonly #access: CephAccess;
+  readonly #prober: VirtualProber;
   #isClosed = false;
 
   constructor(ceph: VirtualCeph, host: HostId, daemon: Process, access: CephAccess) {
     this.#ceph = ceph;
     this.#client = ceph.newClient(host, daemon, null);
     this.#access = access;
+    this.#prober = new VirtualProber(ceph, this.#client, access);
   }
 
   create(name: string, sizeBytes: number): Promise<void> {
@@ -124,29 +127,12 @@ export class VirtualProvider implements ImageProvider {
     return this.#call('usage', 'read', (finish) => finish(() => ({ storedBytes, availableBytes })));
   }
 
-  probe(names: readonly string[], timeoutMs: number): Promise<ProbeResult> {
-    const ceph = this.#ceph;
-    const { host, process } = this.#client;
-    const result = (): ProbeResult => {
-      const found = ceph.problem(host, this.#access);
-      if (found === null) return { problem: null, unaffected: [] };
-      const isUnaffected = (name: string) =>
-        ceph.images
-          .get(name)
-          ?.groups()
-          .every((group) => !found.groups.includes(group)) === true;
-      return { problem: found.problem, unaffected: names.filter(isUnaffected) };
-    };
-    const first = result();
-    const isSilent =
-      first.problem?.kind === 'no-monitors' || first.problem?.kind === 'unresponsive';
-    return new Promise((resolve) => {
-      ceph.time.after(
-        isSilent ? timeoutMs : 2,
-        () => resolve(isSilent ? result() : first),
-        process,
-      );
-    });
+  probe(
+    names: readonly string[],
+    timeoutMs: number,
+    inFullFor?: readonly string[],
+  ): Promise<ProbeResult> {
+    return this.#prober.probe(names, timeoutMs, inFullFor);
   }
 
   fence({ disks, clients, forMs }: FenceRequest): Promise<void> {
@@ -285,7 +271,11 @@ export class VirtualProvider implements ImageProvider {
     if (this.#isClosed)
       return Promise.reject(new HoldfastError('stopped', 'the provider is closed'));
     const { time, denied } = this.#ceph;
-    const problem = this.#ceph.connectProblem(this.#client.host, this.#access);
+    const problem = this.#ceph.connectProblem(
+      this.#client.host,
+      this.#access,
+      this.#prober.wasConnected && call !== 'open' && call !== 'check',
+    );
     const right = kind === 'read' ? 'read' : 'write';
     return this.#timed(call, kind, (finish) => {
       if (problem?.kind === 'no-monitors') {

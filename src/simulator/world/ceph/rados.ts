@@ -1,4 +1,4 @@
-// A simulated RADOS cluster with one pool: monitors, OSDs, placement groups and the blocklist. It decides when a request
+// A simulated RADOS cluster with two pools: monitors, OSDs, placement groups and the blocklist. It decides when a request
 // is served and whether its sender is fenced, and stores nothing itself. A request is never lost while its host has
 // power: it waits for the network, then for its placement groups, and may take effect long after its sender has exited.
 
@@ -38,7 +38,10 @@ interface Waiter {
   readonly action: () => void;
 }
 
+/** The placement groups of a pool that hold objects. The storage's pool has one more, which is empty. */
 export const groupCount = 8;
+/** The groups of a second pool, for the data or the parents of images, are numbered from here. */
+export const secondPool = 16;
 /** From the death or start of an OSD until the osdmap shows it. */
 const markMs = 1000;
 
@@ -46,6 +49,14 @@ export class Rados {
   /** The longest time that a new osdmap takes to reach an OSD. */
   mapDelayMs = 200;
   isKeyRevoked = false;
+  /** Grows with each replacement of the monitors. */
+  monitorEpoch = 1;
+  /** The monitors of this epoch and the later ones answer. */
+  oldestMonitors = 1;
+  /** When a fault has last begun or ended. */
+  changedAtMs = 0;
+  /** Placement groups that serve nobody, although the osdmap shows nothing wrong. */
+  readonly #silentGroups = new Set<number>();
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
   readonly #shape: PoolShape;
@@ -91,11 +102,25 @@ export class Rados {
 
   setMonitors(areUp: boolean): void {
     this.#hasMonitors = areUp;
+    if (areUp) this.oldestMonitors = 1;
+    this.#changed();
+  }
+
+  /** Connected clients follow them to their new address. The former address is silent until `setMonitors(true)`. */
+  replaceMonitors(): void {
+    this.monitorEpoch += 1;
+    this.oldestMonitors = this.monitorEpoch;
+    this.#changed();
+  }
+
+  setGroupsSilent(groups: readonly number[], areSilent: boolean): void {
+    for (const group of groups) this.#silentGroups[areSilent ? 'add' : 'delete'](group);
     this.#changed();
   }
 
   setKeyRevoked(isRevoked: boolean): void {
     this.isKeyRevoked = isRevoked;
+    this.changedAtMs = this.#time.now();
   }
 
   setFull(isFull: boolean): void {
@@ -105,6 +130,7 @@ export class Rados {
 
   cut(host: string, from: 'monitors' | 'osds' | 'both' = 'both'): void {
     this.#cuts.set(host, (this.#cuts.get(host) ?? from) === from ? from : 'both');
+    this.changedAtMs = this.#time.now();
   }
 
   reconnect(host: string): void {
@@ -121,6 +147,10 @@ export class Rados {
 
   get isFull(): boolean {
     return this.#isFull;
+  }
+
+  get silentGroups(): number[] {
+    return [...this.#silentGroups].sort((a, b) => a - b);
   }
 
   reachesMonitors(host: string): boolean {
@@ -217,6 +247,7 @@ export class Rados {
   #canServe({ groups, kind }: RadosRequest): boolean {
     if (kind === 'write' && this.#isFull) return false;
     return groups.every((group) => {
+      if (this.#silentGroups.has(group)) return false;
       const needed = this.#acting(group).slice(0, kind === 'read' ? 1 : undefined);
       return this.isActive(group) && needed.every(({ state }) => state === 'running');
     });
@@ -241,6 +272,7 @@ export class Rados {
   }
 
   #changed(): void {
+    this.changedAtMs = this.#time.now();
     this.#time.after(markMs, () => this.#mark());
     this.#spreadMap();
     this.#release();

@@ -6,7 +6,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { Pages } from '../disk/pages.ts';
 import type { VirtualCeph } from './ceph.ts';
 import { type CephClient, headerGroupOf, type Image, type Watch } from './image.ts';
-import type { RadosRequest } from './rados.ts';
+import { type RadosRequest, secondPool } from './rados.ts';
 
 const pingMs = 5000;
 const lockRetryMs = 100;
@@ -67,7 +67,9 @@ export class ImageSession {
     const read = () => {
       data = (from ?? image.data).bytesAt(offset, length);
     };
-    this.#request({ groups: image.groups(offset, length), kind: 'read' }, read, () => done(data));
+    this.#request({ groups: this.#groupsOf('read', offset, length), kind: 'read' }, read, () =>
+      done(data),
+    );
   }
 
   /** Without `data`, the range is zeroed. */
@@ -87,10 +89,14 @@ export class ImageSession {
     this.#lock((isFenced) => {
       if (isFenced) return done(true);
       this.#watch.writesInFlight += 1;
-      this.#request({ groups: image.groups(offset, length), kind: 'write' }, write, (isFenced) => {
-        this.#watch.writesInFlight -= 1;
-        done(isFenced);
-      });
+      this.#request(
+        { groups: this.#groupsOf('write', offset, length), kind: 'write' },
+        write,
+        (isFenced) => {
+          this.#watch.writesInFlight -= 1;
+          done(isFenced);
+        },
+      );
     });
   }
 
@@ -137,6 +143,14 @@ export class ImageSession {
       () => image.evict(this.client),
       done,
     );
+  }
+
+  #groupsOf(kind: 'read' | 'write', offset: number, length: number): number[] {
+    const { inSecondPool } = this.image;
+    const own = this.image.groups(offset, length);
+    const others = own.map((group) => secondPool + group);
+    if (inSecondPool === 'data') return others;
+    return inSecondPool === 'parent' && kind === 'read' ? [...own, ...others] : own;
   }
 
   #request(request: RadosRequest, serve: () => void, done: (isFenced: boolean) => void): void {
