@@ -114,7 +114,7 @@ function recovery(plan: Plan, { done }: Exploration): StepKind[] {
         ? [{ kind: 'repairUplink', host: step.host }]
         : [],
     ),
-    ...cephEnds(scenario.cluster, plan.cutFromCeph),
+    ...cephEnds(scenario, plan.cutFromCeph),
     ...operationEnds(done.map(({ step }) => step)),
   ];
 }

@@ -328,7 +328,7 @@ function healAll(
   abandoned: readonly string[],
 ): void {
   world.heal('both');
-  for (const step of cephEnds(scenario.cluster, cutFromCeph)) void applyUnannounced(world, step);
+  for (const step of cephEnds(scenario, cutFromCeph)) void applyUnannounced(world, step);
   for (const machine of world.machines) {
     const { disk, devices } = machine;
     for (const one of machine.disks) {

@@ -20,6 +20,7 @@ const faultsOfCeph: Kinds = {
   full: [(random) => during(random, { kind: 'fillPool' }, { kind: 'freePool' }), 0.2],
   key: [(random) => during(random, { kind: 'revokeKey' }, { kind: 'restoreKey' }), 0.15],
   cut: [drawCut, 0.5],
+  foreignWriter: [drawForeignWriter, 0.2],
   silentGroup: [drawSilentGroup, 0.35],
   secondPool: [drawSecondPool, 0.25],
   newMonitors: [() => [[0, { kind: 'replaceMonitors' }]], 0.25],
@@ -115,6 +116,11 @@ function drawSecondPool(random: SeededRandom): Act[] {
     [0, { kind: 'useSecondPool', use: random.pick(['data', 'data', 'parent'] as const) }],
     ...lasting(forMs, { kind: 'silenceSecondPool' }, { kind: 'reviveSecondPool' }),
   ];
+}
+
+function drawForeignWriter(random: SeededRandom, scenario: Scenario): Act[] {
+  const vm = drawVm(random, scenario).name;
+  return during(random, { kind: 'openForeignWriter', vm }, { kind: 'closeForeignWriter', vm });
 }
 
 function drawCut(random: SeededRandom, scenario: Scenario): Act[] {

@@ -1,22 +1,20 @@
 // Ends the faults of Ceph after a run.
 
 import { scenarioCeph } from '../../../scenario/cluster.ts';
-import type { ScenarioCluster, StepKind } from '../../../scenario/scenario.ts';
-import { groupCount } from '../../world/ceph/rados.ts';
+import type { Scenario, StepKind } from '../../../scenario/scenario.ts';
 
 /** The host `cut` loses Ceph instead. */
-export function cephEnds({ backend, hosts }: ScenarioCluster, cut?: string): StepKind[] {
+export function cephEnds(
+  { cluster: { backend, hosts }, steps }: Scenario,
+  cut?: string,
+): StepKind[] {
   if (backend !== 'ceph') return [];
   const osds = Array.from({ length: scenarioCeph.osds }, (_, id) => id);
   return [
     { kind: 'startOsd', osds },
     { kind: 'thawOsd', osds },
     { kind: 'startMonitors' },
-    ...Array.from(
-      { length: groupCount + 1 },
-      (_, group): StepKind => ({ kind: 'reviveGroup', group }),
-    ),
-    { kind: 'reviveSecondPool' },
+    ...steps.flatMap(simulatedEnd),
     { kind: 'freePool' },
     { kind: 'restoreKey' },
     ...hosts.map(
@@ -26,4 +24,11 @@ export function cephEnds({ backend, hosts }: ScenarioCluster, cut?: string): Ste
       }),
     ),
   ];
+}
+
+/** The lab lacks these steps, so a scenario gets them only if it needs them. */
+function simulatedEnd(step: StepKind): StepKind[] {
+  if (step.kind === 'silenceGroup') return [{ kind: 'reviveGroup', group: step.group }];
+  if (step.kind === 'openForeignWriter') return [{ kind: 'closeForeignWriter', vm: step.vm }];
+  return step.kind === 'silenceSecondPool' ? [{ kind: 'reviveSecondPool' }] : [];
 }
