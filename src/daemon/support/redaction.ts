@@ -21,6 +21,7 @@ const publicSettings = new Set([
   'repairPriority',
   'partialReplicas',
   'migrationRate',
+  'storageMonitors',
   'shutdown',
   'update',
   'updateProgress',

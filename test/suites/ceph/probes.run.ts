@@ -40,6 +40,21 @@ it("probes the pools of an image's data and of its parents, for that image alone
   await finds({ problem: { kind: 'inactive', pool: 'bulk' }, affected: ['child', 'split'] });
 });
 
+it("a guest waits although Ceph's central configuration has a timeout for requests", async () => {
+  const { cluster, ceph, provider, startVm, writes } = lab();
+  const option = [`client.${ceph.user}`, 'rados_osd_op_timeout'];
+  await ceph.ceph('config', 'set', ...option, '1');
+  const id = await startVm('web', 'h1');
+  const { epoch } = await cluster.client.vm(id);
+  ceph.freezeOsds(0, 1, 2);
+  // This probe ends only with its own timeout, which is four times the central one.
+  const { problem } = await provider.probe([], 4000, []).finally(() => ceph.thawOsds(0, 1, 2));
+  expect(problem?.kind).toBe('unresponsive');
+  await writes(id);
+  expect(await cluster.client.vm(id)).toMatchObject({ host: 'h1', epoch });
+  await ceph.ceph('config', 'rm', ...option);
+});
+
 it('reports paused OSDs', async () => {
   const { ceph, provider } = lab();
   const finds = (problem: object | null) =>
