@@ -21,9 +21,13 @@ const faultsOfCeph: Kinds = {
   key: [(random) => during(random, { kind: 'revokeKey' }, { kind: 'restoreKey' }), 0.15],
   cut: [drawCut, 0.5],
   foreignWriter: [drawForeignWriter, 0.2],
-  silentGroup: [drawSilentGroup, 0.35],
-  secondPool: [drawSecondPool, 0.25],
-  newMonitors: [() => [[0, { kind: 'replaceMonitors' }]], 0.25],
+};
+
+/** Faults that the osdmap does not show, and that an ordinary probe may miss. */
+const hiddenFaults: Kinds = {
+  silentGroup: [drawSilentGroup, 0.6],
+  secondPool: [drawSecondPool, 0.45],
+  newMonitors: [() => [[0, { kind: 'replaceMonitors' }]], 0.45],
 };
 
 const faultsOfHosts: Kinds = {
@@ -40,7 +44,11 @@ export function withCeph(random: SeededRandom, plan: Plan): Plan {
   // Where little else fails, Ceph's faults meet running VMs. Where nothing else does, other VMs must not notice them.
   const calmShare = random.pick([0, 0, 0.4, 0.4, 0.7, 0.7, 1]);
   const isAfterCalm = (atMs: number) => atMs >= calmShare * durationMs;
-  const kinds = calmShare === 1 ? faultsOfCeph : { ...faultsOfCeph, ...faultsOfHosts };
+  const kinds = {
+    ...faultsOfCeph,
+    ...(random.stream('hidden').chance(0.5) ? hiddenFaults : {}),
+    ...(calmShare === 1 ? {} : faultsOfHosts),
+  };
   const own = drawSteps(random.stream('faults'), scenario, kinds);
   const kept = scenario.steps.filter((step) => isAfterCalm(step.atMs) && !needsObject(step, vms));
   const points = [
