@@ -5,8 +5,9 @@
 import { HoldfastError } from '../model/errors.ts';
 import type { Emit } from '../model/events.ts';
 import type { HostId } from '../model/ids.ts';
+import { currentConf, monitorsToStore } from '../model/settings/followed-monitors.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
-import { currentConf, type MonitorMap, monitorsToStore } from '../model/storage/monitors.ts';
+import type { MonitorMap } from '../model/storage/monitors.ts';
 import { accessOf, type CephAccess, type StorageDefinition } from '../model/storage/storage.ts';
 import {
   type ImageProblem,

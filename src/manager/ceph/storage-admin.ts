@@ -4,6 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { labelRule } from '../../model/names.ts';
 import { changedMeanwhile } from '../../model/settings/editor.ts';
+import { currentConf } from '../../model/settings/followed-monitors.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import {
   cephNamePattern,
@@ -11,7 +12,6 @@ import {
   isCephKey,
   withoutClientPrefix,
 } from '../../model/storage/ceph-conf.ts';
-import { currentConf } from '../../model/storage/monitors.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { within } from '../../ports/clock.ts';

@@ -60,7 +60,11 @@ it('reports paused OSDs', async () => {
   const finds = (problem: object | null) =>
     eventually(async () => expect(await provider.probe([], 2000, [])).toMatchObject({ problem }));
   await ceph.ceph('osd', 'pause');
-  await finds({ kind: 'paused' }).finally(() => ceph.ceph('osd', 'unpause'));
+  try {
+    await finds({ kind: 'paused' });
+  } finally {
+    await ceph.ceph('osd', 'unpause');
+  }
   await finds(null);
 });
 

@@ -1,6 +1,7 @@
 // Trouble in Ceph makes guests wait. One is restarted only on a host that has shown that it can do what its own cannot.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { VirtualProber } from '../../../../src/simulator/world/ceph/prober.ts';
 import { groupCount, secondPool } from '../../../../src/simulator/world/ceph/rados.ts';
 import { onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
@@ -54,6 +55,29 @@ describe('a silent placement group, which the hosts notice one after the other',
     await web.restarted(20_000);
   });
 });
+
+it.each([false, true])(
+  'a quarantined host gives a guest up unless a group is silent: %s',
+  async (isSilent) => {
+    const web = await WebOnCeph.running();
+    const { cluster, ceph } = web;
+    // The group falls silent with the first full probe, so that no host has announced it before.
+    const probe = Reflect.get(VirtualProber.prototype, 'probe');
+    const spy = vi.spyOn(VirtualProber.prototype, 'probe').mockImplementation(function (
+      this: VirtualProber,
+      ...args
+    ) {
+      if (isSilent && args[2] !== undefined) ceph.rados.setGroupsSilent([groupCount], true);
+      return probe.apply(this, args);
+    });
+    onTestFinished(() => spy.mockRestore());
+    cluster.world.dropLargeFrames('storage', cluster.machine('host-1').name);
+    await cluster.run(40_000);
+    expect(web.events('host.quarantined')).not.toEqual([]);
+    expect(web.events('vm.evacuating')).toHaveLength(isSilent ? 0 : 1);
+    expect(cluster.running('web').includes('host-1')).toBe(isSilent);
+  },
+);
 
 it('a guest waits for its data pool, and VMs without data there still start', async () => {
   const web = await WebOnCeph.running([onCeph], quickHang);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { monitorsToStore } from './monitors.ts';
+import { monitorsToStore } from './followed-monitors.ts';
 
 const map = { epoch: 4, monHost: '[v2:10.0.0.7:3300/0,v1:10.0.0.7:6789/0] [v2:[fd00::7]:3300/0]' };
 
