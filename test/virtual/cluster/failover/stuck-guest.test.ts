@@ -13,6 +13,7 @@ import {
   type Machine,
   MiB,
 } from '../../../support/cluster.ts';
+import { onCeph } from '../ceph/web-on-ceph.ts';
 
 const [a, b] = [hostId('host-1'), hostId('host-2')];
 /** Longer than a handover takes. */
@@ -71,6 +72,27 @@ it.each(['both', 'storage'] as const)(
     expect(cluster.machine(b).manager.vm('web').trouble).toBeUndefined();
   },
 );
+
+it('a stuck guest with an image stays while a placement group of Ceph is silent', async () => {
+  const cluster = await Cluster.started({
+    hosts: 3,
+    witnesses: ['host-3'],
+    devices: fastDevices,
+    ceph: true,
+    writeIntervalMs: 1000,
+  });
+  await cluster.addCeph();
+  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB, policy: fastPolicy }, onCeph] });
+  for (const { disk } of cluster.machine(a).virtual.devices) disk.isFailed = true;
+  await cluster.run(3000);
+  cutLink(cluster);
+  // The other host's ordinary probes get to this group only after the handover would have begun.
+  cluster.world.ceph.rados.setGroupsSilent([8], true);
+  await cluster.run(patienceMs);
+  expect([cluster.running('web'), cluster.boots('web')]).toEqual([[a], 1]);
+  cluster.world.ceph.rados.setGroupsSilent([8], false);
+  await expectWrites(cluster, 'web', b, 2);
+});
 
 it('a guest that must stay is not even paused, and every host says why', async () => {
   const kill = { isolationResponse: 'kill' } as const;
