@@ -5,14 +5,14 @@ duration: 240s
 cluster:
   hosts: 3
 vms:
-  - {name: db, on: h2, disks: [16MiB], storageHosts: [h1, h2, h3]}
+  - { name: db, on: h2, disks: [16MiB], storageHosts: [h1, h2, h3] }
 steps:
-  - {at: 10s, crash: h1}
-  - {at: 60s, powerOff: db}
-  - {at: 100s, crash: h2}
-  - {at: 105s, boot: h1}
-  - {at: 118s, crash: h1}
-  - {at: 130s, boot: h2}
-  - {at: 200s, powerOn: db}
+  - { at: 10s, crash: h1 }
+  - { at: 60s, powerOff: db }
+  - { at: 100s, crash: h2 }
+  - { at: 105s, boot: h1 }
+  - { at: 118s, crash: h1 }
+  - { at: 130s, boot: h2 }
+  - { at: 200s, powerOn: db }
 expect:
-  - {at: 230s, vm: db, state: writing}
+  - { at: 230s, vm: db, state: writing }

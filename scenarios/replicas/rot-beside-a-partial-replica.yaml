@@ -5,12 +5,12 @@ duration: 250s
 cluster:
   hosts: 3
 vms:
-  - {name: db, on: h2, disks: [16MiB], storageHosts: [h1, h2, h3]}
+  - { name: db, on: h2, disks: [16MiB], storageHosts: [h1, h2, h3] }
 steps:
-  - {at: 10s, crash: h1}
-  - {at: 100s, powerOff: db}
-  - {at: 120s, corruptDisk: h2, blocks: 1}
-  - {at: 130s, boot: h1}
-  - {at: 200s, powerOn: db}
+  - { at: 10s, crash: h1 }
+  - { at: 100s, powerOff: db }
+  - { at: 120s, corruptDisk: h2, blocks: 1 }
+  - { at: 130s, boot: h1 }
+  - { at: 200s, powerOn: db }
 expect:
-  - {at: 240s, vm: db, state: writing}
+  - { at: 240s, vm: db, state: writing }
