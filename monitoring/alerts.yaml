@@ -394,6 +394,17 @@ groups:
             Guests may wait for their disks, and failovers wait. `holdfast storage show {{ $labels.storage }}` gives
             the cause; repair it with the help of `ceph health detail`.
 
+      - alert: HoldfastStorageNearlyFull
+        expr: max by (job, storage) (holdfast_storage_nearly_full) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The Ceph pool of storage {{ $labels.storage }} is nearly full
+          runbook: >-
+            In a full pool the writes of all guests wait, and so do failovers. Remove snapshots or VMs, add OSDs, or
+            raise the pool's quota. `ceph df detail` shows what is used.
+
       - alert: HoldfastBackupFailed
         expr: max by (job, vm, schedule) (holdfast_backup_schedule_failed) == 1
         for: 2m
@@ -499,7 +510,7 @@ groups:
 
       - alert: HoldfastClusterWarning
         expr: |
-          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|directory-unwritable|out-of-descriptors|optional-work-skipped|boot-untested|store-failed|device-loses-writes|site-link-lost|path-black-hole|host-emulating|host-lacks-cpu|qemu-defect|storage-unavailable|storage-unreachable|vm-hung|vm-panicked|vm-frozen|vm-out-of-space|vm-lacks-device|vm-path-lost|vm-watchdog-off|vm-cpu-unlimited|vm-service-failing|vm-service-unknown|vm-not-redundant|vm-breaks-rule|site-empty|vm-duplicate-identity|ca-key|reserve-broken"}) == 1
+          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|directory-unwritable|out-of-descriptors|optional-work-skipped|boot-untested|store-failed|device-loses-writes|site-link-lost|path-black-hole|host-emulating|host-lacks-cpu|qemu-defect|storage-unavailable|storage-unreachable|vm-hung|vm-panicked|vm-frozen|vm-out-of-space|vm-lacks-device|vm-path-lost|vm-image-missing|vm-watchdog-off|vm-cpu-unlimited|vm-service-failing|vm-service-unknown|vm-not-redundant|vm-breaks-rule|site-empty|vm-duplicate-identity|ca-key|reserve-broken"}) == 1
         for: 10m
         labels:
           severity: warning

@@ -1,5 +1,6 @@
 // Why a host cannot use a storage, or a disk on it.
 
+import type { PoolSurvey } from './storage/pool-survey.ts';
 import { namesText } from './text/names-text.ts';
 
 export type StorageProblemKind =
@@ -45,6 +46,8 @@ export type StorageProblem = {
 export type StorageState = {
   /** Null: the host can use it. */
   readonly problem: StorageProblem | null;
+  /** Absent if it has found nothing. */
+  readonly survey?: PoolSurvey;
   /** Images that the host can use despite the problem. */
   readonly unaffected?: readonly string[];
   /** If present, the problem concerns only these images, whose data or parent is in another pool. */

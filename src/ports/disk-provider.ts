@@ -85,7 +85,10 @@ export interface StorageCheck {
 
 export interface PoolUsage {
   readonly storedBytes: number;
+  /** Within the pool's quota, if it has one. */
   readonly availableBytes: number;
+  /** Ceph marks the pool `nearfull` because of an OSD, or the pool has nearly all the objects that its quota allows. */
+  readonly isNearFull?: boolean;
 }
 
 /** One Ceph pool. It connects on first use, and again after a failure or after its own client was blocklisted. */

@@ -4,6 +4,7 @@
 import type { DiskLimits } from '../model/disk-limits.ts';
 import type { MigrationLimits } from '../model/ha/migration.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
+import type { DiskIo } from '../model/monitoring/disk-io.ts';
 import type { PassedDevice } from '../model/passthrough/requests.ts';
 import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
@@ -274,6 +275,8 @@ export interface Guest {
   readonly hotplug?: DiskHotplug;
   /** Null if unknown at the moment. */
   usage?(): Promise<GuestUsage | null>;
+  /** Its own counters for each of its disks; null if they are unknown at the moment. */
+  diskIo?(): Promise<DiskIo[] | null>;
   handle(onEvent: (event: GuestEvent) => void): void;
   /** Releases the guest without touching it: the daemon stops, the guard continues. Resolves when the writes to
    * the guest's files have ended, or their device has hung for seconds. Never rejects. */

@@ -390,6 +390,8 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   usage(vm: VmId): Promise<GuestUsage | null>;
   /** The I/O of the VM's guest on each disk object that is open here. */
   diskIo(vm: VmId): DiskIo[];
+  /** The same for its disks on Ceph and at paths; null if that is unknown at the moment. Never rejects. */
+  directIo(vm: VmId): Promise<DiskIo[] | null>;
   /** Returns why no guest can boot from `boot` on this host; null: it may. */
   bootProblem(boot: Boot): Promise<string | null>;
   /** Why this host cannot use a disk at this path; null if it can. */

@@ -5,6 +5,7 @@
 import { HoldfastError } from '../model/errors.ts';
 import type { Emit } from '../model/events.ts';
 import type { HostId } from '../model/ids.ts';
+import { sameJson } from '../model/json.ts';
 import { currentConf, monitorsToStore } from '../model/settings/followed-monitors.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
 import type { MonitorMap } from '../model/storage/monitors.ts';
@@ -66,6 +67,7 @@ interface Connection {
   /** The images for which the next probe must be a full one. */
   inFullFor?: readonly string[] | undefined;
   job?: Job;
+  survey?: PoolSurvey;
 }
 
 export class CephPools {
@@ -148,6 +150,15 @@ export class CephPools {
     };
     await Promise.all(Object.entries(images).map(probe));
     return this.problemOf(images);
+  }
+
+  /** Announces what `watchPools` has found. */
+  surveyed(name: string, survey: PoolSurvey): void {
+    const connection = this.#connections.get(name);
+    if (connection === undefined || sameJson(survey, connection.survey ?? {})) return;
+    if (Object.keys(survey).length === 0) delete connection.survey;
+    else connection.survey = survey;
+    this.#publish();
   }
 
   onChange(listener: () => void): void {
@@ -279,7 +290,9 @@ export class CephPools {
   }
 
   #publish(): void {
-    const states = [...this.#connections].map(([name, { state }]) => [name, state] as const);
+    const states = [...this.#connections].map(
+      ([name, { state, survey }]) => [name, survey ? { ...state, survey } : state] as const,
+    );
     this.#states = states.length === 0 ? undefined : Object.fromEntries(states);
     for (const listener of this.#listeners) listener();
   }

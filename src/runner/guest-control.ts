@@ -1,13 +1,15 @@
 // Reboot, reset and device changes of a guest that runs on this host.
 
-import { asHoldfastError, HoldfastError } from '../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import { affinityText, withSiteHosts } from '../model/ha/affinity.ts';
 import { haService, protectionKey, readProtection } from '../model/ha/protection.ts';
 import type { VmId } from '../model/ids.ts';
+import { missingImageRemedy, missingText } from '../model/storage/pool-survey.ts';
 import { remedyOf } from '../model/storage/remedy.ts';
 import { movingCards } from '../model/vm/card-state.ts';
-import { cdromNames, cdromOf } from '../model/vm/vm.ts';
+import { cdromNames, cdromOf, imagesOf, rbdDisks } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
+import type { VmView } from '../storage/api/storage.ts';
 import type { GuestControl } from './api.ts';
 import type { RunnerContext } from './context.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
@@ -43,10 +45,21 @@ export function createGuestControl(
     return { entry, guest: entry.guest };
   }
 
+  async function assertImagesExist({ name, spec }: VmView): Promise<void> {
+    if (cephPools.problemOf(imagesOf(spec.disks)) !== null) return; // the admission explains that
+    for (const disk of rbdDisks(spec.disks)) {
+      const found = cephPools.provider(disk.storage).imageId(disk.image);
+      if (!isError(await found.catch((error: unknown) => error), 'unknown-object')) continue;
+      const text = `VM ${name} was not rebooted: ${missingText(disk)}`;
+      throw new HoldfastError('conflict', text, { hint: `${missingImageRemedy}.` });
+    }
+  }
+
   /** A running guest is not shut down for a start that is known to fail. */
   async function assertCanRestart(entry: LocalVm): Promise<void> {
     const view = storage.vm(entry.vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${entry.name} was removed`);
+    await assertImagesExist(view);
     try {
       const affinity = view.spec.affinity && withSiteHosts(view.spec.affinity, hostSites());
       if (affinity?.required && affinity.hosts.length > 0 && !affinity.hosts.includes(self)) {

@@ -29,8 +29,10 @@ import { createBackendOf } from './backends/backend-of.ts';
 import { createOffer } from './capabilities.ts';
 import { Captures } from './capture/captures.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
+import { watchPools } from './ceph/pool-watch.ts';
 import { ChangeTracker } from './changes/tracker.ts';
 import type { RunnerContext } from './context.ts';
+import { directIo } from './direct-io.ts';
 import { DiskChanges } from './disk-changes/disk-changes.ts';
 import { DiskSets } from './disk-changes/disk-set.ts';
 import { changeFirmware } from './disk-changes/firmware-objects.ts';
@@ -178,6 +180,7 @@ function follow(context: RunnerContext, { vms, fencing }: ReturnType<typeof crea
   );
   context.cephPools.onChange(() => vms.notify());
   watchPaths(context, vms);
+  watchPools(context);
   watchSpace(context, vms);
   watchNodes(context);
 }
@@ -249,6 +252,7 @@ export function createRunner(context: RunnerContext): Runner {
     guest: (vm) => vms.get(vm)?.guest ?? null,
     usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
     diskIo: (vm) => vms.get(vm)?.disks?.io() ?? [],
+    directIo: (vm) => directIo(context, vms.get(vm)),
     offer: parts.offer,
     capacity: () => guests.capacity(),
     bootProblem: (boot) => guests.bootProblem(boot),

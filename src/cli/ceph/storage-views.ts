@@ -1,6 +1,7 @@
 // Storages as text.
 
 import { roundSize } from '../../model/quantities.ts';
+import { oldKeyTexts } from '../../model/storage/old-keys.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import type { ListedStorage, StorageReply, StorageSavedReply } from '../../schema/storage/ceph.ts';
 import type { Io } from '../shell/io.ts';
@@ -24,17 +25,19 @@ export function storageTable(io: Io, storages: readonly ListedStorage[]): string
     storages.map((one) => {
       const failed = one.hosts?.filter(({ state }) => state === 'failed') ?? [];
       const hosts = failed.map(({ host }) => host).join(', ');
+      const fullness = one.isNearlyFull ? 'nearly full' : '';
       return [
         ...[one.name, one.type, one.pool ?? '-', io.style(colours[one.state], one.state)],
         ...[one.disks ?? '-', size(one.storedBytes), size(one.availableBytes)],
         one.isDefault ? 'yes' : 'no',
-        failed.length === 0 ? '' : `${hosts}: ${failed[0]?.problem}`,
+        failed.length === 0 ? fullness : `${hosts}: ${failed[0]?.problem}`,
       ];
     }),
   );
 }
 
 export function storageText(io: Io, storage: StorageReply): string {
+  const oldKeys = oldKeyTexts(storage);
   const overview = pairs(io, [
     ['Name', storage.name],
     ['Type', storage.type],
@@ -44,9 +47,11 @@ export function storageText(io: Io, storage: StorageReply): string {
     ['User', storage.user && `client.${storage.user}`],
     ['ceph.conf', storage.conf?.trim().split('\n').slice(1)],
     ['Used', size(storage.storedBytes)],
-    ['Free', size(storage.availableBytes)],
+    ['Free', size(storage.availableBytes) + (storage.isNearlyFull ? ' (nearly full)' : '')],
     ['Disks', `${storage.disks} (${roundSize(storage.provisionedBytes)} provisioned)`],
     ['VMs', storage.vms.join(', ') || '-'],
+    ['Old key in use', oldKeys.length === 0 ? null : oldKeys],
+    ['Missing images', storage.missingImages?.join(', ') || null],
   ]);
   const hosts = storage.hosts.map(({ host, state, problem }) => [
     host,
@@ -58,9 +63,12 @@ export function storageText(io: Io, storage: StorageReply): string {
 
 export function savedText(io: Io, saved: StorageSavedReply, headline: string): string {
   const { ignoredOptions, hosts } = saved;
+  const oldKeys = oldKeyTexts(saved);
   const lines = textLines([
     headline,
     ignoredOptions.length > 0 && `Not used from ceph.conf: ${ignoredOptions.join(', ')}.`,
+    oldKeys.length > 0 &&
+      `Migrate or restart these VMs before you remove the old key: ${oldKeys.join(', ')}.`,
     ...hosts.map(
       ({ host, state, problem }) =>
         state !== 'ok' && io.style('yellow', `${host} failed the check: ${problem}.`),

@@ -81,6 +81,10 @@ function imageFields(
 ): Partial<DiskEntry> {
   const found = storages.find(({ name }) => name === storage);
   const states = { ok: 'ok', degraded: 'degraded', unavailable: 'inaccessible' } as const;
+  if (found?.missingImages?.includes(image)) {
+    const problems = ['the pool does not list the image'];
+    return { kind: 'rbd', storage, image, state: 'inaccessible', problems };
+  }
   return {
     kind: 'rbd',
     storage,

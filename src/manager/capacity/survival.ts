@@ -172,8 +172,8 @@ function survivalOf(vm: VmInfo, ha: HaState, loss: Loss | undefined): Survival {
   if (power === 'paused') return no('down', `it is paused on ${host} already`);
   const fragile = redundancy.tolerates > 0 ? null : no('storage', `${redundancy.text}`);
   if (power === 'off') return fragile ?? yes(`${idleText(vm)}, and ${storageText(vm)}`);
-  const lostPath = vm.faults?.find(({ kind }) => kind === 'path-lost');
-  if (lostPath !== undefined) return no('storage', lostPath.text);
+  const lost = vm.faults?.find(({ kind }) => kind === 'path-lost' || kind === 'image-missing');
+  if (lost !== undefined) return no('storage', lost.text);
   if (!vm.spec.protected)
     return no('unprotected', `HA is disabled for it, so it stays off if ${host} fails`);
   if (ha.isDisarmed) return no('disarmed', `HA is disarmed, so it stays down if ${host} fails`);

@@ -12,8 +12,10 @@ import {
   isCephKey,
   withoutClientPrefix,
 } from '../../model/storage/ceph-conf.ts';
+import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
 import { namesText } from '../../model/text/names-text.ts';
+import { runnerService } from '../../model/vm/vm.ts';
 import { within } from '../../ports/clock.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type {
@@ -22,6 +24,7 @@ import type {
   StorageRequestBody,
   StorageSavedReply,
 } from '../../schema/storage/ceph.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import { refused } from '../refused.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
@@ -187,6 +190,7 @@ export class NamedStorages {
       defaultStorage: runner.cephPools.defaultStorage() ?? builtInStorage,
       hosts: hosts().filter(({ name }) => !isWitness(name)),
       vms: storage.vms(),
+      clientsOf: (vm) => readClients(knownValue(storage, runnerService, cephClientsKey, vm)),
     };
   }
 

@@ -1,10 +1,13 @@
 // Describes the storages, from the settings, the directory and what each host announces about its own probes.
 
+import type { VmId } from '../../model/ids.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { backingOf } from '../../model/storage/backing.ts';
+import { type CephClient, isLiveWriter } from '../../model/storage/clients.ts';
+import { type PoolSurvey, surveyOf } from '../../model/storage/pool-survey.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
 import { isNotProbed, problemText } from '../../model/storage-problem.ts';
-import { isPathDisk } from '../../model/vm/vm.ts';
+import { isPathDisk, rbdDisks } from '../../model/vm/vm.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { HostAccess, StorageReply } from '../../schema/storage/ceph.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -15,6 +18,8 @@ export interface StorageFacts {
   /** Without witnesses. */
   readonly hosts: readonly HostInfo[];
   readonly vms: readonly VmView[];
+  /** The Ceph clients that a VM's record lists. */
+  readonly clientsOf: (vm: VmId) => readonly CephClient[];
 }
 
 export function builtInInfo(facts: StorageFacts): StorageReply {
@@ -42,6 +47,7 @@ export function cephInfo(
   usage: PoolUsage | null,
   facts: StorageFacts,
 ): StorageReply {
+  const { missing = [], nearlyFull } = joinedSurvey(name, facts.hosts);
   return {
     name,
     type: 'ceph',
@@ -52,7 +58,23 @@ export function cephInfo(
     storedBytes: usage?.storedBytes ?? null,
     availableBytes: usage?.availableBytes ?? null,
     ...common(name, hostAccess(name, facts.hosts), facts),
+    isNearlyFull: nearlyFull !== undefined,
+    missingImages: missing,
+    oldKeyUsers: oldKeyUsers(name, user, facts),
   };
+}
+
+/** The VMs whose guests are connected as another Ceph user than the storage's, or as one that is not recorded. */
+function oldKeyUsers(storage: string, user: string, { vms, clientsOf }: StorageFacts) {
+  const found = vms.flatMap(({ vm, name, lock, spec }) => {
+    const images = rbdDisks(spec.disks).filter((disk) => disk.storage === storage);
+    if (images.length === 0 || lock.holder === null) return [];
+    const client = clientsOf(vm).find(
+      (one) => one.storage === storage && isLiveWriter(one) && one.user !== user,
+    );
+    return client === undefined ? [] : [{ vm: name, user: client.user ?? null }];
+  });
+  return found.sort((a, b) => (a.vm < b.vm ? -1 : 1));
 }
 
 export function hostAccess(storage: string, hosts: readonly HostInfo[]): HostAccess[] {
@@ -69,6 +91,16 @@ export function hostAccess(storage: string, hosts: readonly HostInfo[]): HostAcc
       problem: problem && problemText(problem),
     };
   });
+}
+
+/** What any of the hosts that are up has found. */
+export function joinedSurvey(storage: string, hosts: readonly HostInfo[]): PoolSurvey {
+  const surveys = hosts
+    .filter(({ state }) => state === 'master' || state === 'connectedToMaster')
+    .map(({ capabilities }) => surveyOf(capabilities?.storages, storage));
+  const missing = [...new Set(surveys.flatMap((one) => one.missing ?? []))].sort();
+  const nearlyFull = surveys.find((one) => one.nearlyFull !== undefined)?.nearlyFull;
+  return { missing, ...(nearlyFull && { nearlyFull }) };
 }
 
 export function stateOf(hosts: readonly HostAccess[]): StorageReply['state'] {

@@ -45,6 +45,7 @@ const criticalCodes: readonly WarningCode[] = [
   'vm-panicked',
   'vm-frozen',
   'vm-out-of-space',
+  'vm-image-missing',
   'vm-service-failing',
   'vm-runs-twice',
 ];
@@ -58,6 +59,7 @@ const ofSeveralVms: Readonly<Record<string, string>> = {
   'vm-stuck': 'are stuck, because their hosts cannot reach their disks',
   'vm-hung': 'are hung',
   'vm-path-lost': 'have a disk whose path cannot be opened',
+  'vm-image-missing': 'have a disk whose RBD image is missing',
   'vm-panicked': 'have panicked',
   'vm-frozen': 'may be frozen',
   'vm-out-of-space': 'wait for space on their storage',

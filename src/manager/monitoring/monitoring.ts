@@ -121,7 +121,10 @@ export class HostMonitoring {
     const { runner, clock } = this.#context;
     return Promise.all(
       runner.running().map(async ({ vm, name, cpus, memoryBytes, ready, service }) => {
-        const usage = await within(clock, partTimeoutMs, this.#readUsage(vm));
+        const [usage, direct] = await Promise.all([
+          within(clock, partTimeoutMs, this.#readUsage(vm)),
+          within(clock, partTimeoutMs, runner.directIo(vm)),
+        ]);
         return {
           vm,
           name,
@@ -130,7 +133,7 @@ export class HostMonitoring {
           isReady: ready,
           service,
           usage,
-          disks: runner.diskIo(vm),
+          disks: [...runner.diskIo(vm), ...(direct ?? [])],
         };
       }),
     );

@@ -1,6 +1,9 @@
 // The lasting faults of a guest that runs, for the VM's note, the cluster's status and `vm why`.
 
+import { isMissing, missingText } from '../../model/storage/pool-survey.ts';
+import type { Offer } from '../../model/vm/capabilities.ts';
 import { hasCpuShare } from '../../model/vm/settings/values.ts';
+import { rbdDisks } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 
@@ -12,6 +15,7 @@ export interface GuestFault {
     | 'out-of-space'
     | 'lacks-device'
     | 'path-lost'
+    | 'image-missing'
     | 'watchdog-off'
     | 'cpu-unlimited';
   /** A clause. */
@@ -25,7 +29,12 @@ export function hangEvidence({ hungBecause }: RunningVm): string {
 export const lacksCpuShare = ({ spec }: VmView, guest: RunningVm): boolean =>
   guest.lacksCgroup === true && hasCpuShare(spec);
 
-export function guestFaults(view: VmView, guest: RunningVm): GuestFault[] {
+/** `offer` is that of the guest's host. */
+export function guestFaults(
+  view: VmView,
+  guest: RunningVm,
+  offer: Offer | undefined,
+): GuestFault[] {
   if (guest.state !== 'running') return [];
   const faults: GuestFault[] = [];
   if (guest.hung) faults.push({ kind: 'hung', text: `its guest is hung: ${hangEvidence(guest)}` });
@@ -45,6 +54,8 @@ export function guestFaults(view: VmView, guest: RunningVm): GuestFault[] {
   if (lacked.length > 0)
     faults.push({ kind: 'lacks-device', text: `it is running without ${lacked.join(', ')}` });
   if (guest.pathProblem !== undefined) faults.push({ kind: 'path-lost', text: guest.pathProblem });
+  const lost = rbdDisks(view.spec.disks).find((disk) => isMissing(disk, offer?.storages));
+  if (lost !== undefined) faults.push({ kind: 'image-missing', text: missingText(lost) });
   if (guest.isWatchdogOff)
     faults.push({ kind: 'watchdog-off', text: 'its watchdog expired in a pause, and is off' });
   if (lacksCpuShare(view, guest)) {

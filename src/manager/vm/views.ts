@@ -307,11 +307,11 @@ function troubleOf(
 ): Pick<VmInfo, 'trouble' | 'faults'> {
   const stuck = context.ha.stuckGuestOf(view);
   if (stuck !== null) {
-    const others = at === null ? [] : guestFaults(view, at.guest);
+    const others = at === null ? [] : guestFaults(view, at.guest, now.hosts.get(at.host)?.offer);
     return { trouble: 'stuck', faults: [{ kind: 'stuck', text: stuckText(stuck) }, ...others] };
   }
   if (at !== null) {
-    const faults = guestFaults(view, at.guest);
+    const faults = guestFaults(view, at.guest, now.hosts.get(at.host)?.offer);
     return { ...(at.guest.hung && { trouble: 'hung' }), ...(faults.length > 0 && { faults }) };
   }
   const isLeft = view.lock.use === undefined && holderOf(view, now)?.state === 'hostDown';
@@ -375,7 +375,7 @@ function noteOf(
   const waiting = now.waiting.get(view.vm);
   const unreachable = redundancy.state === 'inaccessible' ? redundancy.text : null;
   if (waiting !== undefined) return (waiting.reason === 'storage' && unreachable) || waiting.text;
-  const [fault] = at === null ? [] : guestFaults(view, at.guest);
+  const [fault] = at === null ? [] : guestFaults(view, at.guest, now.hosts.get(at.host)?.offer);
   if (fault !== undefined && (fault.kind !== 'lacks-device' || at?.guest.lackedNics))
     return fault.text;
   const accessible: Accessibility = view.accessible;

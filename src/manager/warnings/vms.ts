@@ -3,6 +3,7 @@
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { type VmId } from '../../model/ids.ts';
+import { missingImageRemedy } from '../../model/storage/pool-survey.ts';
 import {
   type HostCount,
   isBoundByDisks,
@@ -135,6 +136,7 @@ function ofFaults({ name: vm, faults = [] }: VmInfo): Warning[] {
     hung: advise`${why} says whether HA restarts it. To reset it now: ${reset}.`,
     panicked: advise`It may be writing a crash dump, and then reboots by itself. To give the dump up, reset the VM: ${reset}.`,
     'path-lost': advise`Bring the file or its mount back. Do not stop the VM until then: if the file was deleted, only the running guest has its data.`,
+    'image-missing': advise`${missingImageRemedy}. Until then the VM cannot fail over, migrate or start again.`,
     frozen: advise`Start the guest agent again, so that Holdfast can thaw the guest. If that is not possible, reset the VM: ${reset}.`,
     'lacks-device': advise`${why} says when the guest gets the device back.`,
     'out-of-space': advise`Free space on the storage that has its disks. The guest then continues by itself.`,

@@ -66,6 +66,7 @@ export function* clusterWarnings(
       vms.filter((vm) => vm.host === host),
       ha.migrations,
     );
+  const isReady = (vm: VmId) => storage.vm(vm)?.lifecycle === 'ready';
   yield;
   return [
     ...settingWarnings(settings, self, clock.wallTime()),
@@ -86,7 +87,7 @@ export function* clusterWarnings(
     ...(yield* step(() => conversionWarnings(context))),
     ...(yield* step(() => processorWarnings(hosts, vms))),
     ...(yield* step(() => qemuWarnings(hosts, vms))),
-    ...storageWarnings(hosts),
+    ...(yield* step(() => storageWarnings(hosts, vms, isReady))),
     ...(yield* step(() => poolWarnings(context, vms))),
     ...(yield* step(() => lostVoteWarnings(storage, vms))),
     ...(yield* vmWarnings(

@@ -6,6 +6,7 @@ import { disarmedText } from '../../model/ha/disarm.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { busNames } from '../../model/passthrough/pool.ts';
+import { missingImageRemedy } from '../../model/storage/pool-survey.ts';
 import {
   fittingPolicy,
   hasHostsFor,
@@ -15,6 +16,7 @@ import {
 } from '../../model/storage/shrinking.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { sentence } from '../../model/text/sentence.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
 import { hardDisks, isObjectDisk } from '../../model/vm/vm.ts';
@@ -345,7 +347,7 @@ function placement(facts: VmFacts): Risk[] {
   });
 }
 
-function guestFaults({ view, place, ref }: VmFacts): Risk[] {
+function guestFaults({ view, place, ref, info }: VmFacts): Risk[] {
   const { thawProblem, isOutOfSpace, isWatchdogOff, lackedNics = [] } = place?.guest ?? {};
   const panicked = (): Risk[] =>
     risk('its guest has panicked', 'panicked', 'Its guest has panicked, and has not rebooted yet', {
@@ -358,6 +360,11 @@ function guestFaults({ view, place, ref }: VmFacts): Risk[] {
       actions: [
         byHand("Bring the file or its mount back, or copy the disk's data out of the guest"),
       ],
+    });
+  const imageMissing = (why: string): Risk[] =>
+    risk('the image of a disk is missing', 'image-missing', capitalised(why), {
+      next: 'It cannot fail over, migrate or start again without the image.',
+      actions: [byHand(missingImageRemedy)],
     });
   const frozen = (why: string): Risk[] =>
     risk('its file systems may be frozen', 'frozen', `Its file systems may be frozen: ${why}`, {
@@ -407,6 +414,9 @@ function guestFaults({ view, place, ref }: VmFacts): Risk[] {
     ...(place?.guest.hasPanicked && !place.guest.hung ? panicked() : []),
     ...(thawProblem === undefined ? [] : frozen(thawProblem)),
     ...(place?.guest.pathProblem === undefined ? [] : pathLost(place.guest.pathProblem)),
+    ...(info.faults ?? []).flatMap(({ kind, text }) =>
+      kind === 'image-missing' ? imageMissing(text) : [],
+    ),
     ...(isOutOfSpace ? waiting() : []),
     ...(isWatchdogOff ? unwatched() : []),
     ...(place && lacksCpuShare(view, place.guest) ? unlimited() : []),

@@ -1,4 +1,5 @@
-// Counters of the reads and writes that have succeeded since a disk was exported on this host.
+// Counters of the reads and writes that have succeeded since a disk was exported on this host, or since its guest's process
+// has opened it.
 
 export interface IoCounters {
   reads: number;

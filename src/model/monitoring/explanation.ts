@@ -61,6 +61,7 @@ export const vmReasons = [
   'frozen',
   'out-of-space',
   'path-lost',
+  'image-missing',
   'watchdog-off',
   'cpu-unlimited',
   'device-absent',

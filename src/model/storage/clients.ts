@@ -14,6 +14,8 @@ export type CephClient = {
   readonly host: HostId;
   /** The epoch of the VM's lock when the client was listed. */
   readonly epoch: Epoch;
+  /** The Ceph user as which it has connected. Release 0.7.0 does not record it. */
+  readonly user?: string;
   /** Absent: its process may be alive, and may write. `killed`: its process is gone, but its last writes may still be on
    * their way. `idle`: it has no write in flight, and never sends another. */
   readonly state?: 'killed' | 'idle';
@@ -23,4 +25,8 @@ export type CephClient = {
 
 export function readClients(value: JsonValue | undefined): readonly CephClient[] {
   return Array.isArray(value) ? (value as readonly CephClient[]) : [];
+}
+
+export function isLiveWriter({ state, use }: CephClient): boolean {
+  return state === undefined && use === undefined;
 }

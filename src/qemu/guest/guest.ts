@@ -5,6 +5,7 @@
 import { aboutVm, HoldfastError, isError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import { pinningMs } from '../../model/passthrough/pinning.ts';
 import type { PassedDevice } from '../../model/passthrough/requests.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
@@ -50,7 +51,7 @@ import { GuestRules } from '../network/filter/guest-rules.ts';
 import { endsAtDeadline, toPassedDevice } from '../passthrough/assignments.ts';
 import type { HostPassthrough } from '../passthrough/host-passthrough.ts';
 import { mapsOf } from '../processes.ts';
-import { blockActivity } from '../qmp/block-activity.ts';
+import { blockActivity, blockIo } from '../qmp/block-activity.ts';
 import { createDiskSizes } from '../qmp/disk-sizes.ts';
 import { isHeld } from '../qmp/holds.ts';
 import { Monitor } from '../qmp/monitor.ts';
@@ -351,6 +352,11 @@ export class QemuGuest implements Guest {
     const hasBalloon = this.#launch.record?.machine?.settings?.balloon === true;
     if (usage === null || client === null || !hasBalloon || this.state !== 'running') return usage;
     return { ...usage, ...(await guestMemory(client)) };
+  }
+
+  async diskIo(): Promise<DiskIo[] | null> {
+    const { client } = this.#monitor;
+    return this.state === 'running' && client !== null ? blockIo(client) : null;
   }
 
   /** See `GuestProcess.killUntilGone`. */

@@ -1,8 +1,10 @@
 // Reads QEMU's counters of a guest's disk requests. A request is counted only on completion, so one that is blocked on
 // storage does not show: whoever acts on a guest's silence must ask the storage itself.
 
+import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import type { DiskActivity } from '../../ports/guests.ts';
-import type { QmpClient, QmpObject } from './qmp.ts';
+import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
+import { deviceId } from './queries.ts';
 
 const kinds = ['rd', 'wr', 'flush', 'unmap'].flatMap((kind) => [
   `${kind}_operations`,
@@ -23,4 +25,23 @@ export async function blockActivity(qmp: QmpClient): Promise<DiskActivity> {
 export async function readRequests(qmp: QmpClient): Promise<number> {
   const devices = (await qmp.execute('query-blockstats')) as readonly { stats: QmpObject }[];
   return devices.reduce((sum, { stats }) => sum + Number(stats['rd_operations']), 0);
+}
+
+/** The guest's completed requests on each of its disks, since QEMU's start. */
+export async function blockIo(qmp: QmpClient): Promise<DiskIo[]> {
+  const prefix = deviceId('');
+  const devices = (await qmp.execute('query-blockstats')) as readonly QmpObject[];
+  return devices.flatMap(({ qdev, stats }) => {
+    const path = textOf(qdev, '').split('/');
+    const id = path.find((part) => part.startsWith(prefix));
+    if (id === undefined) return [];
+    const count = (key: string) => Number((stats as QmpObject | undefined)?.[key] ?? 0);
+    return {
+      disk: id.slice(prefix.length),
+      reads: count('rd_operations'),
+      readBytes: count('rd_bytes'),
+      writes: count('wr_operations'),
+      writtenBytes: count('wr_bytes'),
+    };
+  });
 }

@@ -10,7 +10,12 @@ import {
 } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
-import { type CephClient, cephClientsKey, readClients } from '../../model/storage/clients.ts';
+import {
+  type CephClient,
+  cephClientsKey,
+  isLiveWriter,
+  readClients,
+} from '../../model/storage/clients.ts';
 import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { isRbdDisk, isRemovedDisk, rbdDisks, runnerService } from '../../model/vm/vm.ts';
@@ -36,7 +41,11 @@ export interface LockedVm {
 /** The watchers of images before a guest's process opens them. */
 export interface Watchers {
   readonly atMs: number;
-  readonly images: readonly (Image & { readonly addresses: readonly string[] })[];
+  readonly images: readonly (Image & {
+    readonly addresses: readonly string[];
+    /** The storage's Ceph user at that time. */
+    readonly user: string;
+  })[];
 }
 
 export class ImageWriters {
@@ -113,7 +122,7 @@ export class ImageWriters {
           const text = aboutVm(name, `its image ${image} does not exist in storage ${storage}`);
           throw new HoldfastError('guest-failed', text, { hint: '' });
         });
-        return { storage, image, addresses };
+        return { storage, image, addresses, user: this.#context.cephPools.access(storage).user };
       }),
     );
     return { atMs: this.#context.clock.now(), images };
@@ -134,7 +143,8 @@ export class ImageWriters {
           aboutVm(locked.name, `Ceph does not show its guest as a client of ${image}`),
         );
       }
-      return added.map((address) => ({ storage, image, address }));
+      const user = before.images[index]?.user;
+      return added.map((address) => ({ storage, image, address, ...(user && { user }) }));
     });
     await this.list(locked, opened, fenced);
     return opened.map(({ address }) => address);
@@ -157,14 +167,15 @@ export class ImageWriters {
    * at the epoch. */
   async list(
     locked: LockedVm,
-    opened: readonly (Image & Pick<CephClient, 'address' | 'use'>)[],
+    opened: readonly (Image & Pick<CephClient, 'address' | 'use' | 'user'>)[],
     fenced: readonly CephClient[] = [],
   ): Promise<void> {
     await this.assertOwner(locked, opened);
     const { vm, epoch } = locked;
     const host = this.#context.self;
-    const own = opened.map(({ storage, image, address, use }) => {
-      return { storage, image, address, host, epoch, ...(use && { use }) };
+    const own = opened.map(({ storage, image, address, use, ...known }) => {
+      const user = known.user ?? this.#context.cephPools.access(storage).user;
+      return { storage, image, address, host, epoch, user, ...(use && { use }) };
     });
     const isReplaced = (client: CephClient) =>
       [...fenced, ...own].some((one) => isSameEntry(one, client));
@@ -277,10 +288,6 @@ type Edit = (clients: readonly CephClient[]) => readonly CephClient[];
 
 /** The idle clients of this many migrations stay listed, because their watches may not have expired yet. */
 const keptMigrations = 2;
-
-function isLiveWriter({ state, use }: CephClient): boolean {
-  return state === undefined && use === undefined;
-}
 
 function isSameEntry(a: CephClient, b: CephClient): boolean {
   return a.address === b.address && a.host === b.host && a.epoch === b.epoch;

@@ -34,10 +34,8 @@ const VmSampleSchema = closed({
   cpuPercent: numberOrNull(
     'CPU time of the guest; 100 if all its CPUs are busy. Null: not measured.',
   ),
-  diskReadBytesPerSecond: numberOrNull(
-    'Reads from its disk objects; not those at a path or on Ceph.',
-  ),
-  diskWriteBytesPerSecond: numberOrNull('Writes to its disk objects.'),
+  diskReadBytesPerSecond: numberOrNull('Reads from its disks.'),
+  diskWriteBytesPerSecond: numberOrNull('Writes to its disks.'),
   networkReceiveBytesPerSecond: numberOrNull('Traffic to the guest, on its bridged cards.'),
   networkTransmitBytesPerSecond: numberOrNull('Traffic from the guest, on its bridged cards.'),
   memoryUsedBytes: optional(

@@ -86,6 +86,17 @@ const storage = {
   disks: integer('Number of VM disks on it.'),
   vms: texts('Names of the VMs with a disk on it.'),
   hosts: field(Type.Array(HostAccess), 'The hosts that run VMs.'),
+  isNearlyFull: optional(Type.Boolean(), 'Ceph: the pool is nearly full, or full.'),
+  missingImages: optional(
+    Type.Array(Type.String()),
+    'Ceph: the images of VMs that the pool does not list.',
+  ),
+  oldKeyUsers: Type.Optional(
+    objects('Ceph: the running VMs that are not known to be connected as `user`.', {
+      vm: text('Name of the VM.'),
+      user: textOrNull('Its Ceph user; null if an older release has started the guest.'),
+    }),
+  ),
 };
 
 export const StorageSchema = closed(storage);

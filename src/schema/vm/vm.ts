@@ -195,6 +195,7 @@ export const VmInfoSchema = closed({
             'out-of-space',
             'lacks-device',
             'path-lost',
+            'image-missing',
             'watchdog-off',
             'cpu-unlimited',
             'stuck',

@@ -524,6 +524,19 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastStorageUnavailable",storage="fast"}', value: 1 }
 
+  - name: a Ceph pool that fills up
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_storage_nearly_full{job="holdfast",storage="fast"}', values: "0x4 1x15" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="HoldfastStorageNearlyFull",storage="fast"}', value: 1 }
+
   - name: a backup that fails on one host and is then missed on another
     interval: 1m
     input_series:

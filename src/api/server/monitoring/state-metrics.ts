@@ -376,6 +376,11 @@ const storageMetrics: readonly StateMetric[] = [
   },
   perStorage('storage_used_bytes', 'Data in the pool, without replicas.', (it) => it.storedBytes),
   perStorage('storage_free_bytes', 'What the pool can still take.', (it) => it.availableBytes),
+  perStorage(
+    'storage_nearly_full',
+    'Whether the pool is nearly full, or full.',
+    (it) => it.isNearlyFull ?? null,
+  ),
   perStorage('storage_disks', 'VM disks on the storage.', (it) => it.disks),
   perStorage(
     'storage_provisioned_bytes',

@@ -117,7 +117,9 @@ export class LoadSampler {
   async #countersOf({ vm, cpus }: RunningVm): Promise<LoadCounters> {
     const { runner } = this.#context;
     const usage = await runner.usage(vm).catch(() => null); // the guest may just have exited
-    const disks = runner.diskIo(vm);
+    const direct = await runner.directIo(vm);
+    // A total without some of the disks would jump when they are counted again.
+    const disks = direct === null ? [] : [...runner.diskIo(vm), ...direct];
     const total = (key: 'readBytes' | 'writtenBytes'): number | null =>
       disks.length === 0 ? null : disks.reduce((sum, disk) => sum + disk[key], 0);
     return {

@@ -2,10 +2,8 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import { Semaphore } from '../../../model/primitives/semaphore.ts';
-import type { PoolUsage } from '../../../ports/disk-provider.ts';
 import { type Calls, monotonicMs, type Setup } from '../calls.ts';
 import { checkCapabilities } from './check.ts';
-import type { Connection } from './connection.ts';
 import { Connector, type Session } from './connector.ts';
 import { StorageError } from './errors.ts';
 import { ImageIo } from './image-io.ts';
@@ -22,6 +20,7 @@ import {
   withImage,
 } from './images.ts';
 import { type Handle } from './library.ts';
+import { usageOf } from './usage.ts';
 
 export class Service {
   readonly #connector: Connector;
@@ -97,21 +96,4 @@ export class Service {
       close: () => io((image) => image.close()),
     };
   }
-}
-
-interface Df {
-  readonly pools: readonly {
-    readonly name: string;
-    readonly stats: { readonly stored: number; readonly max_avail: number };
-  }[];
-}
-
-async function usageOf(connection: Connection): Promise<PoolUsage> {
-  const { pools } = await connection.query<Df>({ prefix: 'df' }, "read the pool's usage");
-  const dataPool = [...connection.pools.keys()].at(-1);
-  const stats = pools.find(({ name }) => name === dataPool)?.stats;
-  if (stats === undefined) {
-    throw new HoldfastError('inaccessible', `Ceph's manager has no statistics of pool ${dataPool}`);
-  }
-  return { storedBytes: stats.stored, availableBytes: stats.max_avail };
 }

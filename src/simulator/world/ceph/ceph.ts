@@ -52,6 +52,8 @@ export class VirtualCeph {
   readonly calls: { readonly host: HostId; readonly call: string }[] = [];
   /** Guests that are connected carry on. New connections and the calls of providers are refused. */
   denied: StorageCheck['denied'] = [];
+  /** The Ceph users that exist. All have the same key. */
+  readonly users = new Set<string>([cephDefinition.user]);
   /** Hosts without librados. */
   readonly lacksLibrary = new Set<string>();
   /** By the name of a provider's method: how much later its requests reach Ceph. They time out and still arrive. */
@@ -171,7 +173,7 @@ export class VirtualCeph {
     access: CephAccess | null = null,
     wasConnected = false,
   ): StorageProblem | null {
-    const { pool, user, key, fsid } = cephDefinition;
+    const { pool, key, fsid } = cephDefinition;
     if (this.lacksLibrary.has(host)) {
       return { kind: 'missing-package', detail: 'librbd is not installed', package: 'librbd1' };
     }
@@ -184,7 +186,7 @@ export class VirtualCeph {
     }
     if (
       this.rados.isKeyRevoked ||
-      (access !== null && (access.user !== user || access.key() !== key))
+      (access !== null && (!this.users.has(access.user) || access.key() !== key))
     ) {
       return { kind: 'denied', detail: 'the monitors reject the key' };
     }

@@ -1,5 +1,6 @@
 // A simulated guest's disk on Ceph. Its I/O bypasses the daemon, and waits for as long as Ceph does not answer.
 
+import type { IoCounters } from '../../../model/monitoring/disk-io.ts';
 import type { DiskActivity, RbdGuestDisk } from '../../../ports/guests.ts';
 import type { DiskClient } from '../disk/shared-disk.ts';
 import type { VirtualCeph } from './ceph.ts';
@@ -13,6 +14,7 @@ const openTimeoutMs = 10_000;
 export class GuestImage implements DiskClient {
   /** Like QEMU, it counts a request only on completion. */
   readonly activity = { requests: 0, inFlight: 0 } satisfies DiskActivity;
+  readonly io: IoCounters = { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 };
   readonly session: ImageSession;
   readonly #ceph: VirtualCeph;
   readonly #disk: RbdGuestDisk;
@@ -43,12 +45,16 @@ export class GuestImage implements DiskClient {
   }
 
   read(offset: number, length: number, done: (data: Uint8Array, error: number) => void): void {
+    this.io.reads += 1;
+    this.io.readBytes += length;
     this.session.read(offset, length, (data) =>
       done(data ?? new Uint8Array(0), this.#ended(data === null)),
     );
   }
 
   write(offset: number, data: Uint8Array, _fua: boolean, done: (error: number) => void): void {
+    this.io.writes += 1;
+    this.io.writtenBytes += data.length;
     this.session.write(offset, data.length, data, (isFenced) => done(this.#ended(isFenced)));
   }
 

@@ -2,6 +2,7 @@
 // effect.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import type { PassedDevice } from '../../../model/passthrough/requests.ts';
 import type { CopyBeforeWrite } from '../../../ports/capture/copy-before-write.ts';
 import type { DirtyBitmaps } from '../../../ports/capture/dirty-bitmaps.ts';
@@ -116,6 +117,10 @@ export class GuestHandle implements Guest {
 
   async pathActivity(): Promise<DiskActivity | null> {
     return this.#daemon.isAlive ? this.#guest.pathActivity : null;
+  }
+
+  async diskIo(): Promise<DiskIo[] | null> {
+    return this.#daemon.isAlive && this.state === 'running' ? this.#guest.diskIo() : null;
   }
 
   async usage(): Promise<GuestUsage | null> {

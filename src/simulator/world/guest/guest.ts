@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
+import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { isFirmwareState } from '../../../model/vm/firmware.ts';
 import { lingerMs } from '../../../ports/capture/dirty-bitmaps.ts';
 import type {
@@ -222,6 +223,11 @@ export class VirtualGuest implements DiskWriter {
   get hardware(): string {
     const processors = [this.devices.cpus, this.#with.cpuVendor ?? []].flat().join(' ');
     return `${processors} CPUs, ${this.memoryBytes} bytes, ${this.diskNames.sort().join(' ')}`;
+  }
+
+  /** Only of the RBD images that it has opened itself. */
+  diskIo(): DiskIo[] {
+    return [...this.#images].map(([disk, { io }]) => ({ disk, ...io }));
   }
 
   usage(): GuestUsage {

@@ -1,0 +1,33 @@
+// What a host finds when it lists a Ceph pool and reads its usage. Neither finding keeps a host from using the storage, but
+// each would stop a failover sooner or later.
+
+import type { StorageStates } from '../storage-problem.ts';
+import type { RbdDisk } from '../vm/rbd-disk.ts';
+
+/** Ceph's own default for an OSD that is nearly full. */
+export const nearlyFullAtPercent = 85;
+
+export type PoolSurvey = {
+  /** Images of VMs that the pool does not list: they were removed, renamed or moved to the trash. */
+  readonly missing?: readonly string[];
+  /** Present while the pool is nearly full. `usedPercent` is below the threshold if Ceph says so for another reason. */
+  readonly nearlyFull?: { readonly usedPercent: number };
+};
+
+/** Empty if the host cannot read the pool now, because its last survey may be out of date. */
+export function surveyOf(states: StorageStates | undefined, storage: string): PoolSurvey {
+  const state = states !== undefined && Object.hasOwn(states, storage) ? states[storage] : null;
+  return state?.problem === null || state?.problem.kind === 'full' ? (state.survey ?? {}) : {};
+}
+
+export function isMissing(disk: RbdDisk, states: StorageStates | undefined): boolean {
+  return surveyOf(states, disk.storage).missing?.includes(disk.image) === true;
+}
+
+/** A clause about a VM. */
+export function missingText({ name, image, storage }: RbdDisk): string {
+  return `the image ${image} of its ${name} is missing from storage ${storage}`;
+}
+
+export const missingImageRemedy =
+  'Bring the image back under its name. If `rbd trash ls` lists it, `rbd trash restore` does that';
