@@ -106,8 +106,10 @@ function httpsClient(url: string, ca: string, token: string) {
   return Object.assign(call, { open });
 }
 
-export async function twoProjects(webFolder = import.meta.dirname) {
-  const cluster = new Cluster({ hosts: 3 });
+export async function twoProjects(
+  webFolder = import.meta.dirname,
+  cluster = new Cluster({ hosts: 3 }),
+) {
   addRepository(cluster);
   const world = await served(cluster);
   const { manager, socketPath, run } = world;

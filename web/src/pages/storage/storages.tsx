@@ -1,6 +1,7 @@
 // The places where disks can be: the built-in store and Ceph pools.
 
 import { roundSize } from '../../../../src/model/quantities.ts';
+import { oldKeyTexts } from '../../../../src/model/storage/old-keys.ts';
 import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { StorageReply } from '../../../../src/schema/storage/ceph.ts';
 import { call } from '../../api/client.ts';
@@ -9,6 +10,7 @@ import { Badge, badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
 import {
   CheckField,
   PasswordField,
@@ -21,6 +23,7 @@ import { Loaded, Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
+import { ChangeStorageDialog } from './change-storage-dialog.tsx';
 
 const states = {
   ok: ['Available', 'good'],
@@ -72,7 +75,8 @@ export function AddStorageDialog() {
   );
 }
 
-function Actions({ storage: { name, type, isDefault, disks } }: { storage: StorageReply }) {
+function Actions({ storage }: { storage: StorageReply }) {
+  const { name, type, isDefault, disks } = storage;
   const makeDefault = async () =>
     toastSaved(
       `New disks are created on ${name}`,
@@ -96,6 +100,14 @@ function Actions({ storage: { name, type, isDefault, disks } }: { storage: Stora
         </Button>
       )}
       {type !== 'builtin' && (
+        <DialogButton
+          needs="PATCH /v1/storages/:storage"
+          dialog={<ChangeStorageDialog storage={storage} />}
+        >
+          Change
+        </DialogButton>
+      )}
+      {type !== 'builtin' && (
         <Button
           needs="DELETE /v1/storages/:storage"
           disabledReason={disks > 0 ? `It still has ${plural(disks, 'disk')} of VMs.` : null}
@@ -109,13 +121,15 @@ function Actions({ storage: { name, type, isDefault, disks } }: { storage: Stora
 }
 
 function StorageCard({ storage }: { storage: StorageReply }) {
-  const { name, storedBytes, availableBytes, hosts, vms } = storage;
+  const { name, storedBytes, availableBytes, hosts, vms, missingImages = [] } = storage;
+  const oldKeys = oldKeyTexts(storage);
+  const isFilling = storage.state === 'ok' && storage.isNearlyFull === true;
   const usable = hosts.filter((host) => host.state === 'ok');
   return (
     <Card title={name} actions={<Actions storage={storage} />}>
       <Facts
         items={[
-          ['State', badge(states[storage.state])],
+          ['State', badge(isFilling ? ['Nearly full', 'warning'] : states[storage.state])],
           [
             'Type',
             storage.type === 'ceph'
@@ -133,6 +147,8 @@ function StorageCard({ storage }: { storage: StorageReply }) {
             ],
           ['Disks', `${storage.disks}, with ${roundSize(storage.provisionedBytes)} provisioned`],
           vms.length > 0 && ['VMs', namesText(vms)],
+          oldKeys.length > 0 && ['Old key in use', namesText(oldKeys)],
+          missingImages.length > 0 && ['Missing images', namesText(missingImages)],
           [
             'Hosts',
             <>
