@@ -12,6 +12,7 @@ import { privateNetworkResource } from './private-network.ts';
 import { projectResource } from './project.ts';
 import type { Resource } from './resource.ts';
 import { scheduleResource } from './schedule.ts';
+import { storageResource } from './storage.ts';
 import { vmResource } from './vm/vm.ts';
 
 export const resources: Readonly<Record<string, Resource>> = Object.fromEntries(
@@ -19,6 +20,7 @@ export const resources: Readonly<Record<string, Resource>> = Object.fromEntries(
     vmResource,
     imageResource,
     policyResource,
+    storageResource,
     scheduleResource,
     jobResource,
     projectResource,

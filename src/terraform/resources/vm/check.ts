@@ -69,6 +69,10 @@ export async function checkVm(
   const isRoomOpen = typeof name === 'string' && run.shrinking.has(name);
   if (prior !== null && isSmaller(prior, planned)) run.shrinking.add(prior['project']);
   const ignored = project ? ['quota-exceeded', 'forbidden'] : isRoomOpen ? ['quota-exceeded'] : [];
+  const isOnNewStorage = Object.values(disksOf(planned)).some((disk) =>
+    run.pending('holdfast_storage', valueAt(disk, 'storage')),
+  );
+  if (isOnNewStorage) ignored.push('unknown-storage');
   const mayGetBridge = run.pending('holdfast_host_networks', 'cluster') !== undefined;
   const refusals = (reply?.refusals ?? []).filter(
     ({ code, details }) =>
