@@ -11,7 +11,11 @@ export async function directIo(
   entry: LocalVm | undefined,
 ): Promise<DiskIo[] | null> {
   const disks = (entry && storage.vm(entry.vm)?.spec.disks) ?? [];
-  const names = [...rbdDisks(disks), ...pathDisks(disks)].map(({ name }) => name);
+  // At the end of a disk move the daemon still counts the former object, under the same name.
+  const counted = entry?.disks?.io().map(({ disk }) => disk) ?? [];
+  const names = [...rbdDisks(disks), ...pathDisks(disks)]
+    .map(({ name }) => name)
+    .filter((name) => !counted.includes(name));
   if (names.length === 0) return [];
   const all = await entry?.guest?.diskIo?.().catch(() => null);
   return all?.filter(({ disk }) => names.includes(disk)) ?? null;
