@@ -87,7 +87,7 @@ export interface PoolUsage {
   readonly storedBytes: number;
   /** Within the pool's quota, if it has one. */
   readonly availableBytes: number;
-  /** Ceph marks the pool `nearfull` because of an OSD, or the pool has nearly all the objects that its quota allows. */
+  /** Ceph marks the pool `nearfull` because of an OSD, or the pool is near one of its quotas. */
   readonly isNearFull?: boolean;
 }
 

@@ -46,7 +46,7 @@ function nearlyFullWarnings(
   const why =
     nearlyFull.usedPercent >= nearlyFullAtPercent
       ? `${nearlyFull.usedPercent}% of its pool is used`
-      : 'one of its OSDs is nearly full, or its pool is near its quota of objects';
+      : 'its pool is near its quota, or has an OSD that is nearly full';
   const text = [
     `Storage ${storage} is nearly full: ${why}`,
     'In a full pool the writes of its guests wait, and so do failovers',

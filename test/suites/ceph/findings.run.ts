@@ -33,19 +33,22 @@ it('keeps the id of an image that is renamed, and gives its copy another', async
 
 it('warns of an image that is renamed, and of a pool near its quota', async () => {
   const { ceph, provider } = lab();
-  const filler = await provider
-    .create('filler', 16 * MiB)
-    .then(() => provider.open('filler', { readOnly: false }));
-  await filler.write(0, new Uint8Array(16 * MiB).fill(1));
+  // A quota counts the holes of an object, and `ceph df` does not.
+  const fillerBytes = 256 * MiB;
+  await provider.create('filler', fillerBytes);
+  const filler = await provider.open('filler', { readOnly: false });
+  for (let end = 4 * MiB; end <= fillerBytes; end += 4 * MiB)
+    await filler.write(end - 512, new Uint8Array(512).fill(1));
   await filler.close();
-  const { storedBytes } = await eventually(async () => {
-    const usage = await provider.usage();
-    expect(usage.storedBytes).toBeGreaterThanOrEqual(16 * MiB);
-    return usage;
+  const usedBytes = await eventually(async () => {
+    const said = await ceph.ceph('osd', 'pool', 'get-quota', ceph.pool, '--format', 'json');
+    const { current_num_bytes: bytes } = JSON.parse(said) as { current_num_bytes: number };
+    expect(bytes).toBeGreaterThanOrEqual(fillerBytes);
+    return bytes;
   });
   const quota = (bytes: number) =>
     ceph.ceph('osd', 'pool', 'set-quota', ceph.pool, 'max_bytes', String(bytes));
-  await quota(Math.ceil(1.1 * storedBytes));
+  await quota(Math.ceil(1.15 * usedBytes));
   await ceph.rbd('rename', image, `${ceph.pool}/aside`);
   await eventually(async () =>
     expect(await codes()).toEqual(
