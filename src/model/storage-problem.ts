@@ -1,6 +1,5 @@
 // Why a host cannot use a storage, or a disk on it.
 
-import type { PoolSurvey } from './storage/pool-survey.ts';
 import { namesText } from './text/names-text.ts';
 
 export type StorageProblemKind =
@@ -40,6 +39,14 @@ export type StorageProblem = {
   readonly package?: string;
   /** With `no-monitors`: the OSDs still answer, so guests that are connected go on. */
   readonly reachesOsds?: true;
+};
+
+/** What a host has found when it listed a pool and read its usage. */
+export type PoolSurvey = {
+  /** Images of VMs that the pool does not list: they were removed, renamed or moved to the trash. */
+  readonly missing?: readonly string[];
+  /** Present while the pool is nearly full. `usedPercent` is below `nearlyFullAtPercent` if Ceph says so for another reason. */
+  readonly nearlyFull?: { readonly usedPercent: number };
 };
 
 /** What a host announces about one storage. */

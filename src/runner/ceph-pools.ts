@@ -16,6 +16,7 @@ import {
   imageProblem,
   isNotProbed,
   notProbed,
+  type PoolSurvey,
   problemText,
   type StorageProblem,
   type StorageState,

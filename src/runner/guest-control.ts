@@ -1,20 +1,17 @@
 // Reboot, reset and device changes of a guest that runs on this host.
 
-import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { affinityText, withSiteHosts } from '../model/ha/affinity.ts';
 import { haService, protectionKey, readProtection } from '../model/ha/protection.ts';
 import type { VmId } from '../model/ids.ts';
-import { missingImageRemedy, missingText } from '../model/storage/pool-survey.ts';
-import { remedyOf } from '../model/storage/remedy.ts';
 import { movingCards } from '../model/vm/card-state.ts';
-import { cdromNames, cdromOf, imagesOf, rbdDisks } from '../model/vm/vm.ts';
+import { cdromNames, cdromOf } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
-import type { VmView } from '../storage/api/storage.ts';
 import type { GuestControl } from './api.ts';
+import { assertMayReboot, assertMayReset } from './ceph/restart-checks.ts';
 import type { RunnerContext } from './context.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { Operations } from './operations/operations.ts';
-import { cephStallOf } from './operations/readiness.ts';
 import type { PowerOff } from './power-off.ts';
 import type { Admission } from './start/admission.ts';
 import type { Starter } from './start/start.ts';
@@ -45,21 +42,11 @@ export function createGuestControl(
     return { entry, guest: entry.guest };
   }
 
-  async function assertImagesExist({ name, spec }: VmView): Promise<void> {
-    if (cephPools.problemOf(imagesOf(spec.disks)) !== null) return; // the admission explains that
-    for (const disk of rbdDisks(spec.disks)) {
-      const found = cephPools.provider(disk.storage).imageId(disk.image);
-      if (!isError(await found.catch((error: unknown) => error), 'unknown-object')) continue;
-      const text = `VM ${name} was not rebooted: ${missingText(disk)}`;
-      throw new HoldfastError('conflict', text, { hint: `${missingImageRemedy}.` });
-    }
-  }
-
   /** A running guest is not shut down for a start that is known to fail. */
   async function assertCanRestart(entry: LocalVm): Promise<void> {
     const view = storage.vm(entry.vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${entry.name} was removed`);
-    await assertImagesExist(view);
+    await assertMayReboot(cephPools, view.name, view.spec.disks);
     try {
       const affinity = view.spec.affinity && withSiteHosts(view.spec.affinity, hostSites());
       if (affinity?.required && affinity.hosts.length > 0 && !affinity.hosts.includes(self)) {
@@ -97,14 +84,7 @@ export function createGuestControl(
     async reset(vm) {
       await starter.pending(vm);
       const { entry, guest } = runningHere(vm);
-      // QEMU drains the disks for a reset.
-      const stall = cephStallOf({ cephPools }, storage.vm(vm)?.spec.disks ?? [], {
-        drains: 'osds',
-      });
-      if (stall !== null) {
-        const text = `VM ${entry.name} was not reset: it is waiting for storage ${stall.storage}`;
-        throw new HoldfastError('conflict', text, { hint: `${remedyOf(stall.problem)}.` });
-      }
+      assertMayReset(cephPools, entry.name, storage.vm(vm)?.spec.disks ?? []);
       await changeHardware(entry, guest.reset());
       emit('vm.reset', `VM ${entry.name} was reset`, entry);
     },

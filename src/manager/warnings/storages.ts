@@ -7,10 +7,14 @@ import {
   missingImageRemedy,
   missingText,
   nearlyFullAtPercent,
-  type PoolSurvey,
 } from '../../model/storage/pool-survey.ts';
 import { remedyOf } from '../../model/storage/remedy.ts';
-import { isNotProbed, problemText, type StorageProblem } from '../../model/storage-problem.ts';
+import {
+  isNotProbed,
+  type PoolSurvey,
+  problemText,
+  type StorageProblem,
+} from '../../model/storage-problem.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import { joinedSurvey } from '../ceph/storage-views.ts';

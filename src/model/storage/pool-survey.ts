@@ -1,18 +1,11 @@
 // What a host finds when it lists a Ceph pool and reads its usage. Neither finding keeps a host from using the storage, but
 // each would stop a failover sooner or later.
 
-import type { StorageStates } from '../storage-problem.ts';
+import type { PoolSurvey, StorageStates } from '../storage-problem.ts';
 import type { RbdDisk } from '../vm/rbd-disk.ts';
 
 /** Ceph's own default for an OSD that is nearly full. */
 export const nearlyFullAtPercent = 85;
-
-export type PoolSurvey = {
-  /** Images of VMs that the pool does not list: they were removed, renamed or moved to the trash. */
-  readonly missing?: readonly string[];
-  /** Present while the pool is nearly full. `usedPercent` is below the threshold if Ceph says so for another reason. */
-  readonly nearlyFull?: { readonly usedPercent: number };
-};
 
 /** Empty if the host cannot read the pool now, because its last survey may be out of date. */
 export function surveyOf(states: StorageStates | undefined, storage: string): PoolSurvey {

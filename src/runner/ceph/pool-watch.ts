@@ -1,7 +1,8 @@
 // Lists each Ceph pool now and then, and reads its usage. A guest notices neither that its image is in the trash, nor that
 // its pool is filling up. The host announces the findings with the results of its probes.
 
-import { nearlyFullAtPercent, type PoolSurvey } from '../../model/storage/pool-survey.ts';
+import { nearlyFullAtPercent } from '../../model/storage/pool-survey.ts';
+import type { PoolSurvey } from '../../model/storage-problem.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { Job } from '../../ports/jobs.ts';
 import type { RunnerContext } from '../context.ts';
@@ -37,7 +38,7 @@ export function watchPools({ cephPools, storage, clock, jobs }: RunnerContext): 
       ([, { problem }]) => problem === null || problem.kind === 'full',
     );
     return Promise.all(
-      readable.map(([name, state]) => job.contain(name, () => survey(name, state.survey))),
+      readable.map(async ([name, state]) => job.contain(name, () => survey(name, state.survey))),
     );
   }
 

@@ -11,12 +11,12 @@ import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-co
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { BackendOf } from '../backends/backend.ts';
+import { cephStallOf } from '../ceph/stall.ts';
 import type { RunnerContext } from '../context.ts';
 import type { MoveGarbage } from '../disk-changes/garbage.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
-import { cephStallOf } from '../operations/readiness.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
 import { CopyPace } from './copy-pace.ts';
 import type { Move } from './move.ts';

@@ -14,11 +14,12 @@ import {
   readPendingResize,
 } from '../../model/storage/disk-resize.ts';
 import { remedyOf } from '../../model/storage/remedy.ts';
-import type { ImageProblem, StorageProblemKind } from '../../model/storage-problem.ts';
+import type { ImageProblem } from '../../model/storage-problem.ts';
 import { type Offer, repositoryProblem } from '../../model/vm/capabilities.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
-import { type DiskSpec, imagesOf, runnerService } from '../../model/vm/vm.ts';
+import { runnerService } from '../../model/vm/vm.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
+import { cephStallOf, type Drain } from '../ceph/stall.ts';
 import type { RunnerContext, RunnerStorage } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
 
@@ -29,11 +30,6 @@ export interface Blocker {
   /** What to do about a fault. */
   readonly hint?: string;
 }
-
-type Drain = Pick<OperationRule, 'drains' | 'freesPool'>;
-
-/** A guest that is connected needs neither the monitors, nor the host's key, configuration or packages. */
-const osdProblems: readonly StorageProblemKind[] = ['full', 'inactive', 'unresponsive'];
 
 const passing = (reason: string | null): Blocker | null =>
   reason === null ? null : { reason, isPassing: true };
@@ -63,21 +59,6 @@ export function blockerOf(
 function wayOut({ problem }: ImageProblem, kind: OperationKind): string {
   const worksWhileOff = problem.kind === 'full' && (kind === 'diskMove' || kind === 'diskRemove');
   return `${remedyOf(problem)}, and try again.${worksWhileOff ? ' It also works while the VM is off.' : ''}`;
-}
-
-/** The problem of Ceph for which QEMU would wait if it drained these disks now; null if there is none. */
-export function cephStallOf(
-  { cephPools }: Pick<RunnerContext, 'cephPools'>,
-  disks: readonly DiskSpec[],
-  { drains, freesPool }: Drain,
-): ImageProblem | null {
-  if (drains === undefined) return null;
-  const stalls = ({ problem: { kind } }: ImageProblem): boolean =>
-    drains === 'osds' ? osdProblems.includes(kind) : !(freesPool && kind === 'full');
-  const problems = Object.entries(imagesOf(disks) ?? {}).flatMap(
-    ([storage, images]) => cephPools.problemOf({ [storage]: images }) ?? [],
-  );
-  return problems.find(stalls) ?? null;
 }
 
 /** Why a guest would stand still if QEMU drained these of its disks now; null if it would not. */

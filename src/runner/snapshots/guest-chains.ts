@@ -7,10 +7,10 @@ import { objectDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { GuestLayers, LayerFormat } from '../../ports/hypervisor/disk-layers.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
+import { cephStallOf } from '../ceph/stall.ts';
 import type { RunnerContext } from '../context.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
-import { cephStallOf } from '../operations/readiness.ts';
 import type { Teardown } from '../teardown.ts';
 
 const pollMs = 200;

@@ -66,10 +66,13 @@ function withBlockCopy(change: (copy: BlockCopy) => Partial<BlockCopy>): void {
 
 it('does not hold the guest for the switch while the pool is full', async () => {
   let isCopied = false;
-  const holds = vi.fn();
+  const holds = vi.fn<() => void>();
   withBlockCopy(({ progress, hold }) => ({
     progress: async () => ({ ...(await progress()), isReady: isCopied }),
-    hold: () => hold().finally(holds()),
+    hold() {
+      holds();
+      return hold();
+    },
   }));
   const web = await WebOnCeph.running([small]);
   const begun = move(web);
