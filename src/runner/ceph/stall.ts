@@ -1,20 +1,11 @@
 // Whether QEMU would stand still if it drained a VM's RBD images. It answers nothing until their requests have ended.
 
 import type { OperationRule } from '../../model/operations/conflicts.ts';
-import type { ImageProblem, StorageProblemKind } from '../../model/storage-problem.ts';
+import { type ImageProblem, stallsGuests } from '../../model/storage-problem.ts';
 import { type DiskSpec, imagesOf } from '../../model/vm/vm.ts';
 import type { RunnerContext } from '../context.ts';
 
 export type Drain = Pick<OperationRule, 'drains' | 'freesPool'>;
-
-/** A guest that is connected needs neither the monitors, nor the daemon's client with its key, configuration and packages. */
-const problemsOfDaemon: readonly StorageProblemKind[] = [
-  'missing-package',
-  'bad-config',
-  'no-monitors',
-  'denied',
-  'unusable',
-];
 
 /** The problem of Ceph for which QEMU would wait if it drained these disks now; null if there is none. */
 export function cephStallOf(
@@ -23,8 +14,8 @@ export function cephStallOf(
   { drains, freesPool }: Drain,
 ): ImageProblem | null {
   if (drains === undefined) return null;
-  const stalls = ({ problem: { kind } }: ImageProblem): boolean =>
-    drains === 'osds' ? !problemsOfDaemon.includes(kind) : !(freesPool && kind === 'full');
+  const stalls = ({ problem }: ImageProblem): boolean =>
+    drains === 'osds' ? stallsGuests(problem) : !(freesPool && problem.kind === 'full');
   const problems = Object.entries(imagesOf(disks) ?? {}).flatMap(
     ([storage, images]) => cephPools.problemOf({ [storage]: images }) ?? [],
   );
