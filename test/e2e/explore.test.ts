@@ -21,7 +21,7 @@ test(`the product violates no invariant in the first ${count} seeds`, { timeout 
 test('every third seed has outages, and the summary counts its states', { timeout }, async () => {
   const { found, outageLayouts, whileAway } = await explore('dist', '--from', 3, '--seeds', 1);
   expect(found).toEqual([]);
-  expect(Object.values(outageLayouts).toSorted()).toEqual([0, 0, 0, 1]);
+  expect(Object.values(outageLayouts).toSorted((a, b) => a - b)).toEqual([0, 0, 0, 1]);
   expect(whileAway).toMatchObject({ replicaAway: 1 });
 });
 

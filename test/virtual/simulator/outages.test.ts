@@ -23,7 +23,7 @@ const problemsOf = (run: Exploration) => [
 
 const twoNodes = ['a', 'b'].map((name) => `{name: ${name}, devices: [{name: d1, class: fast}]}`);
 const clusters = {
-  'two-nodes': [`[${twoNodes}, {name: w, kind: witness}]`, 'b, a, w'],
+  'two-nodes': [`[${twoNodes.join()}, {name: w, kind: witness}]`, 'b, a, w'],
   'three-hosts': ['3', 'h1, h2, h3'],
   'five-hosts': ['5', 'h1, h2, h3'],
 } as const;
@@ -88,7 +88,7 @@ describe('the differential mode', () => {
   const relay = `{at: 1s, crash: h2}, {at: 12s, crash: h1}, {at: 13s, boot: h2},
     {at: 18s, crash: h2}, {at: 20s, boot: h1}`;
   const newVoters = (fault: string): string =>
-    `{at: 1s, crash: h3}, ${['h2', 'h4', 'h5'].map((host) => `{at: 12s, ${fault.replace('HOST', host)}}`)}, {at: 14s, boot: h3}`;
+    `{at: 1s, crash: h3}, ${['h2', 'h4', 'h5'].map((host) => `{at: 12s, ${fault.replace('HOST', host)}}`).join()}, {at: 14s, boot: h3}`;
 
   it.each([
     ['loneVoteLost', planWith('two-nodes', 45, loneVote)],
