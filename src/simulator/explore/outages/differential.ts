@@ -35,7 +35,8 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       const shortfalls = [{ check: 'differential', atMs: foundMs, vm, text } as const];
       return { ...on, done: run.done, listed: [...listed], shortfalls };
     };
-    if (without === undefined) continue;
+    // A VM that was restored in only one of the runs has other disks there.
+    if (without?.restores !== look.restores) continue;
     const hasLessData = lostBlocks > 0 && without.lostBlocks === 0;
     if (!hasLessData && !(isDown(look) && without.isWriting)) continue;
     if (ranMeanwhile(look, without)) {

@@ -1,6 +1,7 @@
 // Looks at the VMs while failures last: which of them write, which have lost data, and whether one absent host has cost an object
 // its quorum. After the failures have ended, most of that can no longer be seen.
 
+import type { ClusterEvent } from '../../../model/events.ts';
 import type { HostId, ObjectId } from '../../../model/ids.ts';
 import { append } from '../../../model/primitives/multimap.ts';
 import {
@@ -36,6 +37,8 @@ export interface Look {
   readonly activeMs: readonly number[];
   /** Since when a disk has had only in-sync replicas that are out of reach now. Null if each has one in reach, or could be merged. */
   readonly aloneSinceMs: number | null;
+  /** How often it has been restored from a backup. */
+  readonly restores: number;
   /** Only full main devices keep a record from changing. Which vote is the first to find no room is a matter of chance. */
   readonly isVoterFull: boolean;
   /** Why it is down, if the mechanisms are known to cause that. */
@@ -62,6 +65,7 @@ export class Looks implements Observer {
   readonly #lostVotes = new Set<string>();
   /** By the name of each VM. */
   readonly #activeMs = new Map<string, number[]>();
+  readonly #restored: string[] = [];
   /** When a replica last left each disk's in-sync set. */
   readonly #evictedMs = new Map<ObjectId, number>();
 
@@ -75,6 +79,10 @@ export class Looks implements Observer {
   stepApplied(step: StepKind): void {
     if (step.kind === 'damageVotes' || (step.kind === 'failDisk' && step.device === undefined))
       this.#lostVotes.add(step.host);
+  }
+
+  emitted(_machine: Machine, { type, vmName }: ClusterEvent): void {
+    if (type === 'backup.restoring') this.#restored.push(vmName ?? '');
   }
 
   acknowledged(_machine: Machine, { name }: DiskWriter): void {
@@ -120,6 +128,7 @@ export class Looks implements Observer {
         lostBlocks: this.#lostBlocks(vm),
         activeMs: [...(this.#activeMs.get(vm.name) ?? [])],
         aloneSinceMs: this.#aloneSinceMs(vm),
+        restores: this.#restored.filter((name) => name === vm.name).length,
         isVoterFull: silenced.length === 0 && frozen.length > 0,
         sequence: this.#waitsForPartial(vm, frozen)
           ? 'partialCannotLeave'
