@@ -41,15 +41,18 @@ it('adds a storage with a VM on it, changes its user, and removes it only withou
 });
 
 it('takes another user for drift, and other monitors or an undeclared default for none', async () => {
-  const { manager, tofu, apply } = await withTofu();
+  const { cluster, manager, tofu, apply } = await withTofu();
   await apply(storage());
-  await manager.storages.change('fast', { conf: '[global]\nmon_host = 10.0.2.9\n' });
+  cluster.world.ceph.rados.replaceMonitors();
+  await cluster.run(20_000);
+  const { conf: followed } = await manager.storages.show('fast');
+  expect(followed).not.toBe(conf);
   await manager.storages.setDefault('fast');
   expect((await tofu.plan(storage())).changes).toEqual({});
   await manager.storages.change('fast', { user: 'second' });
   await apply(storage());
   expect(await manager.storages.show('fast')).toMatchObject({
     user,
-    conf: expect.stringContaining('10.0.2.9'),
+    conf: followed,
   });
 });
