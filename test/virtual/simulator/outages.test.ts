@@ -50,7 +50,7 @@ it('draws plans that a scenario file can hold, in each layout', () => {
 });
 
 // The seeds after the third have failed, or find a planted bug. A change to the product may change what a seed does.
-it.each(firstOf(3, [1, 2, 3, 4, 30, 31, 32, 49, 72, 315]))(
+it.each(firstOf(3, [1, 2, 3, 4, 30, 31, 32, 49, 72, 315, 554]))(
   'finds nothing in seed %i, with and without the mechanisms',
   async (seed) => {
     const run = await inOwnTurn(() => exploreDifferential(planOutages(seed), options));

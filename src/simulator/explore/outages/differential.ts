@@ -37,6 +37,7 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
     };
     // A VM that was restored in only one of the runs has other disks there.
     if (without?.restores !== look.restores) continue;
+    if (isPlacedApart(look, without)) continue;
     const hasLessData = lostBlocks > 0 && without.lostBlocks === 0;
     if (!hasLessData && !(isDown(look) && without.isWriting)) continue;
     if (ranMeanwhile(look, without)) {
@@ -56,6 +57,13 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       return found(patient, atMs + patienceMs, 'is down');
   }
   return { ...on, listed: [...listed] };
+}
+
+/** Whether each run has put a replica on a host that the other has not used, so that a later failure hits only one of them. */
+function isPlacedApart(a: Look, b: Look): boolean {
+  const hasOwn = (one: Look, other: Look): boolean =>
+    one.replicaHosts.some((host) => !other.replicaHosts.includes(host));
+  return hasOwn(a, b) && hasOwn(b, a);
 }
 
 /** Whether the replicas in reach are outdated only because the VM has run while it would otherwise have waited. */

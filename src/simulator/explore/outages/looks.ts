@@ -39,6 +39,8 @@ export interface Look {
   readonly aloneSinceMs: number | null;
   /** How often it has been restored from a backup. */
   readonly restores: number;
+  /** The hosts on which its disks have replicas, in sync or not. */
+  readonly replicaHosts: readonly HostId[];
   /** Only full main devices keep a record from changing. Which vote is the first to find no room is a matter of chance. */
   readonly isVoterFull: boolean;
   /** Why it is down, if the mechanisms are known to cause that. */
@@ -129,6 +131,9 @@ export class Looks implements Observer {
         activeMs: [...(this.#activeMs.get(vm.name) ?? [])],
         aloneSinceMs: this.#aloneSinceMs(vm),
         restores: this.#restored.filter((name) => name === vm.name).length,
+        replicaHosts: objects.flatMap((one) =>
+          one.kind === 'disk' ? components(one.blueprint).map(({ host }) => host) : [],
+        ),
         isVoterFull: silenced.length === 0 && frozen.length > 0,
         sequence: this.#waitsForPartial(vm, frozen)
           ? 'partialCannotLeave'
