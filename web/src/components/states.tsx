@@ -4,7 +4,7 @@ import { CircleAlert, CircleCheck, Info, type LucideIcon, TriangleAlert } from '
 import { type ComponentChildren, type ComponentType, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import { type Action } from '../../../src/model/facts/action.ts';
-import { type Advice as AdviceReply } from '../../../src/schema/monitoring/why.ts';
+import type { Advice as AdviceReply } from '../../../src/schema/monitoring/why.ts';
 import type { ApiError } from '../api/client.ts';
 import type { Resource } from '../api/resource.ts';
 import type { Tone } from './badge.tsx';
