@@ -111,7 +111,7 @@ it('counts each disk once for a device, whatever its number of stripes', () => {
       components: [on('h3', 'active'), on('h2', 'stale'), on('h1', 'degraded', '/mnt')],
     },
   ].map((one) => ({ next: [], ...one }));
-  const storage = { vms: () => [{ name: 'web' }], objects: () => objects };
+  const storage = { vms: () => [{ name: 'web' }], storedObjects: () => objects };
   const repairOf = deviceRepairs(storage as never).next().value;
   const totals = { bytesDone: 20, bytesLeft: 60, secondsLeft: 7 };
   expect(repairOf('h1', 'main')).toMatchObject({ incoming: 0, outgoing: 2, waiting: 0, ...totals });
