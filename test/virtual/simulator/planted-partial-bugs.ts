@@ -4,6 +4,11 @@ import type { PlantedBug } from './patch.ts';
 
 const file = 'test/virtual/storage/disk/partial-replicas.test.ts';
 const inTest = (title: string) => ({ foundBy: [], failingTest: { file, title } });
+const inHealingTest = (title: string) => ({
+  foundBy: [],
+  failingTest: { file: 'test/virtual/storage/disk/partial-healing.test.ts', title },
+});
+const merge = 'storage/disk/partial/merge.ts';
 const partials = 'storage/disk/partial/partials.ts';
 const stripePartial = 'storage/disk/partial/stripe-partial.ts';
 const copy = 'storage/mirror/partial/partial-copy.ts';
@@ -142,7 +147,7 @@ export const partialBugs: readonly PlantedBug[] = [
   {
     name: 'partial replica: writes go on during the merge',
     why: 'the base does not get them',
-    file: 'storage/disk/partial/merge.ts',
+    file: merge,
     find: 'return mirror.holdWrites();',
     replace: 'return () => {};',
     ...inTest('a guest that waits goes on'),
@@ -158,7 +163,7 @@ export const partialBugs: readonly PlantedBug[] = [
   {
     name: 'partial replica: the merge does not read it first',
     why: 'a refused merge changes the base, or costs the guest',
-    file: 'storage/disk/partial/merge.ts',
+    file: merge,
     find: 'await this.#whileNeeded(readAll(partial.reader));',
     replace: '',
     ...inTest('because of a rotten block, a disk'),
@@ -202,5 +207,45 @@ export const partialBugs: readonly PlantedBug[] = [
     find: ' && version >= markedFrom',
     replace: ' && markedFrom >= 0',
     ...inTest('if a third replica has joined since it left'),
+  },
+  {
+    name: 'partial replica, release: the disk is not read back',
+    why: 'it may have the last good copy of a block',
+    file: 'storage/disk/retired-review.ts',
+    find: 'if (isMirrored && own.every(',
+    replace: 'if (own.every(',
+    ...inHealingTest('is repaired before the partial replica is released'),
+  },
+  {
+    name: 'partial replica, release: a full device needs no flush',
+    why: 'the last replica may be dead, and served by a page cache',
+    file: 'storage/disk/retired-review.ts',
+    find: 'new Promise((resolve) => one.probe(',
+    replace: 'new Promise((resolve) => isOutOfSpace(state, one) ? resolve(true) : one.probe(',
+    ...inHealingTest('lacks space, and completes no flush'),
+  },
+  {
+    name: 'partial replica, healing: a resync overwrites the sectors that it lacks',
+    why: 'only the base has them',
+    file: 'storage/mirror/copy/bad-block-copy.ts',
+    find: 'hasPartials ? { entry: source.entry } : source',
+    replace: 'source',
+    ...inHealingTest('takes them from the base when that returns'),
+  },
+  {
+    name: 'partial replica, merge: rot on the base is adopted',
+    why: 'the guest reads it without an error',
+    file: 'storage/mirror/partial/merge-copy.ts',
+    find: 'return isFound;',
+    replace: 'return false;',
+    ...inTest('because rot on the base would pass for a torn write'),
+  },
+  {
+    name: 'partial replica, merge: a slow replica ends each one',
+    why: 'the request never completes',
+    file: merge,
+    find: 'if (!isOver) partial.mergeEndedAtMs = clock.now();',
+    replace: '',
+    ...inTest('the next merge goes on if it is too slow'),
   },
 ];

@@ -427,8 +427,9 @@ describe('when the last whole replica returns during a merge', () => {
     it.slowWrites(base, 300);
     await it.disk.run(15_000);
     await it.start(base);
-    await it.disk.wait(request, 100_000);
+    await it.disk.run(100_000);
     expect(it.has('partialMerged')).toBe(true);
+    await it.disk.wait(request);
   });
 
   it('the merge goes on if it has lost writes that the guest has seen', async () => {
