@@ -112,7 +112,13 @@ export class VmPower {
         const detour = `An attempt on another host failed: ${problem.message}`;
         return warned(info, detour, problem.subjects);
       } catch (error) {
-        placement.failedOn(target, asHoldfastError(error));
+        const failure = asHoldfastError(error);
+        const waitMs = placement.ownWatchLeftMs(failure, beganAtMs);
+        if (waitMs === 0) placement.failedOn(target, failure);
+        else {
+          ha.unplace(view.vm);
+          await pause(clock, waitMs);
+        }
         assertAwakeSince(this.#context, beganAtMs);
       }
     }

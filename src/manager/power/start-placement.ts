@@ -19,6 +19,8 @@ const refusals: readonly ErrorCode[] = ['rule-violation', 'no-capacity', 'path-u
 /** Likewise, but they take time, and the VM itself may be to blame. */
 const failures: readonly ErrorCode[] = ['guest-failed', 'storage-unavailable', 'inaccessible'];
 const maxFailures = 3;
+/** Ceph drops the watch of a client that is silent for 30 s. */
+const watchEndsAfterMs = 35_000;
 
 export class StartPlacement {
   readonly #context: VmContext;
@@ -26,6 +28,7 @@ export class StartPlacement {
   readonly #view: VmView;
   readonly #errors = new Map<HostId, HoldfastError>();
   #adviser: HostId | null = null;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: VmContext, view: VmView) {
     this.#context = context;
@@ -56,12 +59,21 @@ export class StartPlacement {
     return this.place(others) ?? this.place([]);
   }
 
+  /** How long to wait before another attempt, if the client that has refused this one may be the guest of an earlier
+   * attempt; otherwise 0. A host that loses Ceph or its lease during a launch cannot list that guest. */
+  ownWatchLeftMs(error: HoldfastError, beganAtMs: number): number {
+    const endsAtMs = this.#failedAtMs + watchEndsAfterMs;
+    if (error.details?.kind !== 'image-in-use' || beganAtMs >= endsAtMs) return 0;
+    return Math.max(1, endsAtMs - this.#context.clock.now());
+  }
+
   /** Throws the error unless another host is worth trying. */
   failedOn(host: HostId, error: HoldfastError): void {
     if (error.details?.kind === 'image-in-use') throw error;
     // The host's processor cannot continue from the saved memory.
     const cannotResume = error.code === 'conflict' && savedMemoryOf(this.#view.spec) !== null;
     if (!cannotResume && ![...refusals, ...failures].includes(error.code)) throw error;
+    if (failures.includes(error.code)) this.#failedAtMs = this.#context.clock.now();
     this.#errors.set(host, error);
     this.#context.ha.unplace(this.#view.vm);
   }

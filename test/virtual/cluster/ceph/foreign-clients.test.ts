@@ -61,3 +61,28 @@ it('does not take the guest of a failed launch for another client', async () => 
   expect((await start(web)).warning).toContain('QEMU has exited');
   await web.writes();
 });
+
+it.each([false, true])(
+  'outwaits the guest of a host that lost Ceph during its launch; beside another client: %s',
+  async (isShared) => {
+    const web = await stopped();
+    const { open } = ImageSession.prototype;
+    vi.spyOn(ImageSession.prototype, 'open').mockImplementationOnce(function (
+      this: ImageSession,
+      isReadOnly,
+      done,
+    ) {
+      open.call(this, isReadOnly, (error) => {
+        done(error);
+        web.ceph.rados.cut(this.client.host);
+        if (isShared) web.ceph.openForeign(imageOf(web));
+      });
+    });
+    if (isShared) {
+      await expect(start(web)).rejects.toMatchObject({ details: { kind: 'image-in-use' } });
+      return;
+    }
+    expect((await start(web)).warning).toContain('An attempt on another host failed');
+    await web.writes();
+  },
+);
