@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { stateWord } from '../../../../src/model/vm/vm-words.ts';
+import { secondPool } from '../../../../src/simulator/world/ceph/rados.ts';
 import {
   Cluster,
   fastDevices,
@@ -91,6 +92,29 @@ it('a stuck guest with an image stays while a placement group of Ceph is silent'
   await cluster.run(patienceMs);
   expect([cluster.running('web'), cluster.boots('web')]).toEqual([[a], 1]);
   cluster.world.ceph.rados.setGroupsSilent([8], false);
+  await expectWrites(cluster, 'web', b, 2);
+});
+
+it("a stuck guest with an image leaves although another VM's data pool is silent", async () => {
+  const cluster = await Cluster.started({
+    hosts: 3,
+    witnesses: ['host-3'],
+    devices: fastDevices,
+    ceph: true,
+    writeIntervalMs: 1000,
+  });
+  const { ceph } = cluster.world;
+  await cluster.addCeph();
+  const db = { name: 'db', memoryBytes: 96 * MiB, disks: [onCeph] };
+  await cluster.wait(cluster.machine(a).manager.createVm(db));
+  ceph.useSecondPool('data');
+  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB, policy: fastPolicy }, onCeph] });
+  ceph.rados.setGroupsSilent([secondPool], true);
+  await cluster.run(40_000);
+  for (const { disk } of cluster.machine(a).virtual.devices) disk.isFailed = true;
+  await cluster.run(3000);
+  cutLink(cluster);
+  await cluster.run(patienceMs);
   await expectWrites(cluster, 'web', b, 2);
 });
 

@@ -1,0 +1,34 @@
+// Full probes of Ceph for the answers to reports of stuck guests. An answer is due within two seconds, but while a pool of
+// other images is silent, every probe takes its whole timeout. A later report then gets the result.
+
+import type { ImagesByStorage } from '../../model/storage-problem.ts';
+import { within } from '../../ports/clock.ts';
+import type { StuckContext } from './context.ts';
+
+const waitMs = 1000;
+/** A host finishes the probe that is under way, and makes another. */
+const validMs = 8000;
+
+export class FullProbes {
+  readonly #context: Pick<StuckContext, 'clock' | 'runner'>;
+  /** Until when a late probe vouches for the images. */
+  readonly #passed = new Map<string, number>();
+
+  constructor(context: Pick<StuckContext, 'clock' | 'runner'>) {
+    this.#context = context;
+  }
+
+  async reach(images: ImagesByStorage): Promise<boolean> {
+    const { clock, runner } = this.#context;
+    const key = JSON.stringify(images);
+    const beganAtMs = clock.now();
+    for (const [one, untilMs] of this.#passed) if (untilMs < beganAtMs) this.#passed.delete(one);
+    const probe = runner.reachesImages(images).then((isReached) => {
+      const isLate = clock.now() - beganAtMs >= waitMs;
+      if (isReached && isLate) this.#passed.set(key, clock.now() + validMs);
+      else if (!isReached) this.#passed.delete(key);
+      return isReached;
+    });
+    return (await within(clock, waitMs, probe)) ?? this.#passed.has(key);
+  }
+}
