@@ -206,9 +206,14 @@ export class ImageWriters {
   /**
    * For the target of a migration, once it holds the lock. The source's guest has drained its I/O, and never runs again.
    * It is not fenced, unless it may hold an image's exclusive lock: it is stopped, so it would not hand that over.
+   * An idle client stays listed while it is among the watchers `before`, or a start would take it for a foreign one.
    * Never rejects.
    */
-  async migrated({ vm, name, epoch }: LockedVm, own: readonly string[]): Promise<void> {
+  async migrated(
+    { vm, name, epoch }: LockedVm,
+    own: readonly string[],
+    before?: Watchers | null,
+  ): Promise<void> {
     const { self, cephPools, log } = this.#context;
     const isOwn = (client: CephClient) => client.host === self && own.includes(client.address);
     const isLeft = (client: CephClient) =>
@@ -220,6 +225,7 @@ export class ImageWriters {
         clients.flatMap((client): CephClient[] => {
           if (isOwn(client)) return [{ ...client, epoch }];
           if (isLeft(client)) return [{ ...client, state: 'idle' }];
+          if (before?.images.some((it) => it.addresses.includes(client.address))) return [client];
           return client.state === 'idle' && client.epoch < epoch - keptMigrations ? [] : [client];
         }),
       epoch,

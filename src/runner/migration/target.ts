@@ -13,6 +13,7 @@ import type { IncomingMigration } from '../../ports/hypervisor/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
 import type { ParkedDisks, TransferTicket } from '../../storage/api/storage.ts';
 import { assertMayRun } from '../assertions.ts';
+import type { Watchers } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import { catchUpRules } from '../devices/port-rule-sync.ts';
 import { gatherScratchDisks } from '../disk-changes/scratch.ts';
@@ -51,6 +52,7 @@ export class MigrationTarget {
   #receiver: Receiver | null = null;
   /** The Ceph clients of the guest here, once the VM's record lists them. */
   #clients: readonly string[] = [];
+  #watchers: Watchers | null = null;
   #isLoaded = false;
   #silence: Timer | null = null;
   #discarding: Promise<void> | null = null;
@@ -156,6 +158,7 @@ export class MigrationTarget {
     if (launch.layers !== undefined) await parked.holdReads();
     // From here on, a host that takes the VM over fences the guests of both hosts.
     if (before !== null) {
+      this.#watchers = before;
       this.#clients = await writers.listOpened({ vm, name: view.name, epoch }, before, []);
     }
     this.#receiver = { guest, incoming, parked, ticket };
@@ -232,7 +235,8 @@ export class MigrationTarget {
     if (deadlineMs === null) throw new HoldfastError('inaccessible', 'its lease lapsed');
     assertMayRun(this.#context, entry, deadlineMs);
     const activated = incoming.activate(epoch, deadlineMs, commit.pending);
-    if (this.#clients.length > 0) void this.#parts.writers.migrated(entry, this.#clients);
+    if (this.#clients.length > 0)
+      void this.#parts.writers.migrated(entry, this.#clients, this.#watchers);
     this.#parked = null;
     disks.openParked(entry, parked);
     await activated;

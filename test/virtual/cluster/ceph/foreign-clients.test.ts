@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
+import { hostId } from '../../../../src/model/ids.ts';
 import { ImageSession } from '../../../../src/simulator/world/ceph/session.ts';
 import { WebOnCeph } from './web-on-ceph.ts';
 
@@ -86,3 +87,16 @@ it.each([false, true])(
     await web.writes();
   },
 );
+
+it('does not take the sources of several quick migrations for other clients', async () => {
+  const web = await WebOnCeph.running();
+  const { cluster, manager } = web;
+  for (const to of ['host-2', 'host-3', 'host-1', 'host-2']) {
+    await cluster.wait(manager.migrations.start('web', { to: hostId(to) }));
+    await cluster.until(() => cluster.running('web').join() === to, 20_000);
+    await cluster.run(1500);
+  }
+  await cluster.wait(manager.stopVm('web', { force: true }));
+  await start(web);
+  await web.writes();
+});
