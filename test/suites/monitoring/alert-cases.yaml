@@ -527,7 +527,10 @@ tests:
   - name: a Ceph pool that fills up
     interval: 1m
     input_series:
-      - { series: 'holdfast_storage_nearly_full{job="holdfast",storage="fast"}', values: "0x4 1x15" }
+      - {
+          series: 'holdfast_storage_nearly_full{job="holdfast",storage="fast"}',
+          values: "0x4 1x15",
+        }
     promql_expr_test:
       - expr: *firing
         eval_time: 7m

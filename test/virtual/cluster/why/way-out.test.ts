@@ -149,7 +149,7 @@ it.each(isLongRun ? states : sample)('when $name', async (state) => {
 });
 
 it('covers every reason for which a VM stays down', () => {
-  const notDown = `running migrating hung other-partition unprotected protection-pending degraded not-redundant no-failover
+  const notDown = `running migrating hung image-missing other-partition unprotected protection-pending degraded not-redundant no-failover
     unreadable backup-failing live-restore disk-detached nic-detached panicked frozen out-of-space path-lost watchdog-off cpu-unlimited device-absent basic-cpu unencrypted network-faulty storage-link-lost service-starting service-failing service-unknown`;
   const passing =
     'starting stopping restarting creating removing host-silent daemon-silent lock no-master';
