@@ -35,6 +35,11 @@ export function acceptUploads({ cluster, manager }: Pick<Served, 'cluster' | 'ma
       work.finish();
       void cluster.wait(work.done);
     },
+    // After a failed upload the client waits for the end of the import, which takes virtual time.
+    abort(reason: Parameters<VmImport['abort']>[0]) {
+      work.abort(reason);
+      cluster.wait(work.done).catch(() => undefined);
+    },
   });
   // This call lasts as long as the upload, so it must not advance virtual time until it ends.
   const { tasks } = cluster.machines[0].manager;
