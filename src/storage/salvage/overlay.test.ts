@@ -49,3 +49,13 @@ it('counts the base as unverified where it is unknown what was zeroed', async ()
   const { bad, unverifiedBytes } = await read(stored, { partial: [bitmapsStart(sizeBytes)] });
   expect([bad, unverifiedBytes]).toEqual([[], sizeBytes]);
 });
+
+it('passes over a hole that ends within a zeroed piece', async () => {
+  const overlay = new Overlay(base, partial, async (_component, offset, limit) => {
+    const isBitmap = offset >= bitmapsStart(sizeBytes);
+    const bytes = new Uint8Array(isBitmap ? limit - offset : 0).fill(1, 0, 1);
+    return { offset: limit - bytes.length, bytes, bad: [], unverifiedBytes: 0 };
+  });
+  const { offset, bytes } = await overlay.piece(0, block);
+  expect([offset, bytes.length]).toEqual([block, 0]);
+});

@@ -95,6 +95,7 @@ export class PieceBitmap {
 
 /** The bytes of those of the pieces that lie in a range, in runs of at most `mostBytes`. */
 export function* runsOf(pieces: RegionSet, within: Range, mostBytes: number): Generator<Range> {
+  if (within.length === 0) return;
   const bytes = pieceBytes();
   const end = Math.ceil((within.offset + within.length) / bytes);
   let first = pieces.next(Math.floor(within.offset / bytes), end);
