@@ -10,7 +10,7 @@
  * both. SIGUSR1 makes it hang: nothing is written or reported any more, but QMP still answers.
  *
  * Usage: process-guest --qmp CHARDEV --port SOCKET --console FILE [--append KERNEL-LINE]
- *                      [--disk NAME SOCKET | --file NAME PATH | --rbd NAME CONF KEY-FILE USER POOL IMAGE]...
+ *                      [--disk NAME SOCKET | --file NAME PATH | --rbd NAME CONF KEY-FILE USER POOL NAMESPACE IMAGE]...
  *                      [--slot NAME]... [--incoming SOCKET] [--wait-for cont]
  * With an RBD image it waits for `cont`.
  * CHARDEV is written as for QEMU (socket,id=qmp,path=PATH,server=on,wait=off): the driver recognises its processes by

@@ -20,6 +20,7 @@ static struct {
 	int (*rados_conf_set)(void *cluster, const char *option, const char *value);
 	int (*rados_connect)(void *cluster);
 	int (*rados_ioctx_create)(void *cluster, const char *pool, void **io);
+	void (*rados_ioctx_set_namespace)(void *io, const char *name);
 	int (*rbd_open)(void *io, const char *name, void **image, const char *snapshot);
 	int (*rbd_close)(void *image);
 	int (*rbd_get_size)(void *image, uint64_t *bytes);
@@ -49,6 +50,7 @@ void *rbd_attach(const char *disk, char **values, off_t *bytes)
 	LOAD(rados_conf_set);
 	LOAD(rados_connect);
 	LOAD(rados_ioctx_create);
+	LOAD(rados_ioctx_set_namespace);
 	LOAD(rbd_open);
 	LOAD(rbd_close);
 	LOAD(rbd_get_size);
@@ -63,6 +65,7 @@ void *rbd_attach(const char *disk, char **values, off_t *bytes)
 	STEP("setting the key", ceph.rados_conf_set(cluster, "key", key));
 	STEP("connecting", ceph.rados_connect(cluster));
 	STEP("opening pool", ceph.rados_ioctx_create(cluster, values[RBD_POOL], &io));
+	ceph.rados_ioctx_set_namespace(io, values[RBD_NAMESPACE]);
 	STEP("reading header", ceph.rbd_open(io, values[RBD_IMAGE], &image, NULL));
 	STEP("reading size", ceph.rbd_get_size(image, &size));
 	*bytes = (off_t)size;

@@ -4,8 +4,8 @@
 
 #include "nbd.h"
 
-/* The values of `--rbd`, after the disk's name. */
-enum { RBD_CONF, RBD_KEY_FILE, RBD_USER, RBD_POOL, RBD_IMAGE, RBD_VALUES };
+/* The values of `--rbd`, after the disk's name. An empty namespace is the default one. */
+enum { RBD_CONF, RBD_KEY_FILE, RBD_USER, RBD_POOL, RBD_NAMESPACE, RBD_IMAGE, RBD_VALUES };
 
 /* Returns the open image, or exits. */
 void *rbd_attach(const char *disk, char **values, off_t *bytes);

@@ -158,6 +158,7 @@ export const features = {
   policyLimits: { level: 6, subject: 'A storage policy with I/O limits' },
 
   // Release 0.8.0
+  cephNamespace: { level: 7, subject: 'A Ceph storage in a RADOS namespace' },
   retiredPartials: { level: 7, subject: 'Keeping a partial replica until its disk is verified' },
 } as const;
 

@@ -14,6 +14,8 @@ export type StorageProblemKind =
   /** The host's Ceph library does not know the key's type. */
   | 'key-type'
   | 'no-pool'
+  /** The pool lacks the storage's RADOS namespace. Ceph removes only a namespace without images. */
+  | 'no-namespace'
   /** The pool or the cluster is full, so writes wait. */
   | 'full'
   /** `ceph osd pause` has stopped all reads or writes. */

@@ -54,7 +54,8 @@ function diskArguments(launch: GuestLaunch, disk: GuestDisk, { cephFolder }: Run
   if ('image' in disk) {
     const { conf, key } = cephFileNames(disk);
     const paths = [conf, key].map((name) => join(cephFolder, name));
-    return ['--rbd', disk.name, ...paths, disk.ceph.user, disk.ceph.pool, disk.image];
+    const { user, pool, namespace = '' } = disk.ceph;
+    return ['--rbd', disk.name, ...paths, user, pool, namespace, disk.image];
   }
   if (disk.format === 'raw') return ['--file', disk.name, disk.path];
   throw guestFailed(

@@ -23,7 +23,7 @@ describe('the Ceph provider', () => {
 
   it('computes placement groups as Ceph does', async () => {
     const { ceph } = lab();
-    const mapped = await ceph.ceph('osd', 'map', ceph.pool, probeObjects(8)[5]!, '-f', 'json');
+    const mapped = await ceph.ceph('osd', 'map', ceph.pool, probeObjects(8, '')[5]!, '-f', 'json');
     expect(JSON.parse(mapped).pgid).toBe('1.5');
   });
 

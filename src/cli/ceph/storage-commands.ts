@@ -58,6 +58,7 @@ function addAdd(storage: Command, session: Session): void {
     .argument('<name>', `${help.name}: lower-case letters, digits, hyphens`, plainName)
     .requiredOption('--ceph-conf <file>', help.conf, withHome)
     .requiredOption('--pool <pool>', 'the pool for the RBD images')
+    .option('--namespace <name>', 'the RADOS namespace in the pool; it cannot be changed later')
     .requiredOption('--user <ceph-user>', help.user, withoutClientPrefix)
     .requiredOption('--keyring <file>', help.keyring, withHome)
     .option('--force', help.force)
@@ -68,10 +69,10 @@ function addAdd(storage: Command, session: Session): void {
       'holdfast storage add fast --ceph-conf /etc/ceph/ceph.conf --pool vms \\',
       '    --user holdfast --keyring holdfast.keyring',
     )
-    .action(async (name, { cephConf, pool, user, keyring, force }) => {
+    .action(async (name, { cephConf, pool, namespace, user, keyring, force }) => {
       const conf = await readCephConf(cephConf, user);
       const key = await readCephKey(keyring, user);
-      const body = { name, conf: conf.text, pool, user, key, ...defined({ force }) };
+      const body = { name, conf: conf.text, pool, user, key, ...defined({ namespace, force }) };
       const next = `Use it with \`holdfast vm create --disk SIZE,storage=${name}\`.`;
       const work = (await session.client()).call('POST /v1/storages', { body });
       await report(session, work, conf.ignored, `Added storage ${name}. ${next}`);

@@ -26,8 +26,9 @@ export function storageTable(io: Io, storages: readonly ListedStorage[]): string
       const failed = one.hosts?.filter(({ state }) => state === 'failed') ?? [];
       const hosts = failed.map(({ host }) => host).join(', ');
       const fullness = one.isNearlyFull ? 'nearly full' : '';
+      const pool = one.namespace === undefined ? one.pool : `${one.pool}/${one.namespace}`;
       return [
-        ...[one.name, one.type, one.pool ?? '-', io.style(colours[one.state], one.state)],
+        ...[one.name, one.type, pool ?? '-', io.style(colours[one.state], one.state)],
         ...[one.disks ?? '-', size(one.storedBytes), size(one.availableBytes)],
         one.isDefault ? 'yes' : 'no',
         failed.length === 0 ? fullness : `${hosts}: ${failed[0]?.problem}`,
@@ -44,9 +45,10 @@ export function storageText(io: Io, storage: StorageReply): string {
     ['State', io.style(colours[storage.state], storage.state)],
     ['Default', storage.isDefault ? 'yes' : 'no'],
     ['Pool', storage.pool],
+    ['Namespace', storage.namespace ?? null],
     ['User', storage.user && `client.${storage.user}`],
     ['ceph.conf', storage.conf?.trim().split('\n').slice(1)],
-    ['Used', size(storage.storedBytes)],
+    ['Used', size(storage.storedBytes) + (storage.namespace ? ' (whole pool)' : '')],
     ['Free', size(storage.availableBytes) + (storage.isNearlyFull ? ' (nearly full)' : '')],
     ['Disks', `${storage.disks} (${roundSize(storage.provisionedBytes)} provisioned)`],
     ['VMs', storage.vms.join(', ') || '-'],

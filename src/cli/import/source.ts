@@ -219,7 +219,8 @@ export function assertMapped({ files, networks }: Conversion): void {
     ...files
       .filter(({ path, optional }) => path === null && !optional)
       .map(({ disk, label, source }) => {
-        const [, storage] = disk.startsWith('disk') ? (/^([\w.-]+):/.exec(source) ?? []) : [];
+        const volume = disk.startsWith('disk') ? /^([\w.-]+(?:\/[\w.-]+)?):/.exec(source) : null;
+        const storage = volume?.[1];
         const others =
           storage === undefined ? `${label}=none` : `${storage}=FOLDER or ${storage}=ceph:STORAGE`;
         return `${label} is at ${source}. Say where that is: --map-disk ${label}=FILE, or ${others}`;

@@ -144,7 +144,8 @@ function locationOf(node: XmlNode): Location | null {
     return { kind: 'volume', storage, volume, file: volume, defaultFolder };
   }
   const protocol = source.value('@protocol');
-  const [, pool, image] = /^([^/]+)\/([^/]+)$/.exec(name ?? '') ?? [];
+  // A mapping must name `POOL/NAMESPACE`, because another namespace may have an image of the same name.
+  const [, pool, image] = /^([^/]+(?:\/[^/]+)?)\/([^/]+)$/.exec(name ?? '') ?? [];
   if (protocol === 'rbd' && pool !== undefined && image !== undefined) {
     return { kind: 'volume', storage: pool, volume: image, file: image };
   }

@@ -110,7 +110,11 @@ export class LocalCeph {
 
   /** Runs `rbd` as the administrator, in the pool. */
   rbd(...args: readonly string[]): Promise<string> {
-    return this.#run('rbd', ['-p', this.pool, ...args]);
+    return this.rbdIn(this.pool, ...args);
+  }
+
+  rbdIn(pool: string, ...args: readonly string[]): Promise<string> {
+    return this.#run('rbd', ['-p', pool, ...args]);
   }
 
   /** The processes of the daemons that run. */

@@ -4,7 +4,12 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
-import { accessOf, type StorageDefinition } from '../../model/storage/storage.ts';
+import {
+  accessOf,
+  capabilitiesText,
+  placeText,
+  type StorageDefinition,
+} from '../../model/storage/storage.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { StorageCheck } from '../../ports/disk-provider.ts';
 import type { HostContext } from '../context/host.ts';
@@ -77,19 +82,27 @@ export class HostCheck {
   }
 }
 
-function deniedText({ user, pool }: StorageDefinition, denied: StorageCheck['denied']): string {
+function deniedText({ user, ...place }: StorageDefinition, denied: StorageCheck['denied']): string {
   const actions = {
-    read: `read pool ${pool}`,
-    write: `write to pool ${pool}`,
+    read: `read ${placeText(place)}`,
+    write: `write to ${placeText(place)}`,
     blocklist: 'blocklist clients, which a failover needs',
   };
   return `client.${user} may not ${denied.map((one) => actions[one]).join(' or ')}`;
 }
 
+/** librbd marks a pool in its default namespace before the first image, which a key for another namespace may not do. */
+function deniedHint({ user, ...place }: StorageDefinition): string {
+  const grant = `Grant the capabilities: \`ceph auth caps client.${user} ${capabilitiesText(place)}\`.`;
+  return place.namespace === undefined
+    ? `${grant} If the key is meant for one namespace, add the storage with that namespace instead.`
+    : `${grant} If the key has them, run \`rbd pool init\` on the pool, and on its data pool.`;
+}
+
 /** Returns the id of the Ceph cluster, or throws `storage-refused`. `outcome`: `Storage fast was not added`. */
 export function agreedFsid(
   results: readonly HostResult[],
-  { user, pool }: StorageDefinition,
+  definition: StorageDefinition,
   { outcome, force }: { readonly outcome: string; readonly force: boolean },
 ): string {
   const passed = results.filter(({ problem }) => problem === null);
@@ -106,7 +119,7 @@ export function agreedFsid(
   }
   const lines = [...hostsByProblem].map(([problem, hosts]) => `On ${hosts.join(', ')}: ${problem}`);
   const hint = results.some(({ isDenied }) => isDenied)
-    ? `Grant the capabilities: \`ceph auth caps client.${user} mon 'profile rbd' osd 'profile rbd pool=${pool}'\`.`
+    ? deniedHint(definition)
     : passed.length > 0
       ? 'Fix these hosts, or add --force: no VM with a disk on this storage runs where the check fails.'
       : '';

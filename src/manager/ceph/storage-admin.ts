@@ -13,7 +13,7 @@ import {
   withoutClientPrefix,
 } from '../../model/storage/ceph-conf.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
-import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
+import { builtInStorage, placeText, type StorageDefinition } from '../../model/storage/storage.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import { within } from '../../ports/clock.ts';
@@ -65,21 +65,22 @@ export class NamedStorages {
     const { settings, upgrade, clock, emit } = this.#context;
     const { name, force = false } = request;
     upgrade.require('cephStorage');
+    if (request.namespace !== undefined) upgrade.require('cephNamespace');
     if (!labelRule.allows(name)) throw refused('name', `expected ${labelRule.syntax}`);
-    const assertFree = ({ fsid, pool }: Partial<StorageDefinition>): void => {
+    const assertFree = ({ fsid, pool, namespace }: Partial<StorageDefinition>): void => {
       if (name === builtInStorage || settings.get('storage', name) !== null) {
         throw new HoldfastError('name-in-use', `There is a storage named ${name} already`);
       }
       for (const [other, one] of settings.all('storage')) {
-        if (one.fsid !== fsid || one.pool !== pool) continue;
-        throw new HoldfastError('name-in-use', `Storage ${other} has pool ${pool} already`);
+        if (one.fsid !== fsid || one.pool !== pool || one.namespace !== namespace) continue;
+        throw new HoldfastError('name-in-use', `Storage ${other} has ${placeText(one)} already`);
       }
     };
     assertFree({});
     const wanted = { ...request, createdAt: clock.wallTime() };
     const outcome = `Storage ${name} was not added`;
     const saved = await this.#save(name, wanted, { outcome, force }, assertFree);
-    emit('storage.added', `Added storage ${name} (pool ${saved.pool})`, undefined, {
+    emit('storage.added', `Added storage ${name} (${placeText(request)})`, undefined, {
       storage: name,
     });
     return saved;
@@ -212,9 +213,10 @@ function validated(wanted: Omit<StorageDefinition, 'type'>): {
   readonly candidate: StorageDefinition;
   readonly ignoredOptions: readonly string[];
 } {
-  const { pool, key, createdAt } = wanted;
+  const { pool, namespace, key, createdAt } = wanted;
   const user = withoutClientPrefix(wanted.user);
-  for (const [field, value] of Object.entries({ pool, user })) {
+  const names = { pool, ...(namespace !== undefined && { namespace }), user };
+  for (const [field, value] of Object.entries(names)) {
     if (cephNamePattern.test(value)) continue;
     throw refused(field, 'expected a name of letters, digits, dots, hyphens and underscores');
   }
@@ -226,6 +228,6 @@ function validated(wanted: Omit<StorageDefinition, 'type'>): {
   if (fsid !== (conf.fsid ?? fsid)) {
     throw refused('conf', `it names Ceph cluster ${conf.fsid}, and the storage is in ${fsid}`);
   }
-  const base = { type: 'ceph', conf: conf.text, pool, user, key, createdAt } as const;
+  const base = { type: 'ceph', conf: conf.text, ...names, key, createdAt } as const;
   return { candidate: fsid === null ? base : { ...base, fsid }, ignoredOptions: conf.ignored };
 }

@@ -43,7 +43,7 @@ export function builtInInfo(facts: StorageFacts): StorageReply {
 
 export function cephInfo(
   name: string,
-  { pool, user, fsid, conf }: StorageDefinition,
+  { pool, namespace, user, fsid, conf }: StorageDefinition,
   usage: PoolUsage | null,
   facts: StorageFacts,
 ): StorageReply {
@@ -52,6 +52,7 @@ export function cephInfo(
     name,
     type: 'ceph',
     pool,
+    ...(namespace && { namespace }),
     user,
     fsid: fsid ?? null,
     conf,

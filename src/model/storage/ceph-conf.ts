@@ -13,7 +13,7 @@ const modes = rule(/^(crc|secure)([ ,]+(crc|secure))?$/, 'crc, secure or both');
 const flag = rule(/^(true|false|yes|no|on|off|0|1)$/i, 'true or false');
 const count = rule(/^\d{1,10}$/, 'a whole number');
 
-/** Pools and users. Ceph allows more, but these characters are special in no file, command or capability. */
+/** Pools, namespaces and users. Ceph allows more, but these characters are special in no file, command or capability. */
 export const cephNamePattern = /^\w[\w.-]{0,99}$/;
 
 const safeOptions = new Map<string, ValueRule>([

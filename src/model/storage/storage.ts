@@ -12,6 +12,8 @@ export type StorageDefinition = {
   /** The text of the `ceph.conf` that clients use, without keys and without paths of any one host. */
   readonly conf: string;
   readonly pool: string;
+  /** The RADOS namespace of the images, in `pool` and in the pool of their data. Absent: the default namespace. */
+  readonly namespace?: string;
   /** Without `client.`. */
   readonly user: string;
   /** The cephx secret, in base64. */
@@ -29,6 +31,22 @@ export interface CephAccess extends Omit<StorageDefinition, 'type' | 'key' | 'cr
 }
 
 export function accessOf(name: string, definition: StorageDefinition): CephAccess {
-  const { conf, pool, user, key, fsid } = definition;
-  return { name, conf, pool, user, key: () => key, ...(fsid === undefined ? {} : { fsid }) };
+  const { conf, pool, namespace, user, key, fsid } = definition;
+  const optional = { ...(namespace && { namespace }), ...(fsid && { fsid }) };
+  return { name, conf, pool, user, key: () => key, ...optional };
+}
+
+interface Place {
+  readonly pool: string;
+  readonly namespace?: string | undefined;
+}
+
+/** Such as `pool vms`, or `namespace blue of pool vms`. */
+export function placeText({ pool, namespace }: Place): string {
+  return namespace ? `namespace ${namespace} of pool ${pool}` : `pool ${pool}`;
+}
+
+/** The capabilities that a storage's key needs, as arguments of `ceph auth`. */
+export function capabilitiesText({ pool, namespace }: Place): string {
+  return `mon 'profile rbd' osd 'profile rbd pool=${pool}${namespace ? ` namespace=${namespace}` : ''}'`;
 }

@@ -41,6 +41,8 @@ export const timeoutCodeOf = (name: CallName): ErrorCode =>
 export interface Setup {
   readonly options: Readonly<Record<string, string>>;
   readonly pool: string;
+  /** Empty: the default namespace. */
+  readonly namespace: string;
   readonly user: string;
   readonly key: string;
   readonly fsid: string | undefined;

@@ -159,9 +159,10 @@ class RbdProvider implements ImageProvider {
   /** The libraries time out first, because they can tell what was not answered. */
   #newWorker(timeoutMs: number, restarts: boolean): WorkerClient {
     const access = this.#access;
-    const { name: storage, pool, user, fsid } = access;
+    const { name: storage, pool, namespace = '', user, fsid } = access;
     const setup = () => ({
       pool,
+      namespace,
       user,
       fsid,
       key: access.key(),

@@ -52,6 +52,7 @@ export function rbdArguments(disk: RbdGuestDisk, folder: string): string[] {
       driver: 'rbd',
       'node-name': name,
       pool: ceph.pool,
+      ...(ceph.namespace && { namespace: ceph.namespace }),
       image,
       conf: join(folder, conf),
       user: ceph.user,

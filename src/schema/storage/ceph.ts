@@ -41,6 +41,11 @@ export const StorageRequestSchema = closed({
   name: field(Name, 'The name of the storage.'),
   conf,
   pool: field(Unchecked, 'The pool that holds the RBD images.'),
+  namespace: optional(
+    Unchecked,
+    'The RADOS namespace of the images. It must exist, and cannot be changed later.',
+    "the pool's default namespace",
+  ),
   user,
   key,
   force,
@@ -75,11 +80,12 @@ const offered = {
 const storage = {
   ...offered,
   pool: textOrNull('The Ceph pool.'),
+  namespace: optional(Type.String(), 'Ceph: the RADOS namespace, unless it is the default one.'),
   user: textOrNull('The Ceph user, without `client.`.'),
   fsid: textOrNull('Id of the Ceph cluster.'),
   conf: textOrNull('The `ceph.conf` that the hosts use.'),
   storedBytes: numberOrNull(
-    'Ceph: data in the pool, without replicas. Built-in: used device space.',
+    'Ceph: data in the whole pool, without replicas. Built-in: used device space.',
   ),
   availableBytes: numberOrNull('Free space, counted in the same way.'),
   provisionedBytes: integer('Sum of the sizes of its disks.'),

@@ -98,7 +98,7 @@ export const storageResource: Resource = {
   type: 'holdfast_storage',
   noun: 'storage',
   meaning:
-    'A Ceph pool for the disks of VMs. Give its `name` to them as `storage`. A new `name` or `pool` replaces the storage, so move those disks first. Destroying it deletes nothing in Ceph.',
+    'A Ceph pool for the disks of VMs. Give its `name` to them as `storage`. A new `name`, `pool` or `namespace` replaces the storage, so move those disks first. Destroying it deletes nothing in Ceph.',
   attributes: {
     id: textAttribute('reported', 'Name of the storage.'),
     ...adjusted(requestAttributes, { key: { isSensitive: true } }),
@@ -114,7 +114,7 @@ export const storageResource: Resource = {
   replacedBy: (prior, planned) => changedKeys(prior, planned, fixedKeys),
   async check(context, _change, replaced) {
     const hint =
-      'Add the new pool as another resource with another name, and move the disks to it. Then remove this one.';
+      'Add the new pool or namespace as another resource with another name, and move the disks to it. Then remove this one.';
     if (replaced !== null) await assertUnused(context, replaced, hint);
     return [];
   },

@@ -40,6 +40,15 @@ it('adds a storage with a VM on it, changes its user, and removes it only withou
   expect(await manager.storages.list()).toMatchObject([{ name: 'builtin', isDefault: true }]);
 });
 
+it('replaces a storage whose namespace changes', async () => {
+  const { cluster, manager, apply } = await withTofu();
+  cluster.world.ceph.namespaces.add('blue');
+  await apply(storage({ namespace: 'blue' }));
+  expect(await manager.storages.show('fast')).toMatchObject({ namespace: 'blue' });
+  await apply(storage());
+  expect(await manager.storages.show('fast')).not.toHaveProperty('namespace');
+});
+
 it('takes another user for drift, and other monitors or an undeclared default for none', async () => {
   const { cluster, manager, tofu, apply } = await withTofu();
   await apply(storage());

@@ -14,6 +14,7 @@ export async function checkCapabilities(connection: Connection): Promise<Storage
   const attempts = {
     async read() {
       await new PoolMap(connection).state(0);
+      await connection.assertNamespace();
       await listImages(connection);
     },
     async write() {

@@ -1,5 +1,6 @@
-// One client of a Ceph cluster, with an address of its own.
+// One client of a Ceph cluster, with an address of its own. All its pools are opened in the storage's RADOS namespace.
 
+import { capabilitiesText } from '../../../model/storage/storage.ts';
 import type { Setup } from '../calls.ts';
 import { errno, errnoText, must, StorageError } from './errors.ts';
 import { type Handle, libraries, stringAt } from './library.ts';
@@ -14,13 +15,13 @@ export const noMonitors = ({ options }: Setup): StorageError =>
   });
 
 /** A key begins with its type: 1 is `aes`, and 2 is `aes256k`. A library that does not know the type says EINVAL. */
-function keyTypeError({ key, user, pool }: Setup): StorageError | null {
+function keyTypeError({ key, user, ...place }: Setup): StorageError | null {
   const [type] = Buffer.from(key, 'base64');
   if (type !== 2) return null;
   const detail =
     `the key of client.${user} has the type aes256k, which needs librados2 from Ceph 19.2.6, 20.2.4 or later. ` +
     'For an older library, run `ceph mon set auth_allowed_ciphers aes,aes256k`, wait 10 s, and create another user with ' +
-    `\`ceph auth get-or-create client.${user}-aes mon 'profile rbd' osd 'profile rbd pool=${pool}' --key-type aes\``;
+    `\`ceph auth get-or-create client.${user}-aes ${capabilitiesText(place)} --key-type aes\``;
   return new StorageError({ kind: 'key-type', detail });
 }
 
@@ -79,16 +80,31 @@ export class Connection {
     return this.#pools;
   }
 
-  /** Any pool of the cluster, in its default namespace. Call it within `use`. */
+  /** Any pool of the cluster. Call it within `use`. */
   async poolById(id: number): Promise<Handle> {
     const { rados } = libraries();
     if (!this.#otherPools.has(id)) {
       const io: [Handle | null] = [null];
       must(await rados.openPoolById(this.cluster, id, io), `open pool ${id}`);
+      rados.useNamespace(io[0], this.setup.namespace);
       if (this.#otherPools.has(id)) rados.closePool(io[0]);
       else this.#otherPools.set(id, io[0] as Handle);
     }
     return this.#otherPools.get(id) as Handle;
+  }
+
+  /** Rejects with `no-namespace`. It asks an OSD, so it is no part of connecting, which needs only the monitors. */
+  async assertNamespace(): Promise<void> {
+    const { pool, namespace } = this.setup;
+    if (namespace === '') return;
+    const exists = [false];
+    const result = await this.use(() =>
+      libraries().rbd.namespaceExists(this.io, namespace, exists),
+    );
+    must(result, `look for namespace ${namespace}`);
+    if (exists[0]) return;
+    const detail = `pool ${pool} has no namespace ${namespace} (\`rbd namespace create ${pool}/${namespace}\` creates it)`;
+    throw new StorageError({ kind: 'no-namespace', detail });
   }
 
   get fsid(): string {
@@ -192,6 +208,7 @@ export class Connection {
     if (result < 0) throw connectError(-result, this.setup);
     // In a full pool, a write then fails if it needs space, instead of waiting.
     rados.setFullTry(io[0]);
+    rados.useNamespace(io[0], this.setup.namespace);
     this.#pools.set(pool, io[0] as Handle);
   }
 }

@@ -95,6 +95,9 @@ function loadRbd() {
       'int rbd_create2(void *io, const char *name, uint64_t bytes, uint64_t features, _Inout_ int *order)',
     ),
     remove: blocking('int rbd_remove(void *io, const char *name)'),
+    namespaceExists: blocking(
+      'int rbd_namespace_exists(void *io, const char *name, _Out_ bool *exists)',
+    ),
     list: blocking('int rbd_list(void *io, void *names, _Inout_ size_t *bytes)'),
     open: blocking(
       'int rbd_open(void *io, const char *name, _Out_ void **image, const char *snapshot)',

@@ -1,5 +1,6 @@
 // Finds the name of one object in each placement group of a pool. The C interface of librados cannot address a placement
 // group, so this computes what Ceph does: Bob Jenkins's lookup2 hash of the name, reduced by a stable modulo.
+// Outside the default namespace, Ceph hashes the namespace, the byte 0x1f and the name (`pg_pool_t::hash_key`).
 
 const shifts = [13, 8, 13, 12, 16, 5, 3, 10, 15];
 
@@ -37,11 +38,12 @@ function groupOf(name: string, groups: number): number {
 }
 
 /** The names by the number of their placement group. No such objects exist. */
-export function probeObjects(groups: number): string[] {
+export function probeObjects(groups: number, namespace: string): string[] {
+  const prefix = namespace === '' ? '' : `${namespace}\x1f`;
   const names = new Map<number, string>();
   for (let number = 0; names.size < groups; number++) {
     const name = `holdfast-probe.${number}`;
-    const group = groupOf(name, groups);
+    const group = groupOf(prefix + name, groups);
     if (!names.has(group)) names.set(group, name);
   }
   return Array.from({ length: groups }, (_, group) => names.get(group) as string);

@@ -11,7 +11,7 @@ export interface PlacementGroup {
   /** Such as `2.1f`. */
   readonly id: string;
   readonly io: Handle;
-  /** The name of an object in it. */
+  /** The name of an object in it, if that is in the namespace of `io`. */
   readonly object: string;
   readonly minSize: number;
 }
@@ -107,7 +107,7 @@ export class PoolMap {
       this.#state !== null && shape === this.#shape
         ? this.#state.groups
         : own.flatMap(({ pool, pg_num, min_size: minSize, io }) =>
-            probeObjects(pg_num).map((object, number) => ({
+            probeObjects(pg_num, this.#connection.setup.namespace).map((object, number) => ({
               id: `${pool}.${number.toString(16)}`,
               io,
               object,

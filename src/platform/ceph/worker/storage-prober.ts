@@ -3,13 +3,15 @@
 
 import type { StorageProblem } from '../../../model/storage-problem.ts';
 import type { ProbeResult } from '../../../ports/disk-provider.ts';
-import type { ProbeRequest } from '../calls.ts';
+import { monotonicMs, type ProbeRequest } from '../calls.ts';
 import type { Connection } from './connection.ts';
 import { errno, hasErrno, isDenied, StorageError } from './errors.ts';
 import type { ImagePools } from './image-pools.ts';
 import type { Pings } from './pings.ts';
 import { type PlacementGroup, PoolMap, poolIdOf } from './pool-map.ts';
 import { Prober } from './prober.ts';
+
+const namespaceAgeMs = 10_000;
 
 interface Finding {
   readonly problem: StorageProblem;
@@ -29,6 +31,8 @@ export class StorageProber {
   readonly #own: Prober;
   /** By the pool's id. */
   readonly #others = new Map<number, Prober>();
+  #noNamespace: StorageProblem | null = null;
+  #namespaceAskedAtMs = 0;
 
   constructor(connection: Connection, map: PoolMap, pings: Pings, images: ImagePools) {
     this.#connection = connection;
@@ -41,6 +45,7 @@ export class StorageProber {
   async probe({ images, inFullFor }: ProbeRequest, deadlineMs: number): Promise<ProbeResult> {
     const isInFull = inFullFor !== undefined;
     this.#images.follow(this.#connection, images);
+    this.#askForNamespace();
     const [problem, found] = await Promise.all([
       this.#own.probe(deadlineMs, isInFull),
       this.#connection.use(() => this.#probeOthers(inFullFor, deadlineMs)),
@@ -50,10 +55,23 @@ export class StorageProber {
       const isServed = reachesOsds && found.every((one) => one.problem.reachesOsds);
       return { problem: isServed ? problem : rest, unaffected: [] };
     }
+    if (this.#noNamespace !== null) return { problem: this.#noNamespace, unaffected: [] };
     const [first] = found;
     if (first === undefined) return { problem: null, unaffected: [] };
     const affected = [...new Set(found.flatMap((one) => one.images))].sort();
     return { problem: first.problem, unaffected: [], affected };
+  }
+
+  /** Beside the probes, which report whatever keeps Ceph from answering this. */
+  #askForNamespace(): void {
+    if (monotonicMs() - this.#namespaceAskedAtMs < namespaceAgeMs) return;
+    this.#namespaceAskedAtMs = monotonicMs();
+    this.#connection.assertNamespace().then(
+      () => (this.#noNamespace = null),
+      (error: unknown) => {
+        if (error instanceof StorageError) this.#noNamespace = error.problem;
+      },
+    );
   }
 
   async #probeOthers(inFullFor: readonly string[] | undefined, deadlineMs: number) {
@@ -108,7 +126,7 @@ export class StorageProber {
     if (known !== undefined) return known;
     const connection = this.#connection;
     const map = new PoolMap(connection, new Map([[String(id), await connection.poolById(id)]]));
-    // The key may have rights to only one namespace of this pool. A refusal is an answer of the placement group too.
+    // The key may have rights only to the namespace of a parent in this pool. A refusal is an answer of the placement group too.
     const send = (group: PlacementGroup): Promise<void> =>
       this.#pings.send(group).catch((error: unknown) => {
         if (!isDenied(error)) throw error;

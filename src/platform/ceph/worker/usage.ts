@@ -1,4 +1,5 @@
 // How full the pool is that holds the images' data. `ceph df` disregards quotas, so they are read separately.
+// Ceph counts and limits whole pools, so all namespaces of a pool have the same usage.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import { nearlyFullAtPercent } from '../../../model/storage/pool-survey.ts';

@@ -54,6 +54,8 @@ export class VirtualCeph {
   denied: StorageCheck['denied'] = [];
   /** The Ceph users that exist. All have the same key. */
   readonly users = new Set<string>([cephDefinition.user]);
+  /** The RADOS namespaces that exist. They are only names: all have the same images. */
+  readonly namespaces = new Set<string>();
   /** Hosts without librados. */
   readonly lacksLibrary = new Set<string>();
   /** By the name of a provider's method: how much later its requests reach Ceph. They time out and still arrive. */
@@ -189,6 +191,9 @@ export class VirtualCeph {
       (access !== null && (!this.users.has(access.user) || access.key() !== key))
     ) {
       return { kind: 'denied', detail: 'the monitors reject the key' };
+    }
+    if (access?.namespace !== undefined && !this.namespaces.has(access.namespace)) {
+      return { kind: 'no-namespace', detail: `there is no namespace ${access.namespace}` };
     }
     if (access === null || access.pool === pool) return null;
     return { kind: 'no-pool', detail: `there is no pool ${access.pool}` };

@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { assertMapped } from '../../../../src/cli/import/source.ts';
 import { type Conversion, convertDefinition } from '../../../../src/import/convert.ts';
 import { served } from '../served-cluster.ts';
 
@@ -49,6 +50,15 @@ it('keeps all that a Windows guest of libvirt needs', () => {
     'certificates of secure boot',
   ]);
   expect(items(convertDefinition(windows, { absent: ['tpm'] }), true)).toEqual(['tpm', ...always]);
+});
+
+it('maps an RBD image in a namespace only by its pool and namespace', () => {
+  const disk = `<disk type='network'><source protocol='rbd' name='vms/blue/data'/><target dev='vdz'/></disk></devices>`;
+  const converted = (disks: Record<string, string>) =>
+    convertDefinition(debian.replace('</devices>', disk), { disks });
+  expect(() => assertMapped(converted({ vms: 'ceph:fast' }))).toThrow('vms/blue=ceph:STORAGE');
+  const { disks } = converted({ 'vms/blue': 'ceph:blue' }).vm;
+  expect(disks[1]).toMatchObject({ storage: 'blue', image: 'data' });
 });
 
 it("reads libvirt's boot order by device, its networks and RBD images, and names what it leaves out", () => {

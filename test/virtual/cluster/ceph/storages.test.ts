@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
+import { formatLevelFile } from '../../../../src/model/feature-level.ts';
 import type { StorageRecoveryBody } from '../../../../src/schema/storage/ceph.ts';
 import { vmRequestProblem } from '../../../../src/schema/vm/vm-request-check.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
@@ -72,6 +73,33 @@ it('stores a storage only if every host can use it, and never shows its key', as
   await expect(cluster.wait(storages.remove('fast'))).rejects.toThrow('has disks of VM web');
   const shown = [added, await cluster.wait(storages.list()), manager.status(), manager.events()];
   expect(JSON.stringify([shown, cluster.log])).not.toContain(key);
+});
+
+it('keeps the namespace of a storage, and gives each namespace to one storage', async () => {
+  const { cluster, manager, ceph } = await started();
+  const { storages } = manager;
+  const add = (name: string, namespace: string) =>
+    cluster.wait(storages.add({ ...fast, name, namespace }));
+  for (const namespace of ['', 'a/b', 'a b', '*'])
+    await expect(add('blue', namespace)).rejects.toThrow('namespace: expected a name');
+  await expect(add('blue', 'blue')).rejects.toThrow('no namespace blue');
+  ceph.namespaces.add('blue');
+  await add('blue', 'blue');
+  await expect(add('twin', 'blue')).rejects.toThrow('Storage blue has namespace blue of pool');
+  ceph.users.add('second');
+  await cluster.wait(storages.change('blue', { user: 'second' }));
+  await cluster.run(1000);
+  const shown = await cluster.wait(cluster.machine('host-3').manager.storages.show('blue'));
+  expect(shown).toMatchObject({ user: 'second', namespace: 'blue' });
+});
+
+it('refuses a namespace while hosts may ignore it', async () => {
+  const cluster = new Cluster({ hosts: 3, ceph: true });
+  for (const { virtual } of cluster.machines)
+    virtual.config.levelFile = formatLevelFile({ floor: 6, level: 6 });
+  await cluster.start();
+  const adding = cluster.machine('host-2').manager.storages.add({ ...fast, namespace: 'blue' });
+  await expect(cluster.wait(adding)).rejects.toThrow('namespace needs feature level 7');
 });
 
 it('serves new images for an import, and removes them if it is aborted', async () => {

@@ -32,16 +32,19 @@ const states = {
 } as const;
 
 export function AddStorageDialog() {
-  const [body, bind] = useForm({
+  const [form, bind] = useForm({
     name: '',
     pool: '',
+    namespace: '',
     user: '',
     key: '',
     conf: '',
     force: false,
   });
   async function add(): Promise<void> {
-    const saved = await call('POST /v1/storages', { body: { ...body, key: body.key.trim() } });
+    const { namespace, ...rest } = form;
+    const body = { ...rest, ...(namespace !== '' && { namespace }), key: form.key.trim() };
+    const saved = await call('POST /v1/storages', { body });
     toastSaved(`Added storage ${saved.name}`, saved);
     if (saved.ignoredOptions.length > 0)
       toast(`Ignored in ceph.conf: ${saved.ignoredOptions.join(', ')}`, 'info');
@@ -51,6 +54,7 @@ export function AddStorageDialog() {
       <div class="grid fields">
         <TextField label="Name" required {...bind('name')} />
         <TextField label="Pool" required {...bind('pool')} />
+        <TextField label="RADOS namespace" placeholder="None" {...bind('namespace')} />
         <TextField label="Ceph user" required placeholder="client.holdfast" {...bind('user')} />
       </div>
       <PasswordField
@@ -136,9 +140,10 @@ function StorageCard({ storage }: { storage: StorageReply }) {
               ? `Ceph pool ${storage.pool}, as client.${storage.user}`
               : 'Built-in store',
           ],
+          storage.namespace !== undefined && ['Namespace', storage.namespace],
           storedBytes !== null &&
             availableBytes !== null && [
-              'Used',
+              storage.namespace === undefined ? 'Used' : 'Used in the pool',
               <Usage
                 label={`Used space of ${name}`}
                 usedBytes={storedBytes}
