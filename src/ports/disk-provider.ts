@@ -44,8 +44,15 @@ export interface FenceRequest {
 export interface ImageDescription {
   readonly sizeBytes: number;
   /** It has the feature `exclusive-lock`. The source of a live migration must then be fenced, or its lock would block
-   * the target for 30 s. Images that Holdfast creates should not have it. */
+   * the target for 30 s. Each image with an object map has it. */
   readonly hasExclusiveLock?: boolean;
+  /** It is a clone that still reads from its parent. */
+  readonly isLinked?: boolean;
+}
+
+export interface NewImageOptions {
+  /** True by default. */
+  readonly hasObjectMap?: boolean;
 }
 
 /** An image that the daemon itself has open, for import and export. It has a connection of its own, so that fencing it
@@ -68,6 +75,10 @@ export interface OpenImage {
   createSnapshot(name: string): Promise<void>;
   /** Gives the image the content of its snapshot, object by object. It may be repeated. Nobody else may use the image. */
   rollBack(snapshot: string): Promise<void>;
+  /** Copies what the image still reads from its parent, and unlinks it. Resolves if it has no parent. `onProgress` gets a
+   * share between 0 and 1. `close` cancels it, unless a guest owns the image's exclusive lock: librbd then runs it in that
+   * guest's process, where it goes on, and `close` rejects. */
+  flatten(onProgress: (share: number) => void): Promise<void>;
   /** Flushes first. */
   close(): Promise<void>;
 }
@@ -94,8 +105,12 @@ export interface PoolUsage {
 /** One Ceph pool. It connects on first use, and again after a failure or after its own client was blocklisted. */
 export interface ImageProvider {
   /** The new image reads as zeros. */
-  create(image: string, sizeBytes: number): Promise<void>;
-  /** Resolves if there is no such image. Also removes what an interrupted `create` or `remove` has left. */
+  create(image: string, sizeBytes: number, options?: NewImageOptions): Promise<void>;
+  /** Creates `image` as a linked clone of the parent's RBD snapshot, with an object map and without Holdfast's metadata. Only
+   * an image for which this has resolved is complete. */
+  clone(parent: string, snapshot: string, image: string): Promise<void>;
+  /** Resolves if there is no such image. Also removes what an interrupted `create`, `clone` or `remove` has left. An image with
+   * linked clones goes to Ceph's trash, and Ceph deletes it when the last of them is removed or flattened. */
   remove(image: string): Promise<void>;
   /** Whether this host can use these images now. Never rejects, and resolves soon after `timeoutMs` at the latest. The
    * storage's pool is probed as a whole, also for an empty list, and so is each pool in which the images have data or a
@@ -118,6 +133,9 @@ export interface ImageProvider {
   clients(image: string): Promise<string[]>;
   /** The id that Ceph has given the image. A rename keeps it, and a copy gets another. */
   imageId(image: string): Promise<string>;
+  /** A text that is equal in two calls only if no client has written to the image between them. Null if that cannot be known:
+   * the image has no object map, or a client holds its exclusive lock. */
+  stamp(image: string): Promise<string | null>;
   /** The image's metadata whose keys begin with `prefix`. */
   getMetadata(image: string, prefix: string): Promise<Record<string, string>>;
   /** Sets keys one by one; null removes a key. It must not take the image's exclusive lock from a running guest. */
@@ -125,7 +143,11 @@ export interface ImageProvider {
   /** The names of all images of the pool. */
   list(): Promise<string[]>;
   open(image: string, options: OpenImageOptions): Promise<OpenImage>;
-  /** Resolves if there is no such image or snapshot. Rejects with `conflict` if it is protected. */
+  /** The names of the image's RBD snapshots, without those in its trash. */
+  snapshots(image: string): Promise<string[]>;
+  /** Resolves if there is no such image or snapshot. Rejects with `conflict` if it is protected. Ceph keeps the data of a
+   * snapshot with linked clones for as long as they need it. In a full pool it frees the space, but may leave an entry in
+   * Ceph's trash, which any later call for this image removes. */
   removeSnapshot(image: string, name: string): Promise<void>;
   /** Tries what Holdfast will do with the key, and leaves nothing behind. Rejects if it cannot connect or has no pool. */
   check(): Promise<StorageCheck>;

@@ -1,7 +1,7 @@
 // What Ceph and its model must do (src/ports/disk-provider.ts).
 
 import { expect, it } from 'vitest';
-import type { ImageProvider } from '../../src/ports/disk-provider.ts';
+import type { ImageProvider, OpenImage } from '../../src/ports/disk-provider.ts';
 
 export interface ProviderUnderTest {
   readonly provider: ImageProvider;
@@ -57,5 +57,74 @@ export function providerConformance(setUp: () => Promise<ProviderUnderTest>): vo
     }
     expect(await outcome(provider.describe(missing))).toBe('unknown-object');
     expect((await settle(provider.describe(existing))).sizeBytes).toBe(conformanceBytes);
+  });
+
+  async function withData() {
+    const all = await subject();
+    const { provider, settle } = all;
+    const using = async <T>(name: string, work: (image: OpenImage) => Promise<T>) => {
+      const image = await settle(provider.open(name, { readOnly: false }));
+      try {
+        return await settle(work(image));
+      } finally {
+        await settle(image.close());
+      }
+    };
+    await using(all.existing, async (image) => {
+      await image.write(2 ** 22, Uint8Array.of(7));
+      await image.createSnapshot('base');
+    });
+    return { ...all, using };
+  }
+
+  it('keeps the data of a linked clone when its parent is removed, and flattens it', async () => {
+    const { provider, existing, settle, outcome, using } = await withData();
+    const child = `${existing}-child`;
+    await settle(provider.setMetadata(existing, { 'holdfast.owner.a.1': 'x' }));
+    await settle(provider.clone(existing, 'base', child));
+    expect(await outcome(provider.clone(existing, 'base', child))).toBe('name-in-use');
+    expect(await outcome(provider.clone(existing, 'none', 'other'))).toBe('unknown-object');
+    expect(await settle(provider.getMetadata(child, 'holdfast.'))).toEqual({});
+    expect(await settle(provider.snapshots(existing))).toEqual(['base']);
+    await settle(provider.removeSnapshot(existing, 'base'));
+    expect(await settle(provider.snapshots(existing))).toEqual([]);
+    await settle(provider.removeSnapshot(existing, 'base'));
+    await settle(provider.remove(existing));
+    expect(await settle(provider.list())).not.toContain(existing);
+
+    expect((await settle(provider.describe(child))).isLinked).toBe(true);
+    await using(child, async (image) => {
+      expect((await image.allocated(0, conformanceBytes))[0]?.offset).toBe(2 ** 22);
+      await image.flatten(() => undefined);
+      await image.flatten(() => undefined);
+      expect([...(await image.read(2 ** 22, 1))]).toEqual([7]);
+    });
+    expect((await settle(provider.describe(child))).isLinked).toBe(false);
+  });
+
+  it('changes the stamp of an image with a write, and not with a read', async () => {
+    const { provider, existing, missing, settle, using } = await withData();
+    const stamp = await settle(provider.stamp(existing));
+    expect(stamp).not.toBeNull();
+    const reader = await settle(provider.open(existing, { readOnly: true }));
+    await settle(reader.allocated(0, conformanceBytes));
+    await settle(reader.close());
+    await settle(provider.setMetadata(existing, { key: 'value' }));
+    const stamps = [await settle(provider.stamp(existing))];
+    expect(stamps).toEqual([stamp]);
+
+    // The second write is to an object that the object map already shows as changed.
+    for (const byte of [8, 9]) {
+      await using(existing, async (image) => {
+        await image.write(2 ** 22, Uint8Array.of(byte));
+        expect(await provider.stamp(existing)).toBeNull();
+      });
+      stamps.push(await settle(provider.stamp(existing)));
+    }
+    expect(new Set([...stamps, null]).size).toBe(4);
+
+    await settle(provider.create(missing, conformanceBytes, { hasObjectMap: false }));
+    expect(await settle(provider.stamp(missing))).toBeNull();
+    await settle(provider.remove(missing));
   });
 }

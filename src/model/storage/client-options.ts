@@ -23,6 +23,13 @@ const fixed = {
   rbd_non_blocking_aio: 'true',
   // Otherwise a guest that changes a buffer during its write would break the connection's checksums.
   rbd_disable_zero_copy_writes: 'true',
+  // A guest takes an image's exclusive lock when it first writes, and gives it up on request. With copy-on-read, the target of
+  // a migration would take it for its first read.
+  rbd_auto_exclusive_lock_until_manual_request: 'true',
+  rbd_clone_copy_on_read: 'false',
+  // A guest that breaks a dead client's lock blocklists that client. Ceph cannot extend an entry, so one for the default hour
+  // would make the next fence fail.
+  rbd_blocklist_expire_seconds: String(365 * 24 * 3600),
   // These load or run code as root.
   rbd_plugins: '',
   crush_location_hook: '',

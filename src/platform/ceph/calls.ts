@@ -17,7 +17,10 @@ export interface ProbeRequest {
 
 export interface Calls
   extends Omit<ImageProvider, 'probe' | 'open'>,
-    Omit<OpenImage, 'sizeBytes' | 'client'> {
+    Omit<OpenImage, 'sizeBytes' | 'client' | 'flatten'> {
+  flatten(): Promise<void>;
+  /** Between 0 and 1: how far `flatten` has come. */
+  flattened(): Promise<number>;
   probe(request: ProbeRequest, timeoutMs: number): Promise<ProbeResult>;
   /** From then on the worker serves this image: the calls of `OpenImage`, and `close`. */
   open(
@@ -31,7 +34,7 @@ export type CallName = keyof Calls;
 
 const reading: readonly CallName[] = [
   ...(['describe', 'clients', 'getMetadata', 'list', 'usage', 'check', 'probe'] as const),
-  ...(['open', 'read', 'allocated', 'imageId'] as const),
+  ...(['open', 'read', 'allocated', 'imageId', 'snapshots', 'stamp', 'flattened'] as const),
 ];
 
 export const timeoutCodeOf = (name: CallName): ErrorCode =>

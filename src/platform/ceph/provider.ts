@@ -28,8 +28,10 @@ const defaultTimeoutMs = 20_000;
  * an image takes a request for each of its objects. */
 const ioTimeouts = 6;
 const removalTimeouts = 90;
-/** A rollback copies data. One that is cut short begins again, so it must be able to end however large the image is. */
-const rollBackTimeouts = 4320;
+/** A rollback or a flatten copies data. One that is cut short begins again, so it must be able to end however large the
+ * image is. */
+const copyTimeouts = 4320;
+const progressMs = 500;
 /** The worker's own answer has the better reason, so it gets this much longer. */
 const probeGraceMs = 500;
 
@@ -56,6 +58,9 @@ export class Ceph implements CephPort {
 
 class RbdProvider implements ImageProvider {
   readonly create = this.#ordinary('create');
+  readonly clone = this.#ordinary('clone');
+  readonly stamp = this.#ordinary('stamp');
+  readonly snapshots = this.#ordinary('snapshots');
   readonly describe = this.#ordinary('describe');
   readonly fence = this.#ordinary('fence');
   readonly clients = this.#ordinary('clients');
@@ -144,8 +149,14 @@ class RbdProvider implements ImageProvider {
       grow: (sizeBytes) => worker.call('grow', [sizeBytes], timeoutMs),
       allocated: (offset, length) => worker.call('allocated', [offset, length], timeoutMs),
       createSnapshot: (name) => worker.call('createSnapshot', [name], this.#options.timeoutMs),
-      rollBack: (name) =>
-        worker.call('rollBack', [name], rollBackTimeouts * this.#options.timeoutMs),
+      rollBack: (name) => worker.call('rollBack', [name], copyTimeouts * this.#options.timeoutMs),
+      flatten: async (onProgress) => {
+        const ask = () => worker.call('flattened', [], timeoutMs).then(onProgress, () => undefined);
+        const timer = setInterval(ask, progressMs);
+        await worker
+          .call('flatten', [], copyTimeouts * this.#options.timeoutMs)
+          .finally(() => clearInterval(timer));
+      },
       close: () => (closed ??= worker.call('close', [], timeoutMs).finally(end)),
     };
   }

@@ -55,7 +55,9 @@ export class CephBackend implements DiskBackend {
 
   create({ vm, name }: LockedVm): Promise<void> {
     const { image, sizeBytes, adopted } = this.#disk;
-    return adopted ? claimImage(this.#pool, image, vm, name) : this.#pool.create(image, sizeBytes);
+    if (adopted) return claimImage(this.#pool, image, vm, name);
+    const hasObjectMap = this.#context.hasLevel('objectMaps');
+    return this.#pool.create(image, sizeBytes, { hasObjectMap });
   }
 
   async remove(vm: VmId, { clients = [], snapshots }: SpareDisk, isIdle: boolean): Promise<void> {

@@ -25,6 +25,7 @@ export function createVmImages(
   cluster: string,
   jobs: Jobs,
   log: Log,
+  hasObjectMaps: () => boolean,
 ): VmImages {
   const fence = new ImageFence(cephPools, jobs.clock);
   const imagesOf = (record: NamespaceRecord) => (specOf(record).disks ?? []).filter(isRbdDisk);
@@ -51,7 +52,8 @@ export function createVmImages(
       }
       for (const disk of owned(record)) {
         try {
-          await cephPools.provider(disk.storage).create(disk.image, disk.sizeBytes);
+          const options = { hasObjectMap: hasObjectMaps() };
+          await cephPools.provider(disk.storage).create(disk.image, disk.sizeBytes, options);
         } catch (error) {
           const lead = `Cannot create ${disk.name} in storage ${disk.storage}`;
           const failure = reworded(error, (why) => `${lead}: ${why}`);

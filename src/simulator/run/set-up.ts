@@ -198,7 +198,7 @@ function* addPools(world: World, { cluster }: Scenario): Script<string[]> {
 
 function* addCeph(world: World): Script<void> {
   // An adopted image may have the feature, or an administrator may enable it.
-  world.ceph.createsWithLock = world.options.seed % 2 === 0;
+  world.ceph.createsWithLock = world.options.seed % 4 !== 3;
   const added = world
     .answering()
     ?.host?.settings.set('storage', cephDefinition, scenarioCeph.storage);

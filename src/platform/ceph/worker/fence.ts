@@ -6,7 +6,7 @@ import { batched } from '../../../model/primitives/mutex.ts';
 import type { FenceRequest } from '../../../ports/disk-provider.ts';
 import { type Connection, plainAddress } from './connection.ts';
 import { errno, hasErrno, must } from './errors.ts';
-import { headerOf, lockersOf, lockName } from './images.ts';
+import { headerOf, lockersOf, lockName } from './header.ts';
 import { libraries } from './library.ts';
 import type { Pings } from './pings.ts';
 import type { PoolMap } from './pool-map.ts';

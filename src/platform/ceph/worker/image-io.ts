@@ -1,20 +1,30 @@
-// Reads and writes one open image, for import, export and snapshots.
+// Reads and writes one open image, for import, export, snapshots and flattening.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { Extent } from '../calls.ts';
+import { type Extent, monotonicMs } from '../calls.ts';
 import type { Connection } from './connection.ts';
-import { must } from './errors.ts';
-import { openImage, sizeOf } from './images.ts';
-import { type Handle, libraries } from './library.ts';
+import { errno, must } from './errors.ts';
+import { hasParent, openImage, sizeOf } from './images.ts';
+import { type Handle, libraries, withProgress } from './library.ts';
+import { rollBack } from './object-map.ts';
+import { until } from './waiting.ts';
+
+/** A flatten that this client runs itself ends within this time once it is cancelled. One that a guest runs goes on. */
+const cancelMs = 5000;
 
 export class ImageIo {
   readonly sizeBytes: number;
+  /** Between 0 and 1: how far the last `flatten` has come. */
+  flattened = 0;
+  readonly #connection: Connection;
   readonly #image: Handle;
   readonly #name: string;
   readonly #running = new Set<Promise<unknown>>();
+  #flattening: Promise<unknown> | null = null;
   #isClosed = false;
 
-  private constructor(image: Handle, name: string, sizeBytes: number) {
+  private constructor(connection: Connection, image: Handle, name: string, sizeBytes: number) {
+    this.#connection = connection;
     this.#image = image;
     this.#name = name;
     this.sizeBytes = sizeBytes;
@@ -27,7 +37,7 @@ export class ImageIo {
     snapshot: string | null,
   ): Promise<ImageIo> {
     const image = await openImage(connection, name, readOnly, snapshot);
-    return new ImageIo(image, name, await sizeOf(image));
+    return new ImageIo(connection, image, name, await sizeOf(image));
   }
 
   async read(offset: number, length: number): Promise<Uint8Array> {
@@ -58,7 +68,11 @@ export class ImageIo {
     if (sizeBytes < (await sizeOf(this.#image))) {
       throw new HoldfastError('bad-request', `image ${this.#name} cannot shrink`);
     }
-    await this.#call('resize', 'resize', sizeBytes);
+    // A guest that owns the exclusive lock carries the request out, perhaps after this client is fenced.
+    await withProgress(
+      () => 0,
+      (ignore) => this.#call('resize', 'resize', sizeBytes, false, ignore, null),
+    );
   }
 
   createSnapshot(name: string): Promise<void> {
@@ -66,7 +80,20 @@ export class ImageIo {
   }
 
   rollBack(snapshot: string): Promise<void> {
-    return this.#call('rollBack', `restore snapshot ${snapshot} of`, snapshot);
+    return this.#run(() => rollBack(this.#connection, this.#name, this.#image, snapshot));
+  }
+
+  async flatten(): Promise<void> {
+    if (!(await this.#run(() => hasParent(this.#image)))) return;
+    const onProgress = (done: number, total: number): number => {
+      this.flattened = total === 0 ? 0 : done / total;
+      return this.#isClosed ? -errno.ECANCELED : 0;
+    };
+    const call = withProgress(onProgress, (report) =>
+      this.#call('flatten', 'flatten', report, null),
+    );
+    this.#flattening = call.catch(() => undefined).then(() => (this.#flattening = null));
+    await call;
   }
 
   /** In units of whole objects. */
@@ -92,6 +119,10 @@ export class ImageIo {
   /** librbd flushes, and releases the lock and the watch. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    if (this.#flattening !== null) await until(monotonicMs() + cancelMs, this.#flattening);
+    if (this.#flattening !== null) {
+      throw new HoldfastError('timeout', `image ${this.#name} is still being flattened`);
+    }
     await Promise.allSettled(this.#running);
     must(await libraries().rbd.close(this.#image), `close image ${this.#name}`);
   }
@@ -104,21 +135,19 @@ export class ImageIo {
   }
 
   async #call(
-    name:
-      | 'read'
-      | 'write'
-      | 'zero'
-      | 'flush'
-      | 'extents'
-      | 'resize'
-      | 'createSnapshot'
-      | 'rollBack',
+    name: 'read' | 'write' | 'zero' | 'flush' | 'extents' | 'resize' | 'createSnapshot' | 'flatten',
     verb: string,
     ...args: unknown[]
   ): Promise<void> {
+    const result = await this.#run(() => libraries().rbd[name](this.#image, ...args));
+    must(result, `${verb} image ${this.#name}`);
+  }
+
+  /** Keeps the image open while `work` runs. */
+  async #run<T>(work: () => Promise<T>): Promise<T> {
     if (this.#isClosed) throw new HoldfastError('stopped', `image ${this.#name} is closed`);
-    const call = libraries().rbd[name](this.#image, ...args);
+    const call = work();
     this.#running.add(call);
-    must(await call.finally(() => this.#running.delete(call)), `${verb} image ${this.#name}`);
+    return await call.finally(() => this.#running.delete(call));
   }
 }

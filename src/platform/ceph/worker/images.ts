@@ -2,17 +2,27 @@
 // takes it for a guest, and it never asks for the exclusive lock.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { ImageDescription } from '../../../ports/disk-provider.ts';
+import type { ImageDescription, NewImageOptions } from '../../../ports/disk-provider.ts';
 import { type Connection, plainAddress } from './connection.ts';
-import { errno, hasErrno, must } from './errors.ts';
+import { errno, must } from './errors.ts';
 import { type Handle, libraries, stringAt, stringsIn } from './library.ts';
 
 /** sizeof(rbd_image_watcher_t): the address, an id and a cookie. */
 const watcherBytes = 24;
 const metadataPage = 64;
-const features = { layering: 1, exclusiveLock: 4, deepFlatten: 32 };
-/** The VM's lock and the blocklist keep writers apart. RBD's own lock would add a fence to each live migration. */
-const newFeatures = features.layering | features.deepFlatten;
+export const features = {
+  layering: 1,
+  exclusiveLock: 4,
+  objectMap: 8,
+  fastDiff: 16,
+  deepFlatten: 32,
+};
+const plainFeatures = features.layering | features.deepFlatten;
+/** Ceph's default features. The object map needs the exclusive lock. */
+export const newFeatures =
+  plainFeatures | features.exclusiveLock | features.objectMap | features.fastDiff;
+/** sizeof(rbd_linked_image_spec_t) and sizeof(rbd_snap_spec_t) */
+const parentBytes = { image: 48, snapshot: 24 };
 
 export async function openImage(
   { io }: Connection,
@@ -46,39 +56,26 @@ function assertSize(sizeBytes: number): void {
   throw new HoldfastError('bad-request', `an image cannot have ${sizeBytes} bytes`);
 }
 
+export function assertName(name: string): void {
+  if (/^[^\0/@]+$/.test(name)) return;
+  throw new HoldfastError('bad-request', `${JSON.stringify(name)} is no name for an image`);
+}
+
 export async function createImage(
   { io }: Connection,
   name: string,
   sizeBytes: number,
+  { hasObjectMap = true }: NewImageOptions = {},
 ): Promise<void> {
   assertSize(sizeBytes);
-  if (!/^[^\0/@]+$/.test(name)) {
-    throw new HoldfastError('bad-request', `${JSON.stringify(name)} is no name for an image`);
-  }
-  must(await libraries().rbd.create(io, name, sizeBytes, newFeatures, [0]), `create image ${name}`);
+  assertName(name);
+  const bits = hasObjectMap ? newFeatures : plainFeatures;
+  must(await libraries().rbd.create(io, name, sizeBytes, bits, [0]), `create image ${name}`);
 }
 
 export async function removeImage({ io }: Connection, name: string): Promise<void> {
   const result = await libraries().rbd.remove(io, name);
   if (result !== -errno.ENOENT) must(result, `remove image ${name}`);
-}
-
-export async function removeSnapshot(
-  connection: Connection,
-  name: string,
-  snapshot: string,
-): Promise<void> {
-  try {
-    await withImage(connection, name, 'write', async (image) => {
-      const result = await libraries().rbd.removeSnapshot(image, snapshot);
-      if (result === -errno.EBUSY) {
-        throw new HoldfastError('conflict', `snapshot ${name}@${snapshot} is protected`);
-      }
-      must(result, `remove snapshot ${name}@${snapshot}`);
-    });
-  } catch (error) {
-    if (!hasErrno(error, errno.ENOENT)) throw error;
-  }
 }
 
 export async function sizeOf(image: Handle): Promise<number> {
@@ -87,15 +84,33 @@ export async function sizeOf(image: Handle): Promise<number> {
   return Number(bytes[0]);
 }
 
-export async function describeImage(image: Handle): Promise<ImageDescription> {
+export async function hasFeature(image: Handle, feature: number): Promise<boolean> {
   const bits = [0];
   must(await libraries().rbd.features(image, bits), 'read the features of an image');
-  const hasExclusiveLock = (Number(bits[0]) & features.exclusiveLock) !== 0;
-  return { sizeBytes: await sizeOf(image), hasExclusiveLock };
+  return (Number(bits[0]) & feature) !== 0;
+}
+
+export async function hasParent(image: Handle): Promise<boolean> {
+  const { rbd } = libraries();
+  const [parent, snapshot] = [Buffer.alloc(parentBytes.image), Buffer.alloc(parentBytes.snapshot)];
+  const result = await rbd.parent(image, parent, snapshot);
+  if (result === -errno.ENOENT) return false;
+  must(result, "read an image's parent");
+  rbd.freeParent(parent);
+  rbd.freeSnapshot(snapshot);
+  return true;
+}
+
+export async function describeImage(image: Handle): Promise<ImageDescription> {
+  return {
+    sizeBytes: await sizeOf(image),
+    hasExclusiveLock: await hasFeature(image, features.exclusiveLock),
+    isLinked: await hasParent(image),
+  };
 }
 
 /** Calls a function that fills buffers, with larger ones until they suffice. */
-async function withRoom<T>(
+export async function withRoom<T>(
   action: string,
   call: (bytes: number) => Promise<readonly [result: number, read: () => T]>,
 ): Promise<T> {
@@ -155,69 +170,5 @@ export function imageIdOf(connection: Connection, name: string): Promise<string>
     const id = Buffer.alloc(256);
     must(libraries().rbd.id(image, id, id.length), `use image ${name}, which must have format 2`);
     return stringsIn(id, id.length)[0] ?? '';
-  });
-}
-
-/** The object that holds an image's metadata, watchers and lock. */
-export async function headerOf(connection: Connection, name: string): Promise<string> {
-  return `rbd_header.${await imageIdOf(connection, name)}`;
-}
-
-/** Ceph's encoding of a number, or of a string with its length. */
-function encoded(value: number | string): Buffer {
-  if (typeof value === 'string') {
-    return Buffer.concat([encoded(Buffer.byteLength(value)), Buffer.from(value)]);
-  }
-  const bytes = Buffer.alloc(4);
-  bytes.writeUInt32LE(value);
-  return bytes;
-}
-
-/**
- * Calls the methods of the OSDs' rbd class that `rbd_metadata_set` ends in. That function itself needs the exclusive lock
- * or its owner: it would wait for a paused guest, and blocklist it after half a minute.
- */
-export async function setMetadata(
-  connection: Connection,
-  name: string,
-  values: Readonly<Record<string, string | null>>,
-): Promise<void> {
-  const { rados } = libraries();
-  const header = await headerOf(connection, name);
-  for (const [key, value] of Object.entries(values)) {
-    const input = Buffer.concat((value === null ? [key] : [1, key, value]).map(encoded));
-    const write = rados.newWrite();
-    rados.assertExists(write);
-    const method = value === null ? 'metadata_remove' : 'metadata_set';
-    rados.addExec(write, 'rbd', method, input, input.length, null);
-    const result = await rados.operate(write, connection.io, header, null, 0);
-    rados.releaseWrite(write);
-    must(result, `write the metadata of image ${name}`);
-  }
-}
-
-export interface Locker {
-  readonly client: string;
-  readonly cookie: string;
-  readonly address: string;
-}
-
-export const lockName = 'rbd_lock';
-
-export function lockersOf({ io }: Connection, header: string): Promise<Locker[]> {
-  return withRoom('read the lock of an image', async (bytes) => {
-    const lists = Array.from({ length: 4 }, () => [Buffer.alloc(bytes), [bytes]] as const);
-    const result = await libraries().rados.listLockers(io, header, lockName, [0], ...lists.flat());
-    const read = (): Locker[] => {
-      const [, clients = [], cookies = [], addresses = []] = lists.map(([list]) =>
-        stringsIn(list, bytes),
-      );
-      return clients.slice(0, result).map((client, index) => ({
-        client,
-        cookie: cookies[index] ?? '',
-        address: plainAddress(addresses[index] ?? ''),
-      }));
-    };
-    return [result, read];
   });
 }

@@ -76,6 +76,13 @@ function loadRados() {
       'int rados_write_op_operate(void *write, void *io, const char *object, void *, int flags)',
     ),
     releaseWrite: direct('void rados_release_write_op(void *write)'),
+    exec: blocking(
+      'int rados_exec(void *io, const char *object, const char *cls, const char *method, ' +
+        'void *input, size_t inputBytes, void *output, size_t outputBytes)',
+    ),
+    waitForCompletion: blocking('int rados_aio_wait_for_complete(void *completion)'),
+    versionOf: direct<number | bigint>('uint64_t rados_aio_get_version(void *completion)'),
+    releaseSnapshotId: blocking('int rados_ioctx_selfmanaged_snap_remove(void *io, uint64_t id)'),
     listLockers: blocking(
       'int64_t rados_list_lockers(void *io, const char *object, const char *lock, _Out_ int *exclusive, ' +
         'void *tag, _Inout_ size_t *tagBytes, void *clients, _Inout_ size_t *clientsBytes, ' +
@@ -90,9 +97,22 @@ function loadRados() {
 function loadRbd() {
   const { direct, blocking } = open('librbd.so.1', 'librbd1');
   koffi.proto('int OnExtent(uint64_t offset, size_t length, int exists, void *)');
+  koffi.proto('int OnProgress(uint64_t done, uint64_t total, void *)');
   return {
     create: blocking(
       'int rbd_create2(void *io, const char *name, uint64_t bytes, uint64_t features, _Inout_ int *order)',
+    ),
+    newOptions: direct('void rbd_image_options_create(_Out_ void **options)'),
+    setOption: direct(
+      'int rbd_image_options_set_uint64(void *options, int option, uint64_t value)',
+    ),
+    freeOptions: direct('void rbd_image_options_destroy(void *options)'),
+    clone: blocking(
+      'int rbd_clone3(void *parentIo, const char *parent, const char *snapshot, void *io, const char *name, void *options)',
+    ),
+    flatten: blocking('int rbd_flatten_with_progress(void *image, OnProgress *onProgress, void *)'),
+    rebuildObjectMap: blocking(
+      'int rbd_rebuild_object_map(void *image, OnProgress *onProgress, void *)',
     ),
     remove: blocking('int rbd_remove(void *io, const char *name)'),
     namespaceExists: blocking(
@@ -115,9 +135,17 @@ function loadRbd() {
     close: blocking('int rbd_close(void *image)'),
     id: direct('int rbd_get_id(void *image, void *id, size_t bytes)'),
     size: blocking('int rbd_get_size(void *image, _Out_ uint64_t *bytes)'),
-    resize: blocking('int rbd_resize(void *image, uint64_t bytes)'),
+    resize: blocking(
+      'int rbd_resize2(void *image, uint64_t bytes, bool mayShrink, OnProgress *onProgress, void *)',
+    ),
     createSnapshot: blocking('int rbd_snap_create(void *image, const char *name)'),
     removeSnapshot: blocking('int rbd_snap_remove(void *image, const char *name)'),
+    removeSnapshotById: blocking('int rbd_snap_remove_by_id(void *image, uint64_t id)'),
+    snapshots: blocking('int rbd_snap_list(void *image, void *snapshots, _Inout_ int *count)'),
+    freeSnapshots: direct('void rbd_snap_list_end(void *snapshots)'),
+    snapshotNamespace: blocking(
+      'int rbd_snap_get_namespace_type(void *image, uint64_t id, _Out_ int *type)',
+    ),
     rollBack: blocking('int rbd_snap_rollback(void *image, const char *name)'),
     watchers: blocking('int rbd_watchers_list(void *image, void *watchers, _Inout_ size_t *count)'),
     freeWatchers: direct('void rbd_watchers_list_cleanup(void *watchers, size_t count)'),
@@ -153,6 +181,22 @@ koffi.config({ sync_stack_size: 2 ** 22, async_stack_size: 2 ** 21 });
 export function libraries(): Libraries {
   loaded ??= { rados: loadRados(), rbd: loadRbd() };
   return loaded;
+}
+
+/** Gives `call` a callback for progress that librbd may call from any of its threads. A negative result ends the operation. */
+export async function withProgress<T>(
+  onProgress: (done: number, total: number) => number,
+  call: (callback: unknown) => Promise<T>,
+): Promise<T> {
+  const callback = koffi.register(
+    (done: number | bigint, total: number | bigint) => onProgress(Number(done), Number(total)),
+    koffi.pointer('OnProgress'),
+  );
+  try {
+    return await call(callback);
+  } finally {
+    koffi.unregister(callback);
+  }
 }
 
 /** The string at a pointer. Without a length it ends at the first zero byte. */

@@ -4,8 +4,11 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { Semaphore } from '../../../model/primitives/semaphore.ts';
 import { type Calls, monotonicMs, type Setup } from '../calls.ts';
 import { checkCapabilities } from './check.ts';
+import { cloneImage } from './clones.ts';
+import type { Connection } from './connection.ts';
 import { Connector, type Session } from './connector.ts';
 import { StorageError } from './errors.ts';
+import { setMetadata } from './header.ts';
 import { ImageIo } from './image-io.ts';
 import {
   createImage,
@@ -14,12 +17,12 @@ import {
   listImages,
   metadataOf,
   removeImage,
-  removeSnapshot,
-  setMetadata,
   watchersOf,
   withImage,
 } from './images.ts';
 import { type Handle } from './library.ts';
+import { stampOf } from './object-map.ts';
+import { removeSnapshot, snapshotNames } from './snapshots.ts';
 import { usageOf } from './usage.ts';
 
 export class Service {
@@ -50,13 +53,18 @@ export class Service {
       run(lane, ({ connection }) => withImage(connection, name, 'read', work));
     const io = <T>(work: (image: ImageIo) => Promise<T>): Promise<T> =>
       queued(other, () => work(this.#image as ImageIo));
+    const creating = (work: (connection: Connection) => Promise<void>): Promise<void> =>
+      run(other, async ({ connection, map }) => {
+        const { full } = await map.state(0);
+        if (full !== null) throw new StorageError({ kind: 'full', detail: full });
+        await work(connection);
+      });
     return {
-      create: (name, sizeBytes) =>
-        run(other, async ({ connection, map }) => {
-          const { full } = await map.state(0);
-          if (full !== null) throw new StorageError({ kind: 'full', detail: full });
-          await createImage(connection, name, sizeBytes);
-        }),
+      create: (name, sizeBytes, options) =>
+        creating((connection) => createImage(connection, name, sizeBytes, options)),
+      clone: (parent, snapshot, name) =>
+        creating((connection) => cloneImage(connection, parent, snapshot, name)),
+      stamp: (name) => run(other, ({ connection }) => stampOf(connection, name)),
       remove: (name) => run(removal, ({ connection }) => removeImage(connection, name)),
       describe: (name) => reading(failover, name, describeImage),
       clients: (name) =>
@@ -68,8 +76,9 @@ export class Service {
       getMetadata: (name, prefix) => reading(failover, name, (image) => metadataOf(image, prefix)),
       setMetadata: (name, values) =>
         run(other, ({ connection }) => setMetadata(connection, name, values)),
+      snapshots: (name) => reading(other, name, snapshotNames),
       removeSnapshot: (name, snapshot) =>
-        run(removal, ({ connection }) => removeSnapshot(connection, name, snapshot)),
+        run(removal, (session) => removeSnapshot(session, name, snapshot)),
       list: () => run(other, ({ connection }) => listImages(connection)),
       usage: () => run(other, ({ connection }) => usageOf(connection)),
       check: () =>
@@ -93,6 +102,8 @@ export class Service {
       allocated: (offset, length) => io((image) => image.allocated(offset, length)),
       createSnapshot: (name) => io((image) => image.createSnapshot(name)),
       rollBack: (name) => io((image) => image.rollBack(name)),
+      flatten: () => io((image) => image.flatten()),
+      flattened: async () => this.#image?.flattened ?? 0,
       close: () => io((image) => image.close()),
     };
   }

@@ -60,8 +60,8 @@ export class VirtualCeph {
   readonly lacksLibrary = new Set<string>();
   /** By the name of a provider's method: how much later its requests reach Ceph. They time out and still arrive. */
   readonly delaysMs = new Map<string, number>();
-  /** Whether the images that providers create have the feature `exclusive-lock`. Those of `addImage` have it. */
-  createsWithLock = false;
+  /** False: providers create images as release 0.7.0 did, without the feature `exclusive-lock`. Those of `addImage` have it. */
+  createsWithLock = true;
   capacityBytes = 2 ** 40;
   readonly #clients = new Map<string, CephClient>();
   readonly #ids = new Map<Image, string>();

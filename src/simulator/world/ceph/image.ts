@@ -40,9 +40,13 @@ export class Image {
   readonly metadata = new Map<string, string>();
   /** The clients that have opened it for writing and have not closed it. */
   readonly watches = new Map<CephClient, Watch>();
-  /** The feature `exclusive-lock`. Without it, any client writes at any time. */
+  /** The features `exclusive-lock` and `object-map`. Without them, any client writes at any time. */
   hasExclusiveLock = true;
   lockOwner: CephClient | null = null;
+  /** How often a client has taken the exclusive lock. */
+  lockings = 0;
+  /** The image that it was cloned from, until it is flattened. The model gives a clone its own copy of the data. */
+  parent: Image | null = null;
   /** What it has in the second pool. Only reads need a parent. */
   inSecondPool: 'data' | 'parent' | null = null;
   /** The placement group of its header. */

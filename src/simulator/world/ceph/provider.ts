@@ -8,6 +8,7 @@ import type {
   FenceRequest,
   ImageDescription,
   ImageProvider,
+  NewImageOptions,
   OpenImage,
   OpenImageOptions,
   PoolUsage,
@@ -47,12 +48,35 @@ export class VirtualProvider implements ImageProvider {
     this.#prober = new VirtualProber(ceph, this.#client, access);
   }
 
-  create(name: string, sizeBytes: number): Promise<void> {
+  create(name: string, sizeBytes: number, options?: NewImageOptions): Promise<void> {
     return this.#request('create', 'write', [directoryGroup, headerGroupOf(name)], () => {
-      if (this.#ceph.images.has(name))
-        throw new HoldfastError('name-in-use', `image ${name} exists already`);
-      this.#ceph.addImage(name, sizeBytes).hasExclusiveLock = this.#ceph.createsWithLock;
+      const hasObjectMap = options?.hasObjectMap !== false && this.#ceph.createsWithLock;
+      this.#add(name, sizeBytes).hasExclusiveLock = hasObjectMap;
     });
+  }
+
+  clone(from: string, snapshot: string, name: string): Promise<void> {
+    const groups = [directoryGroup, headerGroupOf(from), headerGroupOf(name)];
+    return this.#request('clone', 'write', groups, () => {
+      const parent = this.#ceph.image(from);
+      const pages = snapshotOf(parent, snapshot);
+      const image = this.#add(name, parent.snapshotSizes.get(pages) ?? parent.sizeBytes);
+      image.data.share(pages, pages.indices());
+      image.data.sizeBytes = pages.sizeBytes;
+      image.parent = parent;
+    });
+  }
+
+  stamp(name: string): Promise<string | null> {
+    return this.#onHeader('stamp', 'read', name, (image) =>
+      image.hasExclusiveLock && image.lockOwner === null
+        ? `${this.#ceph.idOf(image)}/${image.lockings}`
+        : null,
+    );
+  }
+
+  snapshots(name: string): Promise<string[]> {
+    return this.#onHeader('snapshots', 'read', name, ({ snapshots }) => [...snapshots.keys()]);
   }
 
   remove(name: string): Promise<void> {
@@ -71,9 +95,10 @@ export class VirtualProvider implements ImageProvider {
   }
 
   describe(name: string): Promise<ImageDescription> {
-    return this.#onHeader('describe', 'read', name, ({ sizeBytes, hasExclusiveLock }) => ({
+    return this.#onHeader('describe', 'read', name, ({ sizeBytes, hasExclusiveLock, parent }) => ({
       sizeBytes,
       hasExclusiveLock,
+      isLinked: parent !== null,
     }));
   }
 
@@ -174,6 +199,11 @@ export class VirtualProvider implements ImageProvider {
     this.#isClosed = true;
   }
 
+  #add(name: string, sizeBytes: number): Image {
+    if (!this.#ceph.images.has(name)) return this.#ceph.addImage(name, sizeBytes);
+    throw new HoldfastError('name-in-use', `image ${name} exists already`);
+  }
+
   #opened(session: ImageSession, isReadOnly: boolean, shown?: Pages): OpenImage {
     const { image } = session;
     const fenced = refuse('storage-refused', `the client of image ${image.name} is blocklisted`);
@@ -231,6 +261,12 @@ export class VirtualProvider implements ImageProvider {
           use();
           session.rollBack(snapshot, (isFenced) => finish(isFenced ? fenced : () => {}));
         });
+      },
+      flatten: async (onProgress) => {
+        onProgress(0);
+        await this.#timed<void>('flatten', 'write', (finish) =>
+          session.flatten((isFenced) => finish(isFenced ? fenced : () => {})),
+        );
       },
       close: () =>
         this.#timed('close', 'change', (finish) => session.close(() => finish(() => {}))),

@@ -10,8 +10,8 @@ import { type RadosRequest, secondPool } from './rados.ts';
 
 const pingMs = 5000;
 const lockRetryMs = 100;
-/** Ceph's default for the blocklist entry of a broken lock. */
-const brokenLockMs = 3_600_000;
+/** `rbd_blocklist_expire_seconds`, as Holdfast sets it. */
+const brokenLockMs = 365 * 24 * 3_600_000;
 
 export class ImageSession {
   readonly client: CephClient;
@@ -100,13 +100,13 @@ export class ImageSession {
     });
   }
 
-  /** Like Ceph, it sets the size whatever that is by then. */
+  /** With the exclusive lock, it never shrinks the image. Without, it sets the size whatever that is by then. */
   resize(sizeBytes: number, done: (isFenced: boolean) => void): void {
     const { image } = this;
     const set = () => {
-      image.sizeBytes = sizeBytes;
+      if (!image.hasExclusiveLock || sizeBytes > image.sizeBytes) image.sizeBytes = sizeBytes;
     };
-    this.#request({ groups: [image.headerGroup], kind: 'write' }, set, done);
+    this.#maintain([image.headerGroup], set, done);
   }
 
   createSnapshot(name: string, done: (isFenced: boolean) => void): void {
@@ -116,7 +116,15 @@ export class ImageSession {
       image.snapshots.set(name, pages);
       image.snapshotSizes.set(pages, image.sizeBytes);
     };
-    this.#request({ groups: [image.headerGroup], kind: 'write' }, create, done);
+    this.#maintain([image.headerGroup], create, done);
+  }
+
+  flatten(done: (isFenced: boolean) => void): void {
+    const { image } = this;
+    const unlink = (): void => {
+      image.parent = null;
+    };
+    this.#maintain(image.groups(), unlink, done);
   }
 
   /** One request for each placement group, so that a failure leaves a mixture. */
@@ -143,6 +151,27 @@ export class ImageSession {
       () => image.evict(this.client),
       done,
     );
+  }
+
+  /** An operation that needs the exclusive lock. An owner that runs carries it out as a request of its own, which a fence of
+   * this client does not stop. */
+  #maintain(groups: number[], serve: () => void, done: (isFenced: boolean) => void): void {
+    const { image, client } = this;
+    const { rados } = this.#ceph;
+    const request = { groups, kind: 'write' } as const;
+    const owner = image.lockOwner;
+    const isPassedOn =
+      owner !== null && owner !== client && this.#answers(owner) && this.#answers(client);
+    if (!isPassedOn) {
+      return this.#lock((isFenced) =>
+        isFenced ? done(true) : this.#request(request, serve, done),
+      );
+    }
+    rados.send(owner, request, (isFenced) => {
+      if (!isFenced) serve();
+      const answer = () => (isFenced ? this.#maintain(groups, serve, done) : done(false));
+      rados.travel(client.host, 'osds', () => client.process.receive(answer));
+    });
   }
 
   #groupsOf(kind: 'read' | 'write', offset: number, length: number): number[] {
@@ -174,8 +203,9 @@ export class ImageSession {
     if (!image.hasExclusiveLock || image.lockOwner === client) return done(false);
     const take = () => {
       const owner = image.lockOwner;
-      if (owner === null || this.#yields(owner)) image.lockOwner = client;
-      else this.#breakIfDead(owner);
+      if (owner !== null && !this.#yields(owner)) return this.#breakIfDead(owner);
+      image.lockOwner = client;
+      image.lockings += 1;
     };
     this.#request({ groups: [image.headerGroup], kind: 'change' }, take, (isFenced) => {
       if (isFenced || image.lockOwner === client) return done(isFenced);
@@ -183,15 +213,14 @@ export class ImageSession {
     });
   }
 
-  #yields(owner: CephClient): boolean {
+  #answers({ process, host, address }: CephClient): boolean {
     const { rados } = this.#ceph;
-    const { process, host, address } = owner;
-    const answers = process.isAlive && !process.isFrozen && rados.reachesOsds(host);
-    return (
-      answers &&
-      !rados.isBlocklisted(address) &&
-      this.image.watches.get(owner)?.writesInFlight === 0
-    );
+    const isRunning = process.isAlive && !process.isFrozen;
+    return isRunning && rados.reachesOsds(host) && !rados.isBlocklisted(address);
+  }
+
+  #yields(owner: CephClient): boolean {
+    return this.#answers(owner) && this.image.watches.get(owner)?.writesInFlight === 0;
   }
 
   #breakIfDead(owner: CephClient): void {

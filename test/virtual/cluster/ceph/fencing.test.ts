@@ -21,7 +21,6 @@ function listed({ manager }: WebOnCeph) {
 it("a take-over blocklists the dead host's clients, and does not wait for their locks", async () => {
   const web = await WebOnCeph.empty();
   const { cluster, ceph } = web;
-  ceph.createsWithLock = true;
   await cluster.runWeb({ disks: [onCeph, onCeph] });
   const former = listed(web).map(({ address }) => address);
   expect(former).toHaveLength(2);
@@ -96,9 +95,11 @@ it('a VM that cannot be fenced waits without a failed attempt, and says why', as
   expect(web.events('failover.failed')).toEqual([]);
 });
 
-it('a live migration fences nobody', async () => {
-  const web = await WebOnCeph.running();
+it('a live migration fences nobody if the image has no exclusive lock', async () => {
+  const web = await WebOnCeph.empty();
   const { cluster, ceph, manager } = web;
+  ceph.createsWithLock = false;
+  await cluster.runWeb({ disks: [onCeph] });
   const [migration] = await cluster.wait(manager.migrations.start('web', { to: 'host-3' }));
   await cluster.wait(manager.migrations.wait(migration?.id ?? ''));
   await web.restarted(1000);
@@ -125,7 +126,6 @@ const dayMs = 24 * 3_600_000;
 /** `web` has an image with an exclusive lock, and has begun to migrate to host-3. */
 async function migratingWithLock() {
   const web = await WebOnCeph.empty();
-  web.ceph.createsWithLock = true;
   await web.cluster.runWeb({ disks: [onCeph] });
   const source = listed(web)[0]?.address ?? '';
   web.manager.migrations.start('web', { to: 'host-3' }).catch(() => undefined);
