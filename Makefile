@@ -17,7 +17,7 @@ BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo package iso apt-repository check test bench lint format golden examples reference screenshots clean
 .PHONY: explore failure-matrix fuzz soak planted-bugs release-check rotation test-affected crash-test packages node24 minio tofu terraform guest debian-image package-root
-.PHONY: test-rest test-long test-qemu list-tests quick-files ansible-root kvm-root
+.PHONY: test-rest test-long test-qemu test-ceph-trixie list-tests quick-files ansible-root kvm-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -123,6 +123,10 @@ test-qemu-%:
 	@QEMU_VERSION=$* scripts/debian-root.sh $(call root-of-qemu,$*) make --no-print-directory test-installed-qemu ARGS="$(ARGS)"
 test-installed-qemu: node_modules/.stamp
 	@$(RUN) scripts/run-suite.ts qemu $(ARGS)
+
+# The suite for Ceph on Debian 13's releases of Ceph and QEMU.
+test-ceph-trixie:
+	@scripts/debian-root.sh trixie make --no-print-directory test-ceph ARGS="$(ARGS)"
 
 # What a new user does, on a Debian that has only git, make and Node. ALSO names further targets.
 test-fresh-bookworm test-fresh-trixie test-fresh-trixie-node24: test-fresh-%:

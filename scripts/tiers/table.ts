@@ -147,7 +147,11 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'ceph',
+    needs: ['packages-quick', 'packages-ceph', 'build', 'guest'],
     limitMinutes: { test: 5, hook: 2 },
+    projects: ['ceph', 'e2e'],
+    files: ['test/suites/ceph', 'test/e2e/ceph.test.ts'],
+    env: { SEEDS: '1' },
     loadsTypeScript: true,
     paths: [
       'src/platform/ceph/',
@@ -155,7 +159,8 @@ export const suites: readonly Suite[] = [
       'src/lab/ceph/',
       ...guests,
     ],
-    gate: [{ minutes: 4 }],
+    gate: [{ minutes: 12 }],
+    rotation: [variant('ceph-trixie', 18)],
   },
   {
     name: 'backup',
