@@ -14,7 +14,11 @@ export interface Voter {
   readonly store: StoreId;
   /** Counts the times that this host joined this object's voters; grows when a host leaves and joins again. */
   readonly joined: number;
+  /** It was named at this feature level or later (docs/internals/protocols/register.md, "Mixed ids"). No part of its identity. */
+  readonly level?: 7;
 }
+
+export const markedVoter = (voter: Voter): Voter => ({ ...voter, level: 7 });
 
 /** The place of a voter, whenever it has joined. */
 export type Seat = Pick<Voter, 'host' | 'store'>;

@@ -26,6 +26,12 @@ export function storedDisks(vm: NamespaceRecord): readonly ObjectId[] {
   return kept.length === 0 ? vm.disks : [...vm.disks, ...kept.map(({ object }) => object.id)];
 }
 
+/** The VM's disks, and its spares of every role. */
+export function namedObjects({ disks, metadata }: NamespaceRecord): readonly ObjectId[] {
+  const { spares } = readMoveState(metadata[runnerService]?.[diskMovesKey]);
+  return [...disks, ...spares.flatMap(({ object }) => object?.id ?? [])];
+}
+
 /** Such as `former-disk0`, because the VM may have a new `disk0`. */
 export const keptName = ({ role, disk }: SpareDisk): string => `${role}-${disk.name}`;
 

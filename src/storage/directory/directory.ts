@@ -13,10 +13,10 @@ export interface DirectoryEntry {
   readonly ballot: Ballot;
 }
 
-/** Deleted objects that may have no tombstone any more. */
+/** Deleted objects and removed VMs that may have no tombstone any more. */
 export interface Excluded {
-  has(object: ObjectId): boolean;
-  /** Called with a live record of such an object, or of an abandoned VM. The directory does not take it. */
+  has(id: ObjectId | VmId): boolean;
+  /** Called with a live record of such an object or VM, or of an abandoned VM. The directory does not take it. */
   onRecord(entry: DirectoryEntry): void;
 }
 
@@ -38,6 +38,8 @@ export interface Directory {
   isDeleted(object: ObjectId): boolean;
   /** Whether the VM existed and is gone permanently. */
   isRemoved(vm: VmId): boolean;
+  /** Whether the VM was removed so long ago that only its id is left. */
+  isForgotten(vm: VmId): boolean;
   digest(): string;
   /** The digest of each bucket. An object is in the same bucket on every host. */
   bucketDigests(): Uint32Array;
@@ -102,7 +104,9 @@ export function createDirectory(): Directory {
       // A store that was lost when its VM was abandoned may return with a majority of its own, and with higher ballots.
       const isAbandoned = known?.record.kind === 'tombstone' && known.record.abandoned === true;
       const isRevived = isAbandoned && record.kind === 'namespace';
-      if (isRevived || (record.kind !== 'tombstone' && excluded?.has(record.id) === true)) {
+      const isForgotten =
+        record.kind !== 'tombstone' && (excluded?.has(record.id) || excluded?.has(record.vm));
+      if (isRevived || isForgotten) {
         excluded?.onRecord(entry);
         return false;
       }
@@ -138,6 +142,7 @@ export function createDirectory(): Directory {
     isDeleted: (object) =>
       entries.get(object)?.record.kind === 'tombstone' || excluded?.has(object) === true,
     isRemoved: (vm) => removed.has(vm),
+    isForgotten: (vm) => excluded?.has(vm) === true,
     digest: () => `${entries.size}.${digest >>> 0}`,
     bucketDigests: () => digests.slice(),
     bucket: (index) => (buckets[index] ?? []).flatMap((object) => entries.get(object) ?? []),

@@ -100,7 +100,7 @@ describe('forgotten ids', () => {
     await clock.run(3000);
     for (const host of [one, two]) {
       const pages = await pagesOf(world, host);
-      expect(pages.reduce((sum, count) => sum + count)).toBe(objects.length + 2);
+      expect(pages.reduce((sum, count) => sum + count)).toBe(objects.length);
       expect(Math.max(...pages)).toBeLessThan(5200);
     }
   });

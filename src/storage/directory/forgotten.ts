@@ -1,14 +1,19 @@
-// Keeps an object deleted after its tombstone was dropped. Every store keeps the ids of such objects, and fetches those
+// Keeps a VM removed after its tombstone was dropped. Every store keeps the ids of such VMs, and fetches those
 // that it lacks from any host that offers other ones. A live record with such an id comes from a device that
 // was rolled back, and gets a new tombstone. See docs/internals/protocols/register.md, "Forgotten objects".
 
 import { isError } from '../../model/errors.ts';
-import type { HostId, ObjectId } from '../../model/ids.ts';
+import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Log } from '../../ports/log.ts';
-import { forgottenBucketCount, type ReadonlyForgottenIds } from '../register/forgotten-ids.ts';
+import {
+  type ForgottenId,
+  type ForgottenSet,
+  forgottenBucketCount,
+  type ReadonlyForgottenIds,
+} from '../register/forgotten-ids.ts';
 import type { Registers } from '../register/registers.ts';
 import type { Directory, DirectoryEntry } from './directory.ts';
 import type { DirectoryMessages, ForgottenAnswer, ForgottenRequest } from './messages.ts';
@@ -22,21 +27,21 @@ export interface Forgotten {
   offer(): void;
 }
 
-export function createForgotten(options: {
+interface ForgottenOptions {
   readonly peer: Peer;
   readonly log: Log;
   readonly timings: Timings;
   readonly directory: Directory;
   readonly registers: Registers;
-}): Forgotten {
-  const { timings, directory, registers } = options;
-  const { forgotten } = registers;
+  readonly mayForgetDisks: () => boolean;
+}
+
+export function createForgotten(options: ForgottenOptions): Forgotten {
+  const { directory, registers } = options;
+  const { vms, mixed } = registers.forgotten;
   const peer = typedPeer<DirectoryMessages>(options.peer);
   const log = options.log.child('tombstones');
-  /** The digests of the hosts that are still to be asked. */
-  const offers = new Map<HostId, string>();
-  /** One host at a time: most hosts have the same ids, and a new store would get all of them from each. */
-  let isFetching = false;
+  const has = (id: ForgottenId): boolean => vms.has(id) || mixed.has(id);
 
   /** The tombstone needs no vote, because the deletion was chosen before. It spreads as any other does, also to hosts
    * that lack the id. */
@@ -48,29 +53,64 @@ export function createForgotten(options: {
     registers.abandon({ ...tombstone, abandoned: true }, ballot);
   }
 
-  directory.exclude({ has: (object) => forgotten.has(object), onRecord: deleteAgain });
+  function deleteAll(isGone: (id: ForgottenId) => boolean): void {
+    for (const entry of directory.entries())
+      if (isGone(entry.record.id) || isGone(entry.record.vm)) deleteAgain(entry);
+  }
+
+  directory.exclude({ has, onRecord: deleteAgain });
   // A crash may have come between saving an id and saving the new tombstone.
-  for (const entry of directory.entries()) if (forgotten.has(entry.record.id)) deleteAgain(entry);
+  deleteAll(has);
 
   peer.on('tombstones.forgotten', (_from, request, _payload, reply) =>
-    reply.ok(differingIds(forgotten, request)),
+    reply.ok(differingIds(registers.forgotten[request.set ?? 'mixed'], request)),
   );
+  peer.on('tombstones.offer', createFetcher(options, 'mixed', deleteAll));
+  peer.on('tombstones.offerVms', createFetcher(options, 'vms', deleteAll));
 
-  function take(objects: readonly ObjectId[]): void {
-    registers.addForgotten(objects, (error) => {
+  function offerTo(hosts: readonly HostId[]): void {
+    const others = hosts.filter((host) => host !== peer.self);
+    const [ofMixed, ofVms] = [mixed.digest(), vms.digest()];
+    if (ofMixed !== null) peer.sendAll(others, 'tombstones.offer', ofMixed);
+    if (ofVms !== null && options.mayForgetDisks())
+      peer.sendAll(others, 'tombstones.offerVms', ofVms);
+  }
+
+  peer.onSession((host, up) => {
+    if (up) offerTo([host]);
+  });
+
+  return { offer: () => offerTo(peer.connected()) };
+}
+
+/** Returns the handler for offers of one set. `onFetched` gets a test for the ids of each answer. */
+function createFetcher(
+  options: ForgottenOptions,
+  set: ForgottenSet,
+  onFetched: (has: (id: ForgottenId) => boolean) => void,
+): (from: HostId, digest: string) => void {
+  const { timings, registers } = options;
+  const forgotten = registers.forgotten[set];
+  const peer = typedPeer<DirectoryMessages>(options.peer);
+  const log = options.log.child('tombstones');
+  /** The digests of the hosts that are still to be asked. */
+  const offers = new Map<HostId, string>();
+  /** One host at a time: most hosts have the same ids, and a new store would get all of them from each. */
+  let isFetching = false;
+
+  function take(ids: readonly ForgottenId[]): void {
+    registers.addForgotten(set, ids, (error) => {
       // They are in memory, and are fetched again after a restart.
       if (error !== null) log.debug(`forgotten ids are not saved: ${error.message}`);
     });
-    for (const object of objects) {
-      const entry = directory.get(object);
-      if (entry !== null) deleteAgain(entry);
-    }
+    const taken = new Set(ids);
+    if (taken.size > 0) onFetched((id) => taken.has(id));
   }
 
   async function fetchFrom(host: HostId): Promise<void> {
     let from: number | null = 0;
-    while (from !== null) {
-      const request: ForgottenRequest = { digests: forgotten.bucketDigests(), from };
+    while (from !== null && !forgotten.isShed) {
+      const request: ForgottenRequest = { set, digests: forgotten.bucketDigests(), from };
       const answer = await peer.ask(host, 'tombstones.forgotten', request, timings.directorySyncMs);
       take(answer.objects);
       from = answer.next;
@@ -91,23 +131,11 @@ export function createForgotten(options: {
     isFetching = false;
   }
 
-  peer.on('tombstones.offer', (from, digest) => {
+  return (from, digest) => {
     if (registers.store === null) return;
     offers.set(from, digest);
     if (!isFetching) void fetchOffered();
-  });
-
-  function offerTo(hosts: readonly HostId[]): void {
-    const digest = forgotten.digest();
-    const others = hosts.filter((host) => host !== peer.self);
-    if (digest !== null) peer.sendAll(others, 'tombstones.offer', digest);
-  }
-
-  peer.onSession((host, up) => {
-    if (up) offerTo([host]);
-  });
-
-  return { offer: () => offerTo(peer.connected()) };
+  };
 }
 
 function differingIds(
@@ -115,7 +143,7 @@ function differingIds(
   { digests, from }: ForgottenRequest,
 ): ForgottenAnswer {
   const ours = forgotten.bucketDigests();
-  const objects: ObjectId[] = [];
+  const objects: ForgottenId[] = [];
   for (let index = from; index < forgottenBucketCount; index += 1) {
     if (digests[index] === ours[index]) continue;
     if (objects.length >= idsPerMessage) return { objects, next: index };

@@ -5,6 +5,7 @@ import type { Ballot } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Message } from '../../peer/typed-peer.ts';
+import type { ForgottenId, ForgottenSet } from '../register/forgotten-ids.ts';
 import type { DirectoryEntry } from './directory.ts';
 
 export interface DirectoryMessages {
@@ -18,8 +19,10 @@ export interface DirectoryMessages {
   'tombstones.confirm': Message<ConfirmRequest, readonly ObjectId[]>;
   /** One-way. All members have confirmed these tombstones. */
   'tombstones.forget': Message<readonly ObjectVersion[]>;
-  /** One-way. The digest of the ids of all tombstones that the sender has dropped; not sent if there are none. */
+  /** One-way. The digest of the sender's mixed ids; not sent if there are none. */
   'tombstones.offer': Message<string>;
+  /** Likewise for the ids of removed VMs. From feature level 7. */
+  'tombstones.offerVms': Message<string>;
   /** Fetches ids from a host that has offered them. */
   'tombstones.forgotten': Message<ForgottenRequest, ForgottenAnswer>;
 }
@@ -50,6 +53,8 @@ export interface ConfirmRequest {
 }
 
 export interface ForgottenRequest {
+  /** Absent: the mixed ids. */
+  readonly set?: ForgottenSet;
   /** The sender's digest of each bucket. */
   readonly digests: readonly number[];
   /** The first bucket to compare. */
@@ -58,7 +63,7 @@ export interface ForgottenRequest {
 
 export interface ForgottenAnswer {
   /** The receiver's ids in the first buckets that differ. */
-  readonly objects: readonly ObjectId[];
+  readonly objects: readonly ForgottenId[];
   /** The bucket to continue with; null: no other one differs. */
   readonly next: number | null;
 }

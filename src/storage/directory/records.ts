@@ -8,10 +8,12 @@ import { type HostId, type ObjectId, revision, type VmId } from '../../model/ids
 import {
   type DiskRecord,
   homeVoters,
+  markedVoter,
   type NamespaceRecord,
   type ObjectRecord,
   type Retreat,
   sameHosts,
+  sameVoter,
   type Tombstone,
   type Voting,
   votersOf,
@@ -32,6 +34,8 @@ interface RecordsOptions {
   readonly self: HostId;
   /** Why this host must not change the object now; null if it may. */
   readonly refusal?: (known: ObjectRecord) => HoldfastError | null;
+  /** Whether new voters get the mark of feature level 7. */
+  readonly marksVoters?: () => boolean;
 }
 
 export class Records {
@@ -93,13 +97,24 @@ export class Records {
     await this.#change(object, isLive, (current) => {
       assertSupported(current);
       const wanted = decide(current);
-      return wanted === null ? current : withVoting(current, wanted);
+      return wanted === null ? current : withVoting(current, this.#withMarks(current, wanted));
     });
   }
 
+  #withMarks({ voters }: Voting, step: VotingStep): VotingStep {
+    if (step.nextVoters === undefined || this.#options.marksVoters?.() !== true) return step;
+    const nextVoters = step.nextVoters.map(
+      (voter) => voters.find((one) => sameVoter(one, voter)) ?? markedVoter(voter),
+    );
+    return { ...step, nextVoters };
+  }
+
   /** Deletes an object, even if its first record may never have been written. */
-  async writeTombstone(object: ObjectId, vm: VmId, voting: Voting): Promise<void> {
+  async writeTombstone(object: ObjectId, vm: VmId, named: Voting): Promise<void> {
     this.#assertRemovable(object);
+    // Without the mark, a store that has shed its mixed ids would not vote on an object that was never created.
+    const needsMark = this.#options.directory.get(object) === null && this.#options.marksVoters?.();
+    const voting = needsMark ? { ...named, voters: named.voters.map(markedVoter) } : named;
     await this.#run({ object, voting, create: true }, (current) => {
       if (current?.kind === 'tombstone') return { write: current };
       return attempt(() => {

@@ -186,6 +186,11 @@ export class DirectorySync {
     return this.#compared.has(host);
   }
 
+  /** Whether that has been so in the present session with the host. */
+  isCaughtUp(host: HostId): boolean {
+    return this.#compared.has(host) && this.#peer.isConnected(host) && !this.#fresh.has(host);
+  }
+
   #noteCaughtUp(host: HostId): void {
     this.#fresh.delete(host);
     this.#compared.add(host);

@@ -79,6 +79,18 @@ describe('tombstones', () => {
     expect(await records(world)).toEqual([0, 0, 0]);
   });
 
+  it('all go in one round, however many there are', async () => {
+    const { world } = await started();
+    const { vm, revision, policy, voters } = namespace(9);
+    const entries = Array.from({ length: 2500 }, (_, index) => ({
+      record: { kind: 'tombstone', id: objectId(`layer-${index}`), vm, revision, policy, voters },
+      ballot: ballot(1),
+    }));
+    for (const { store } of world.hosts) store?.importEntries(entries as unknown as JsonValue);
+    await world.clock.run(ageMs + intervalMs);
+    expect(await records(world)).toEqual([0, 0, 0]);
+  });
+
   it('stay while a host is away, and are known for long again after its return', async () => {
     const { world, one, three } = await started();
     const vm = await make(world, one, 'vm');

@@ -1,7 +1,7 @@
 // Garbage collection of tombstones, once nothing is left that could resurrect their objects. Periodically one host asks
 // all members which of the old tombstones they know and no longer need. All members drop what all of them confirm. A
 // member that misses this syncs its tombstones to the others again, and a later round collects them. Only
-// the ids remain (forgotten.ts).
+// the ids of VMs remain (forgotten.ts).
 // docs/internals/protocols/register.md, "Tombstones", explains why no live record comes back.
 
 import { compareBallots } from '../../model/ballot.ts';
@@ -15,6 +15,7 @@ import {
   type Tombstone,
   votersOf,
 } from '../../model/record.ts';
+import { namedObjects } from '../../model/storage/kept-spares.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -24,6 +25,10 @@ import type { Registers } from '../register/registers.ts';
 import type { Directory } from './directory.ts';
 import { createForgotten, type Forgotten } from './forgotten.ts';
 import type { ConfirmRequest, DirectoryMessages, ObjectVersion } from './messages.ts';
+import type { Records } from './records.ts';
+import { Shedding } from './shedding.ts';
+import { Strays } from './strays.ts';
+import type { DirectorySync } from './sync.ts';
 
 /** How many tombstones are asked about at a time. */
 const maxTombstones = 1000;
@@ -35,6 +40,10 @@ interface TombstonesOptions {
   readonly timings: Timings;
   readonly directory: Directory;
   readonly registers: Registers;
+  readonly records: Records;
+  readonly sync: DirectorySync;
+  /** Whether the cluster's feature level allows a removed disk to leave no id. */
+  readonly mayForgetDisks: () => boolean;
   readonly members: () => readonly HostId[];
   readonly isReachable: (host: HostId) => boolean;
   /** Objects that have components on this host. Rejects if that cannot be found out. */
@@ -45,10 +54,14 @@ export class Tombstones {
   readonly #options: TombstonesOptions;
   readonly #peer: TypedPeer<DirectoryMessages>;
   readonly #log: Log;
-  /** Since when this host has known each tombstone. Those that it asked about most recently come last. */
+  /** Since when this host has known each tombstone. */
   readonly #knownSinceMs = new Map<ObjectId, number>();
   #timer: Timer | null = null;
+  #isCollecting = false;
+  #isStopped = false;
   readonly #forgotten: Forgotten;
+  readonly #shedding: Shedding;
+  readonly #strays: Strays;
 
   constructor(options: TombstonesOptions) {
     this.#options = options;
@@ -57,6 +70,8 @@ export class Tombstones {
     for (const { record } of options.directory.entries()) this.#notice(record);
     options.directory.onChange((record) => this.#notice(record));
     this.#forgotten = createForgotten(options);
+    this.#shedding = new Shedding({ ...options, self: options.peer.self, log: this.#log });
+    this.#strays = new Strays({ ...options, log: this.#log });
     this.#peer.on('tombstones.confirm', (_from, request, _payload, reply) => {
       this.#confirm(request).then(
         (confirmed) => reply.ok(confirmed),
@@ -71,6 +86,7 @@ export class Tombstones {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#timer?.cancel();
   }
 
@@ -108,7 +124,8 @@ export class Tombstones {
     const disksOfVms = new Set<ObjectId>();
     const vmsOfDisks = new Set<VmId>();
     for (const { record } of this.#options.directory.entries()) {
-      if (record.kind === 'namespace') for (const disk of record.disks) disksOfVms.add(disk);
+      if (record.kind === 'namespace')
+        for (const disk of namedObjects(record)) disksOfVms.add(disk);
       // Disks, and objects of kinds that only newer builds know.
       else if (record.kind !== 'tombstone') vmsOfDisks.add(record.vm);
     }
@@ -137,40 +154,47 @@ export class Tombstones {
   }
 
   #forget(versions: readonly ObjectVersion[]): void {
-    const { directory, registers } = this.#options;
+    const { directory, registers, mayForgetDisks } = this.#options;
+    const how = mayForgetDisks() ? ({ dropped: true } as const) : ({ forgotten: true } as const);
     for (const version of versions) {
-      if (this.#known(version) === null) continue;
-      const [object] = version;
+      const tombstone = this.#known(version);
+      if (tombstone === null) continue;
+      const { id: object, vm, endsVm } = tombstone;
       directory.remove(object);
       this.#knownSinceMs.delete(object);
-      registers.forget(object, (error) => {
+      registers.forget({ object, ...how, ...(endsVm && { vm }) }, (error) => {
         if (error !== null)
           this.#log.debug(`${object} keeps its tombstone until the next start: ${error.message}`);
       });
     }
   }
 
-  /** The oldest tombstones that may go as far as this host can tell. */
-  #next(): ObjectVersion[] {
-    const found: ObjectVersion[] = [];
+  /** The tombstones that may go as far as this host can tell, the oldest first. Each slice is found when it is asked for. */
+  *#due(): IterableIterator<ObjectVersion[]> {
+    let found: ObjectVersion[] = [];
     for (const object of this.#knownSinceMs.keys()) {
-      if (found.length === maxTombstones) break;
       const entry = this.#options.directory.get(object);
-      if (
-        entry?.record.kind !== 'tombstone' ||
-        !this.#isOld(object) ||
-        !this.#isAlone(entry.record)
-      )
-        continue;
-      found.push([object, entry.ballot]);
+      if (entry?.record.kind !== 'tombstone') continue;
+      if (!this.#isOld(object) || !this.#isAlone(entry.record)) continue;
+      if (found.push([object, entry.ballot]) < maxTombstones) continue;
+      yield found;
+      found = [];
     }
-    // Move these to the end, so that tombstones that some host still needs do not hold up the others.
-    for (const [object] of found) {
-      const sinceMs = this.#knownSinceMs.get(object) as number;
-      this.#knownSinceMs.delete(object);
-      this.#knownSinceMs.set(object, sinceMs);
+    if (found.length > 0) yield found;
+  }
+
+  async #collectAll(all: readonly HostId[]): Promise<void> {
+    this.#isCollecting = true;
+    try {
+      for (const slice of this.#due()) {
+        await this.#collect(all, slice);
+        if (this.#isStopped) return;
+      }
+    } catch (error) {
+      this.#log.debug(`cannot collect tombstones now: ${String(error)}`);
+    } finally {
+      this.#isCollecting = false;
     }
-    return found;
   }
 
   async #collect(all: readonly HostId[], tombstones: readonly ObjectVersion[]): Promise<void> {
@@ -191,12 +215,11 @@ export class Tombstones {
     const { clock, timings } = this.#options;
     this.#timer = clock.after(timings.tombstoneIntervalMs, () => this.#poll());
     this.#forgotten.offer();
+    this.#shedding.look();
     const all = this.#members();
-    if (all[0] !== this.#peer.self || !all.every(this.#options.isReachable)) return;
-    const tombstones = this.#next();
-    if (tombstones.length === 0) return;
-    this.#collect(all, tombstones).catch((error: unknown) =>
-      this.#log.debug(`cannot collect tombstones now: ${String(error)}`),
-    );
+    if (all[0] !== this.#peer.self || !all.every(this.#options.isReachable))
+      return this.#strays.reset();
+    if (this.#options.mayForgetDisks()) this.#strays.look();
+    if (!this.#isCollecting) void this.#collectAll(all);
   }
 }

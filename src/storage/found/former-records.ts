@@ -8,7 +8,7 @@ import { storeFolder } from '../devices/open.ts';
 import type { DirectoryEntry } from '../directory/directory.ts';
 import { intactBatches } from '../journal/recovery.ts';
 import { generationOfFile } from '../journal/superblock.ts';
-import { ForgottenIds } from '../register/forgotten-ids.ts';
+import { nothingForgotten } from '../register/forgotten-ids.ts';
 import type { Register } from '../register/journaling.ts';
 import { replay } from '../register/replay.ts';
 
@@ -17,7 +17,8 @@ const entriesPerTurn = 200;
 /** Damage costs only the changes that it has hit, and later changes of the same objects. */
 export async function formerRecords(disk: LocalDisk, clock: Clock): Promise<DirectoryEntry[]> {
   const registers = new Map<ObjectId, Register>();
-  const forgotten = new ForgottenIds();
+  const forgotten = nothingForgotten();
+  forgotten.mixed.shed(); // only the records matter here, and there may be millions of ids
   let count = 0;
   for (const name of (await disk.list(storeFolder)).filter(generationOfFile).sort()) {
     const file = await disk.open(name, { create: false });

@@ -1,7 +1,7 @@
 // Asks the hosts for their found replicas and for the records of their former stores, and answers such questions.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { components, type DiskRecord, namedComponents } from '../../model/record.ts';
 import type { FoundReplica, StorageFound } from '../api/found.ts';
@@ -75,14 +75,14 @@ export class FoundSearch implements StorageFound {
       const [record, former] = [directory.disk(object), described.get(object)];
       const vm = record?.vm ?? former?.vm ?? null;
       const vmName = (vm && directory.namespace(vm)?.name) ?? former?.vmName ?? null;
-      const otherwise = directory.isDeleted(object) ? 'spare' : former ? 'needed' : 'unknown';
+      const otherwise = this.#isDeleted(object, vm) ? 'spare' : former ? 'needed' : 'unknown';
       const state = record === null ? otherwise : this.#stateOf(record);
       return { ...copy, vm, vmName, disk: record?.name ?? former?.disk ?? null, state };
     });
   };
 
   readonly discardFound: StorageFound['discardFound'] = async (host, { vm, force = false }) => {
-    const { peer, directory, records } = this.#options;
+    const { peer, records } = this.#options;
     const all = (await this.foundReplicas()).filter(
       (one) => one.host === host && (vm === undefined || vm === one.vm || vm === one.vmName),
     );
@@ -91,7 +91,7 @@ export class FoundSearch implements StorageFound {
     const gone: FoundReplica[] = [];
     for (const one of all.filter(({ state }) => force || state === 'spare')) {
       const object = objectOf(one.component);
-      if (!force && !directory.isDeleted(object)) {
+      if (!force && !this.#isDeleted(object, one.vm)) {
         // The directory may lag, and the replica may be on its way back into the disk.
         const record = await records.changeDisk(object, (current) => current);
         const own = namedComponents(record).find(({ id }) => id === one.component);
@@ -106,6 +106,11 @@ export class FoundSearch implements StorageFound {
       await peer.ask(host, 'found.discard', request, discardTimeoutMs);
     return gone;
   };
+
+  #isDeleted(object: ObjectId, vm: VmId | null): boolean {
+    const { directory } = this.#options;
+    return directory.isDeleted(object) || (vm !== null && directory.isForgotten(vm));
+  }
 
   #stateOf(record: DiskRecord): FoundReplica['state'] {
     const { directory, isReachable } = this.#options;

@@ -74,6 +74,8 @@ export interface Journal {
   /** Appends the entry with the next batch that somebody waits for, after a second at the latest, or at the close. The
    * entry may get lost. */
   appendLazily(entry: Uint8Array | EntrySource): void;
+  /** Begins a compaction, whatever the file's size: the owner has dropped much of its state. */
+  compact(): void;
   /** Rejects if somebody has removed the journal's file, and refuses everything from then on. */
   assertExists(): Promise<void>;
   /** Writes what is queued, and closes the journal. */
@@ -138,6 +140,8 @@ export class GroupCommitJournal implements Journal {
   #retryBytes = 0;
   /** Whether the device has been full since the last compaction. */
   #isShort = false;
+  /** Whether the owner has asked for a compaction since the last one began. */
+  #isWanted = false;
   /** Entries that became durable since the present compaction began; null if there is none. */
   #tail: Uint8Array[] | null = null;
   #compaction: Promise<void> = Promise.resolve();
@@ -218,6 +222,11 @@ export class GroupCommitJournal implements Journal {
       this.#awaited += 1;
       this.#pump();
     });
+  }
+
+  compact(): void {
+    this.#isWanted = true;
+    this.#considerCompaction();
   }
 
   close(): Promise<void> {
@@ -349,7 +358,7 @@ export class GroupCommitJournal implements Journal {
     const dueBytes = this.#isShort
       ? this.#baseBytes + spareBytes / 4
       : Math.max(compactionBytes, compactionFactor * this.#baseBytes);
-    if (this.#offset < dueBytes) return;
+    if (this.#offset < dueBytes && !this.#isWanted) return;
     if (this.#offset < this.#retryBytes) return;
     this.#tail = [];
     this.#compaction = this.#runCompaction().finally(() => {
@@ -357,11 +366,14 @@ export class GroupCommitJournal implements Journal {
       this.#held = false;
       this.#idle = null;
       this.#pump();
+      if (this.#isWanted) this.#considerCompaction();
     });
   }
 
   /** Never rejects. A failure before the switch leaves everything as it was. */
   async #runCompaction(): Promise<void> {
+    const wasWanted = this.#isWanted;
+    this.#isWanted = false;
     this.#lastGeneration += 1;
     const generation = this.#lastGeneration;
     const name = journalFile(this.#at.folder, generation);
@@ -381,6 +393,7 @@ export class GroupCommitJournal implements Journal {
     } catch (error) {
       const { compactionBytes, spareBytes } = this.#bounds;
       this.#retryBytes = this.#offset + (this.#isShort ? spareBytes / 8 : compactionBytes / 4);
+      this.#isWanted ||= wasWanted;
       log.warn('a compaction of the journal was aborted', { reason: String(error) });
       await this.#spare.take(name).catch(() => {});
       return;

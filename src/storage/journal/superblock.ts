@@ -40,12 +40,20 @@ export interface SuperblockState {
   readonly journalSequence: number;
   /** The store has had an end note, so a missing one is worth a warning. */
   readonly hasEndNote?: boolean;
+  /** The journal's mixed ids are void (docs/internals/protocols/register.md, "Mixed ids"). From feature level 7. */
+  readonly hasShedIds?: boolean;
 }
 
 export type SuperblockChange = Partial<
   Pick<
     SuperblockState,
-    'format' | 'floor' | 'longestLeaseMs' | 'journalGeneration' | 'journalSequence' | 'hasEndNote'
+    | 'format'
+    | 'floor'
+    | 'longestLeaseMs'
+    | 'journalGeneration'
+    | 'journalSequence'
+    | 'hasEndNote'
+    | 'hasShedIds'
   >
 >;
 

@@ -46,6 +46,7 @@ interface VmCreatorOptions {
   readonly exclusions?: Exclusions;
   readonly members: () => PlanContext['members'];
   readonly marksPins?: () => boolean;
+  readonly marksVoters?: () => boolean;
   /** Whether the cluster's feature level allows format 2 of replicas. */
   readonly mayConvert?: () => boolean;
   readonly mayAddStripes?: () => boolean;
@@ -189,6 +190,7 @@ export class VmCreator {
       absent: this.#options.absentVoters?.() ?? [],
       members: members(),
       marksPins: this.#options.marksPins?.() ?? false,
+      marksVoters: this.#options.marksVoters?.() ?? false,
       isProven: this.#options.mayConvert?.() ?? false,
       mayAddStripes: this.#options.mayAddStripes?.() ?? false,
       sites,

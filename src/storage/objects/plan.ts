@@ -18,7 +18,9 @@ import {
   type Blueprint,
   components,
   type DiskRecord,
+  markedVoter,
   type NamespaceRecord,
+  type Voter,
 } from '../../model/record.ts';
 import { isObjectDisk, isScratch, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
@@ -58,6 +60,8 @@ export interface PlanContext {
   readonly preferred?: readonly HostId[];
   /** All hosts are of a release that knows the field `pinned`. */
   readonly marksPins?: boolean;
+  /** Voters get the mark of feature level 7. */
+  readonly marksVoters?: boolean;
   /** A disk may get more stripes than its policy has. */
   readonly mayAddStripes?: boolean;
   /** New replicas get format 2. */
@@ -142,7 +146,7 @@ class Planner {
       name,
       revision: revision(0),
       policy,
-      voters: placed.voters,
+      voters: this.#marked(placed.voters),
       sizeBytes,
       blueprint: layout,
       inSync: components(layout).map((component) => component.id),
@@ -181,7 +185,7 @@ class Planner {
       name: spec.name,
       revision: revision(0),
       policy,
-      voters: placed.voters,
+      voters: this.#marked(placed.voters),
       ...(needs.length === 0 ? {} : { needs }),
       lifecycle: 'creating',
       lock: { holder: self, epoch: epoch(1) },
@@ -194,6 +198,10 @@ class Planner {
       ...(optional.length === 0 ? {} : { optional }),
       ...this.#gathered(namespaceName, policy, { ...placed, dataHosts: [] }),
     };
+  }
+
+  #marked(voters: readonly Voter[]): readonly Voter[] {
+    return this.#context.marksVoters === true ? voters.map(markedVoter) : voters;
   }
 
   /** Overcommits only a thin disk that fits nowhere else, or an empty one that would go to a system drive or to too few sites. */

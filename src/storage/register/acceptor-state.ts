@@ -3,9 +3,10 @@
 // message; that needs the records they were made from in the journal, which `journaling.ts` ensures.
 
 import type { Ballot } from '../../model/ballot.ts';
-import type { HostId, Incarnation, ObjectId } from '../../model/ids.ts';
+import type { HostId, Incarnation, ObjectId, VmId } from '../../model/ids.ts';
 import type { ObjectRecord, Voter, Voting } from '../../model/record.ts';
 import type { JournaledHead } from './change-batch.ts';
+import type { ForgottenId } from './forgotten-ids.ts';
 import type { History } from './messages.ts';
 
 export interface Accepted {
@@ -37,10 +38,20 @@ type Entry =
   /** The whole state. */
   | { readonly object: ObjectId; readonly state: AcceptorState }
   | { readonly head: JournaledHead; readonly changes: readonly unknown[] }
-  /** Older releases ignore `forgottenIds`, and would reject an entry of a new kind. */
-  | { readonly committed: readonly Committed[]; readonly forgottenIds?: readonly ObjectId[] }
-  /** Drops the register, and keeps its id. */
-  | { readonly object: ObjectId; readonly forgotten: true };
+  /** Older releases ignore the lists of ids, and would reject an entry of a new kind. `forgottenIds` are mixed ids. */
+  | {
+      readonly committed: readonly Committed[];
+      readonly forgottenIds?: readonly ForgottenId[];
+      readonly forgottenVms?: readonly ForgottenId[];
+    }
+  | Dropped;
+
+/** Drops a register. `forgotten` keeps its id among the mixed ids, and `dropped` needs feature level 7. */
+export type Dropped = {
+  readonly object: ObjectId;
+  /** The VM that has ended with the object. Both ids are kept. */
+  readonly vm?: VmId;
+} & ({ readonly forgotten: true } | { readonly dropped: true });
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true });

@@ -6,7 +6,15 @@ import { SilentLog } from '../../../test/support/silent-log.ts';
 import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { Ballot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { epoch, type HostId, hostId, incarnation, objectId, storeId } from '../../model/ids.ts';
+import {
+  epoch,
+  type HostId,
+  hostId,
+  incarnation,
+  objectId,
+  storeId,
+  vmId,
+} from '../../model/ids.ts';
 import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { noProbe, type Point } from '../../ports/probe.ts';
@@ -288,7 +296,9 @@ describe('learning', () => {
     expect(bench.after(5)).toEqual(['notVoter']);
     bench.learn(ballot(2), bench.record('x'));
     expect(bench.after(5)).toEqual(['accepted']);
-    bench.acceptor.forget(object, (error) => expect(error).toBe(null));
+    bench.acceptor.forget({ object, dropped: true, vm: vmId('vm') }, (error) =>
+      expect(error).toBe(null),
+    );
     bench.learn(ballot(2), bench.record('x'));
     bench.prepare(ballot(3), { create: true });
     expect(bench.after(5)).toEqual(['notVoter', 'notVoter']);
@@ -300,15 +310,19 @@ describe('learning', () => {
   });
 
   it('keeps forgotten ids through a compaction', async () => {
-    bench.acceptor.forget(object, (error) => expect(error).toBe(null));
+    bench.acceptor.forget({ object, dropped: true, vm: vmId('vm') }, (error) =>
+      expect(error).toBe(null),
+    );
     // The journal is compacted at 8 MiB.
     const large = Array.from({ length: 9 }, (_, index) => objectId(`${index}`.repeat(2 ** 20)));
-    bench.acceptor.addForgotten(large, (error) => expect(error).toBe(null));
+    bench.acceptor.addForgotten('mixed', large, (error) => expect(error).toBe(null));
     await bench.clock.run(1000);
     expect([...bench.disk.files.keys()]).not.toContain(journalFile('registers', 1));
     bench.disk.cutPower('lose');
     await bench.start();
-    expect([object, ...large].every((one) => bench.acceptor.forgotten.has(one))).toBe(true);
+    const { vms, mixed } = bench.acceptor.forgotten;
+    expect([...vms.portions()].flat().sort()).toEqual([object, 'vm'].sort());
+    expect(large.every((one) => mixed.has(one))).toBe(true);
   });
 
   it('keeps the tombstone of an abandoned object when it is asked to join its voters', async () => {

@@ -16,13 +16,19 @@ import {
   votersOf,
   votingOf,
 } from '../../model/record.ts';
+import { promised as whenDone } from '../../ports/disk-calls.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Journal } from '../journal/journal.ts';
-import { type Accepted, type AcceptorState, encodeEntry } from './acceptor-state.ts';
+import { type Accepted, type AcceptorState, type Dropped, encodeEntry } from './acceptor-state.ts';
 import type { Admission } from './admission.ts';
 import { changedFrom } from './change-batch.ts';
-import { ForgottenIds, type ReadonlyForgottenIds } from './forgotten-ids.ts';
+import {
+  type ForgottenId,
+  type ForgottenSet,
+  nothingForgotten,
+  type ReadonlyForgottenIds,
+} from './forgotten-ids.ts';
 import { ChangesEntry, CommittedEntry, type Register, StateEntry } from './journaling.ts';
 import type {
   AcceptorAnswer,
@@ -33,7 +39,7 @@ import type {
   LearnRequest,
   PrepareRequest,
 } from './messages.ts';
-import { newest, replay } from './replay.ts';
+import { drop, newest, replay } from './replay.ts';
 
 /** Called exactly once: at once, or when the state that the answer rests on is durable. `bad-request` means that
  * nothing was done. With any other error the append failed, and it is unknown whether the state was written. */
@@ -55,7 +61,7 @@ export interface Acceptor {
   /** Number of registers with a state here. */
   readonly count: number;
   /** Objects whose tombstones were dropped. They never get a state here again. */
-  readonly forgotten: ReadonlyForgottenIds;
+  readonly forgotten: Readonly<Record<ForgottenSet, ReadonlyForgottenIds>>;
   prepare(from: HostId, request: PrepareRequest, answer: Answer): void;
   accept(from: HostId, request: AcceptRequest, answer: Answer): void;
   /** `accept` for many records, each given as a change of the record that is accepted here. `bytes` is the encoded form
@@ -80,9 +86,15 @@ export interface Acceptor {
   /** Calls back once it is durable, too, which records are known to be committed. */
   settle(done: (error: HoldfastError | null) => void): void;
   /** Drops a register permanently: its tombstone has been seen by all hosts. */
-  forget(object: ObjectId, done: (error: HoldfastError | null) => void): void;
+  forget(entry: Dropped, done: (error: HoldfastError | null) => void): void;
   /** Adds ids that another host has forgotten. States that exist here stay. */
-  addForgotten(objects: readonly ObjectId[], done: (error: HoldfastError | null) => void): void;
+  addForgotten(
+    set: ForgottenSet,
+    ids: readonly ForgottenId[],
+    done: (error: HoldfastError | null) => void,
+  ): void;
+  /** Drops the mixed ids for good. From then on, no state is created for a voter that was named below feature level 7. */
+  shedMixedIds(): Promise<void>;
 }
 
 interface AcceptorOptions {
@@ -104,7 +116,7 @@ export function createAcceptor(options: AcceptorOptions): Acceptor {
 
 class DurableAcceptor implements Acceptor {
   readonly store: StoreId;
-  readonly forgotten = new ForgottenIds();
+  readonly forgotten = nothingForgotten();
   readonly #self: HostId;
   readonly #journal: Journal;
   readonly #admission: Admission;
@@ -128,6 +140,7 @@ class DurableAcceptor implements Acceptor {
     this.#probe = options.probe;
     this.#onOpen = onOpen;
     this.store = journal.superblock.state.store;
+    if (journal.superblock.state.hasShedIds === true) this.forgotten.mixed.shed();
     journal.begin(
       (entry) => replay(this.#registers, this.forgotten, entry),
       () => this.#live(),
@@ -249,7 +262,7 @@ class DurableAcceptor implements Acceptor {
       if (record === null || (record.kind === 'tombstone' && record.abandoned !== true)) {
         return answer(null, this.#notVoter(object, voter));
       }
-      const created = this.#create(object, voter, votingOf(record));
+      const created = this.#create(object, voter, votingOf(record), isAbandoned(record));
       if (created === null) return answer(null, this.#notVoter(object, voter));
       const accepted = { ballot, record, history };
       this.#change(object, created, { ...created.state, accepted, committed: true });
@@ -313,16 +326,34 @@ class DurableAcceptor implements Acceptor {
     this.#journal.append(encodeEntry({ committed: [] }), done);
   }
 
-  forget(object: ObjectId, done: (error: HoldfastError | null) => void): void {
-    if (this.#registers.delete(object)) this.#onOpen(object, false);
-    this.forgotten.add(object);
-    this.#journal.append(encodeEntry({ object, forgotten: true }), done);
+  forget(entry: Dropped, done: (error: HoldfastError | null) => void): void {
+    drop(this.#registers, this.forgotten, entry);
+    this.#onOpen(entry.object, false);
+    this.#journal.append(encodeEntry(entry), done);
   }
 
-  addForgotten(objects: readonly ObjectId[], done: (error: HoldfastError | null) => void): void {
-    const forgottenIds = objects.filter((object) => this.forgotten.add(object));
-    if (forgottenIds.length === 0) return done(null);
-    this.#journal.append(encodeEntry({ committed: [], forgottenIds }), done);
+  addForgotten(
+    set: ForgottenSet,
+    ids: readonly ForgottenId[],
+    done: (error: HoldfastError | null) => void,
+  ): void {
+    const added = ids.filter((id) => this.forgotten[set].add(id));
+    if (added.length === 0) return done(null);
+    this.#journal.append(idsEntry(set, added), done);
+  }
+
+  async shedMixedIds(): Promise<void> {
+    const journal = this.#journal;
+    // What this voter has learned must outlast a crash, because it could not learn it again.
+    await whenDone((done) => this.settle(done));
+    if ([...this.#registers.values()].some(({ durableVersion }) => durableVersion < 0))
+      throw new HoldfastError('conflict', 'a new register is not saved yet');
+    await journal.assertExists();
+    // The ids may go only when both copies of the superblock have the rule that replaces them.
+    await journal.superblock.update({ hasShedIds: true });
+    await journal.superblock.writeOther();
+    this.forgotten.mixed.shed();
+    journal.compact();
   }
 
   #find(object: ObjectId, voter: Voter): Register | null {
@@ -332,7 +363,7 @@ class DurableAcceptor implements Acceptor {
   }
 
   /** Makes an empty state, in memory only: the caller makes it durable together with what it decides. */
-  #create(object: ObjectId, voter: Voter, voting: Voting): Register | null {
+  #create(object: ObjectId, voter: Voter, voting: Voting, isForTombstone = false): Register | null {
     if (this.#journal.failure !== null) return null;
     // Only a later joining replaces the state of an earlier one, which has left the voters since. The promises of the
     // earlier voter bind that voter alone.
@@ -341,7 +372,9 @@ class DurableAcceptor implements Acceptor {
     // The other voters may not know that the object was abandoned, and would continue it with an empty state here.
     if (earlier?.accepted != null && isAbandoned(earlier.accepted.record)) return null;
     if (voter.host !== this.#self || voter.store !== this.store) return null;
-    if (this.forgotten.has(object)) return null;
+    const { vms, mixed } = this.forgotten;
+    if (vms.has(object) || mixed.has(object)) return null;
+    if (mixed.isShed && voter.level === undefined && !isForTombstone) return null;
     const state: AcceptorState = {
       voter,
       voting,
@@ -454,9 +487,13 @@ class DurableAcceptor implements Acceptor {
 
   *#live(): IterableIterator<Uint8Array> {
     for (const [object, { state }] of this.#registers) yield encodeEntry({ object, state });
-    for (const forgottenIds of this.forgotten.buckets())
-      yield encodeEntry({ committed: [], forgottenIds });
+    for (const set of ['vms', 'mixed'] as const)
+      for (const ids of this.forgotten[set].portions()) yield idsEntry(set, ids);
   }
+}
+
+function idsEntry(set: ForgottenSet, ids: readonly ForgottenId[]): Uint8Array {
+  return encodeEntry({ committed: [], [set === 'vms' ? 'forgottenVms' : 'forgottenIds']: ids });
 }
 
 /** The acceptor of a host whose store could not be opened: it votes on nothing. */
@@ -466,7 +503,7 @@ function failedAcceptor(failure: HoldfastError): Acceptor {
     failure,
     store: null,
     count: 0,
-    forgotten: new ForgottenIds(),
+    forgotten: nothingForgotten(),
     prepare: (_from, _request, answer) => refuse(answer),
     accept: (_from, _request, answer) => refuse(answer),
     acceptChanges(_from, _head, changes, _bytes, answer) {
@@ -483,8 +520,9 @@ function failedAcceptor(failure: HoldfastError): Acceptor {
     saveAgain() {},
     all: () => new Map<ObjectId, AcceptorState>().entries(),
     settle: (done) => done(failure),
-    forget: (_object, done) => done(failure),
-    addForgotten: (_objects, done) => done(failure),
+    forget: (_entry, done) => done(failure),
+    addForgotten: (_set, _ids, done) => done(failure),
+    shedMixedIds: () => Promise.reject(failure),
   };
 }
 

@@ -129,7 +129,7 @@ export class Finisher {
     proposer.change(
       // A voter that missed the creation may be needed, because the creator may be gone permanently: so it makes an
       // empty state. A store that was only asked to join, and was away since, must not cause that: the others may have
-      // removed and forgotten the object. But once a change of the voters was chosen, they keep at least its id.
+      // removed and forgotten the object. But once a change of the voters was chosen, this store has to confirm the tombstone too.
       {
         object,
         voting,

@@ -23,14 +23,14 @@ import type { Journal } from '../journal/journal.ts';
 import { type AcceptedState, type Acceptor, createAcceptor, isAbandoned } from './acceptor.ts';
 import type { Admission } from './admission.ts';
 import { Finisher } from './finisher.ts';
-import type { ReadonlyForgottenIds } from './forgotten-ids.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from './outcome.ts';
 import { Proposer } from './proposer.ts';
 import { type KnownRecords, serveRelearning } from './relearning.ts';
 import { type LearnerEvents, serveAcceptor } from './server.ts';
 import { type CommitMs, VoterTimeouts } from './timeouts.ts';
 
-export interface Registers {
+export interface Registers
+  extends Pick<Acceptor, 'forget' | 'forgotten' | 'addForgotten' | 'shedMixedIds'> {
   /** Identity of this host's store; null if the store could not be opened. */
   readonly store: StoreId | null;
   /** `count`: registers with a state on this host. `openCount`: those of them that are not known to be committed. */
@@ -63,11 +63,6 @@ export interface Registers {
   hasNothingBut(object: ObjectId, ballot: Ballot): boolean;
   /** See `Acceptor.settle`. */
   settle(done: (error: HoldfastError | null) => void): void;
-  /** Drops the register of a tombstone that all hosts have seen. */
-  forget(object: ObjectId, done: (error: HoldfastError | null) => void): void;
-  /** See `Acceptor`. */
-  readonly forgotten: ReadonlyForgottenIds;
-  addForgotten(objects: readonly ObjectId[], done: (error: HoldfastError | null) => void): void;
   /** From now on, helps other hosts to relearn votes that they have lost. */
   serveRelearning(known: KnownRecords): void;
   /** Starts the finisher, which completes what others left half-way. Voting and changes work without it. */
@@ -181,9 +176,10 @@ export function createRegisters(options: RegistersOptions): Registers {
       return accepted.committed && accepted.durable;
     },
     settle: (done) => acceptor.settle(done),
-    forget: (object, done) => acceptor.forget(object, done),
+    forget: (entry, done) => acceptor.forget(entry, done),
     forgotten: acceptor.forgotten,
-    addForgotten: (objects, done) => acceptor.addForgotten(objects, done),
+    addForgotten: (set, ids, done) => acceptor.addForgotten(set, ids, done),
+    shedMixedIds: () => acceptor.shedMixedIds(),
     serveRelearning: (known) => serveRelearning(peer, acceptor, proposer, known),
     start: () => finisher.start(),
     stop() {

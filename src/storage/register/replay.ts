@@ -5,9 +5,9 @@ import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import { sameVoter } from '../../model/record.ts';
-import { type Committed, decodeEntry } from './acceptor-state.ts';
+import { type Committed, type Dropped, decodeEntry } from './acceptor-state.ts';
 import { changedFrom, type JournaledHead, readJournaled } from './change-batch.ts';
-import type { ForgottenIds } from './forgotten-ids.ts';
+import type { Forgotten } from './forgotten-ids.ts';
 import type { Register } from './journaling.ts';
 import type { Change } from './messages.ts';
 
@@ -15,11 +15,10 @@ type Registers = Map<ObjectId, Register>;
 
 /** Throws if the bytes are not an entry, or if a change lacks the base that it was made from. Neither happens with
  * entries that this program wrote and the journal found intact. */
-export function replay(registers: Registers, forgotten: ForgottenIds, bytes: Uint8Array): void {
+export function replay(registers: Registers, forgotten: Forgotten, bytes: Uint8Array): void {
   const entry = decodeEntry(bytes);
-  if ('forgotten' in entry) {
-    registers.delete(entry.object);
-    forgotten.add(entry.object);
+  if ('forgotten' in entry || 'dropped' in entry) {
+    drop(registers, forgotten, entry);
   } else if ('state' in entry) {
     const { state } = entry;
     registers.set(entry.object, {
@@ -35,8 +34,17 @@ export function replay(registers: Registers, forgotten: ForgottenIds, bytes: Uin
     }
   } else {
     for (const committed of entry.committed) commit(registers, committed);
-    for (const object of entry.forgottenIds ?? []) forgotten.add(object);
+    for (const id of entry.forgottenIds ?? []) forgotten.mixed.add(id);
+    for (const id of entry.forgottenVms ?? []) forgotten.vms.add(id);
   }
+}
+
+export function drop(registers: Registers, forgotten: Forgotten, entry: Dropped): void {
+  registers.delete(entry.object);
+  if ('forgotten' in entry) forgotten.mixed.add(entry.object);
+  if (entry.vm === undefined) return;
+  forgotten.vms.add(entry.object);
+  forgotten.vms.add(entry.vm);
 }
 
 function takeChange(registers: Registers, head: JournaledHead, change: Change): void {

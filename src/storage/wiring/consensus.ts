@@ -27,7 +27,7 @@ const minReportedCommitMs = 10;
 export type WithConsensus = ReturnType<typeof addConsensus>;
 
 export function addConsensus(parts: Local) {
-  const { options, self, peer, clock, random, log, probe, timings } = parts;
+  const { options, peer, clock, random, log, probe, timings } = parts;
   const { journal, incarnation, longestLease, devices, directory, sync } = parts;
   const inForce =
     options.settings === undefined
@@ -98,7 +98,7 @@ export function addConsensus(parts: Local) {
   serveConfirmations(peer, registers, voter);
 
   const refusal = loneVoteRefusal({ ...parts, heartbeats, holder });
-  const records = new Records({ registers, directory, self, refusal });
+  const records = new Records({ ...parts, registers, refusal });
   const locks = new Locks({
     ...parts,
     records,

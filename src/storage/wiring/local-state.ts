@@ -27,6 +27,7 @@ import { createDirectory } from '../directory/directory.ts';
 import { DirectorySync } from '../directory/sync.ts';
 import { trackUsage } from '../directory/usage.ts';
 import { FormerStores } from '../found/former-stores.ts';
+import { floorOf } from '../journal/floor.ts';
 import { topologyOf } from '../link/topology.ts';
 import { LongestLease } from '../lock/longest-lease.ts';
 import { type StoreMember } from '../objects/host-views.ts';
@@ -120,6 +121,8 @@ export async function openLocalState(options: StoreOptions) {
   });
   const longestLease = isDamaged ? null : new LongestLease(journal.superblock, clock, log);
   const { devices, mainDevice } = await openPool(options, opening, journal, usage);
+  const mayForgetDisks = (): boolean =>
+    (options.level?.() ?? supportedLevel) >= features.forgottenDisks.level;
   return {
     options,
     self,
@@ -146,6 +149,10 @@ export async function openLocalState(options: StoreOptions) {
       (options.level?.() ?? supportedLevel) >= features.retiredReplicas.level,
     mayRetirePartials: (): boolean =>
       (options.level?.() ?? supportedLevel) >= features.retiredPartials.level,
+    mayForgetDisks,
+    // By the floor, so that all hosts mark them before the first one reaches the level.
+    marksVoters: (): boolean =>
+      mayForgetDisks() || floorOf(journal).floor() >= features.forgottenDisks.level,
     rollbacks,
     onRollback,
     journal,

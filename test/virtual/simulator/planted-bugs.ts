@@ -499,8 +499,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'ids of dropped tombstones are not kept',
     why: 'a disk that was put back from an image brings a removed VM back',
     file: 'storage/register/forgotten-ids.ts',
-    find: 'this.#ids.add(object);',
-    replace: 'if (this.#ids.size === 0) return false;',
+    find: 'this.#buckets.set(index, bucket.add(id));',
+    replace: 'if (this.#size === 0) return false;',
     foundBy: consensus,
     failingTest: {
       file: 'src/storage/directory/forgotten.test.ts',

@@ -119,7 +119,7 @@ async function tombstonesLeft(cluster: Cluster): Promise<number> {
   await cluster.run(30_000);
   const journals = [...disk.files.keys()].filter((name) => name.startsWith('registers/journal'));
   const text = journals.map((name) => new TextDecoder().decode(disk.bytesOf(name))).join();
-  return ids.filter((id) => !text.includes(`{"object":"${id}","forgotten":true}`)).length;
+  return ids.filter((id) => !text.includes(`{"object":"${id}","dropped":true`)).length;
 }
 
 async function afterReturn(): Promise<Cluster> {

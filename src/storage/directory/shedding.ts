@@ -1,0 +1,61 @@
+// Decides when a store sheds its mixed ids: those that releases before 0.8.0 kept of every removed object, millions at a site
+// with standby VMs. See docs/internals/protocols/register.md, "Mixed ids".
+
+import { type HostId, objectId } from '../../model/ids.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Registers } from '../register/registers.ts';
+import type { DirectorySync } from './sync.ts';
+
+/** A smaller set costs a start less than 5 MiB and 50 ms, and is kept: it also keeps a removed VM from being listed. */
+export const maxMixedIds = 50_000;
+/** Among the ids of removed VMs, it says that some store has shed. */
+const notice = objectId('mixed-ids-are-shed');
+
+interface SheddingOptions {
+  readonly self: HostId;
+  readonly log: Log;
+  readonly registers: Registers;
+  readonly sync: DirectorySync;
+  readonly members: () => readonly HostId[];
+  readonly mayForgetDisks: () => boolean;
+}
+
+export class Shedding {
+  readonly #options: SheddingOptions;
+  #wasAtLevel = false;
+  #isBusy = false;
+
+  constructor(options: SheddingOptions) {
+    this.#options = options;
+  }
+
+  /** To be called once in each `tombstoneInterval`. */
+  look(): void {
+    const { self, log, registers, sync, members, mayForgetDisks } = this.#options;
+    const { vms, mixed } = registers.forgotten;
+    const wasAtLevel = this.#wasAtLevel;
+    this.#wasAtLevel = mayForgetDisks();
+    if (mixed.isShed) return this.#tellOthers();
+    if (!wasAtLevel || this.#isBusy || (mixed.size <= maxMixedIds && !vms.has(notice))) return;
+    if (!members().every((host) => host === self || sync.isCaughtUp(host))) return;
+    const count = mixed.size;
+    this.#isBusy = true;
+    registers
+      .shedMixedIds()
+      .then(
+        () => {
+          log.info(`dropped the ids of ${count} removed objects`);
+          this.#tellOthers();
+        },
+        (error: unknown) => log.debug(`the ids of removed objects stay for now: ${String(error)}`),
+      )
+      .finally(() => {
+        this.#isBusy = false;
+      });
+  }
+
+  #tellOthers(): void {
+    // If the entry is lost, the first look after the next start repeats it.
+    this.#options.registers.addForgotten('vms', [notice], () => {});
+  }
+}
