@@ -1,4 +1,4 @@
-// Changes a Ceph storage, and starts a VM beside another Ceph client, in Chromium and on a simulated cluster.
+// Changes and adds a Ceph storage, and starts a VM beside another Ceph client, in Chromium and on a simulated cluster.
 //
 // @coveredBy test/machine/cli/ceph-findings.test.ts
 
@@ -11,7 +11,7 @@ import { Cluster } from '../support/cluster.ts';
 import { launchBrowser, violations } from './support/browser.ts';
 import { patienceMs } from './support/real-cluster.ts';
 
-it("replaces a storage's key, names the users of the old one, and forces a start", async () => {
+it("replaces a storage's key, names the users of the old one, forces a start, and adds a namespace", async () => {
   const world = await twoProjects(
     join(import.meta.dirname, '../../dist/web'),
     new Cluster({ hosts: 3, ceph: true }),
@@ -55,4 +55,15 @@ it("replaces a storage's key, names the users of the old one, and forces a start
   await submit();
   await see('as client.second');
   await see('Old key in use');
+
+  ceph.namespaces.add('blue');
+  await click('Add Ceph storage');
+  const { pool, user, key, conf } = cephDefinition;
+  const fields = { Name: 'other', Pool: pool, 'RADOS namespace': 'blue', 'Ceph user': user };
+  for (const [label, value] of Object.entries({ ...fields, 'ceph.conf': conf }))
+    await page.locator('dialog').getByLabel(label, { exact: true }).fill(value);
+  await page.locator('dialog [type=password]').fill(key);
+  await submit();
+  await see('Used in the pool');
+  expect(await manager.storages.show('other')).toMatchObject({ namespace: 'blue' });
 });
