@@ -161,7 +161,7 @@ $(BENCHMARKS:%=bench-%): bench-%: build
 	@$(RUN) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
 bench-%: export SLOWDOWN ?= 5
-bench-api bench-failover bench-neighbour bench-sites bench-snapshots bench-stalls bench-standby bench-web: packages-test
+bench-api bench-clones bench-failover bench-neighbour bench-sites bench-snapshots bench-stalls bench-standby bench-web: packages-test
 bench-failover bench-live-restore bench-neighbour bench-resize bench-sites bench-snapshots bench-sparse bench-stalls bench-standby: guest
 bench-live-restore: $(if $(filter debian,$(ARGS)),debian-image)
 bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)

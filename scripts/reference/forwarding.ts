@@ -28,6 +28,7 @@ const commands = {
   addDisk: '`disk add`, without a file',
   moveDisk: '`disk move`',
   resizeDisk: '`disk resize`',
+  flattenDisk: '`disk flatten`',
   setDiskPolicy: '`disk set-policy`',
   unpinDisks: '`disk unpin`',
   acceptBlocks: '`disk accept`',

@@ -30,6 +30,7 @@ import { createDiskChanges } from './disk/changes.ts';
 import { conversionOf } from './disk/conversion.ts';
 import { createDiskBalancing } from './disk/disk-balancing.ts';
 import { createDriveChanges } from './disk/drives.ts';
+import { createDiskFlattening } from './disk/flatten.ts';
 import { ImageLibrary } from './disk/image-library.ts';
 import { createDiskMoving } from './disk/move.ts';
 import { eachObject, findObject, listObjects } from './disk/objects.ts';
@@ -95,6 +96,7 @@ function diskRequests(context: ManagerContext) {
     serveDisk: forwarding.onlyHere(serveDisk.bind(null, context)),
     moveDisk: routed('moveDisk', createDiskMoving(context)),
     resizeDisk: routed('resizeDisk', createDiskResizing(context)),
+    flattenDisk: routed('flattenDisk', createDiskFlattening(context)),
     setDiskPolicy: routed('setDiskPolicy', createPolicySetting(context)),
     unpinDisks: routed('unpinDisks', async (vm) => storage.unpin(context.views.find(vm).vm)),
     acceptBlocks: routed('acceptBlocks', acceptBlocks.bind(null, context)),

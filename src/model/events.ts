@@ -134,6 +134,7 @@ export const eventTypes = {
     'A USB device was taken from a running guest, because its VM no longer asks for it.',
   'vm.usbPulled': 'The USB device of a running guest has disappeared from its host.',
   'vm.diskAttached': 'A disk that the guest lacked, such as an optional one, was hot-plugged.',
+  'vm.diskFlattened': 'A linked disk no longer shares data with its parent.',
   'vm.diskResized': 'A disk has grown.',
   'vm.diskAdded': 'A disk was added to a VM.',
   'vm.diskRemoved': 'A disk was removed from a VM.',

@@ -20,6 +20,7 @@ import type { StaticIp } from '../model/snapshots/guest-conversion.ts';
 import type { Demotion } from '../model/standby/demotion.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
+import { type LinkParent } from '../model/storage/links.ts';
 import type { ImagesByStorage } from '../model/storage-problem.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { ServiceStatus } from '../model/vm/service-checks.ts';
@@ -152,13 +153,13 @@ export type FillDisk = (served: ServedDisk, flush: () => Promise<void>) => Promi
 /** For a VM that runs on this host, or is off. After any error but `outcome-unknown` it has the disks that it had.
  * `check` runs under the VM's lock, after any wait, and refuses the change by throwing. */
 export interface DiskChanger {
-  /** Chooses the name of the disk, and that of a new image. */
+  /** Chooses the name of the disk, and that of a new image. Without `content` it is empty. */
   add(
     vm: VmId,
     disk: DiskSpec,
     control: Control,
     check: () => void,
-    fill?: FillDisk,
+    content?: FillDisk | LinkParent,
   ): Promise<AddedDisk>;
   /** For a VM that is off. `fill` is called for one new disk after another, and one commit swaps them all. */
   replace(vm: VmId, replacement: Replacement, control: Control, fill: FillDisk): Promise<void>;
@@ -349,6 +350,19 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   readonly diskResizes: {
     /** Grows a disk of a VM that runs on this host, or is off. */
     resize(vm: VmId, disk: string, change: SizeChange, control: Control): Promise<DiskResized>;
+  };
+  /** Ends the link of a disk on Ceph, and resolves with whether it had one. The VM must run on this host, or be off. */
+  flattenDisk(vm: VmId, disk: string, control: Control): Promise<boolean>;
+  /** The RBD images that have the content of library images. */
+  readonly baseImages: {
+    parentIn(
+      storage: string,
+      libraryImage: VmId,
+      control: Control,
+      fill: FillDisk,
+    ): Promise<LinkParent | null>;
+    removeUnfinished(libraryImage: VmId): Promise<void>;
+    removeFrom(storage: string): Promise<void>;
   };
   readonly diskChanges: DiskChanger;
   readonly suspensions: Suspender;

@@ -19,6 +19,7 @@
 //   snapshots/           creates snapshots, reverts to them, and merges their layers
 //   live-restore/        serves a backup to a guest, and fills its disks meanwhile
 //   capture/             shows a VM at one instant, for backups and clones
+//   linked-disks/        keeps the base images of the library on Ceph, and flattens disks
 //   saved-memory/        saves a guest's memory, and resumes from it
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
@@ -46,6 +47,8 @@ import { GuestDisks } from './guest-disks.ts';
 import { GuestEvents } from './guest-events.ts';
 import { completedRequests } from './guest-watch.ts';
 import { killOnOrder } from './kills.ts';
+import { BaseImages } from './linked-disks/base-images.ts';
+import { flattenDisk } from './linked-disks/flatten-disk.ts';
 import { LiveRestores } from './live-restore/live-restores.ts';
 import { RepositoryProbes } from './live-restore/repository-probes.ts';
 import { isSuperseded, LocalVms } from './local-vms.ts';
@@ -129,21 +132,18 @@ function createParts(context: RunnerContext) {
   const shared = createSharedParts(context);
   const { operations, writers, backendOf, garbage, diskSets } = shared;
   const prestartedGuests = new PrestartedGuests(context, shared);
+  const imageSnapshots = new ImageSnapshots(context, writers);
   const snapshots: Snapshots = new Snapshots(context, {
     ...shared,
     standbyUpdate: (steps, operation, readers) =>
       new StandbyUpdate(context, { steps, diskSets, backendOf }, operation, readers),
-    participants: [
-      firmwareParticipant(),
-      new ImageSnapshots(context, writers),
-      memoryParticipant(context),
-    ],
+    participants: [firmwareParticipant(), imageSnapshots, memoryParticipant(context)],
     restart: (vm, beforeKill) => control.reboot(vm, beforeKill),
   });
   const starter = new Starter(context, { ...shared, snapshots, prestartedGuests });
   const diskMoves = new DiskMoves(context, shared);
   const diskResizes = new DiskResizes(context, operations, backendOf, diskSets);
-  const captures = new Captures(context, { ...shared, snapshots });
+  const captures = new Captures(context, { ...shared, snapshots, imageSnapshots });
   const suspensions = new Suspensions(context, shared);
   const liveRestores = new LiveRestores(context, { ...shared, snapshots });
   const adopter = new Adopter(context, {
@@ -241,6 +241,8 @@ export function createRunner(context: RunnerContext): Runner {
     migrations: outgoing,
     flatten: (...job) => flatten(context, ...job),
     changeFirmware: (vm, change) => changeFirmware(context, parts, vm, change),
+    flattenDisk: (...job) => flattenDisk(context, parts, ...job),
+    baseImages: new BaseImages(context, parts),
     diskChanges: new DiskChanges(context, parts),
     checkStarts(check) {
       admission.startCheck = check;

@@ -1,4 +1,4 @@
-// `holdfast vm clone`: a full copy of a VM, template or snapshot.
+// `holdfast vm clone`: a copy of a VM, template or snapshot.
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import { cloudInitOf } from '../create/vm-create.ts';
@@ -11,12 +11,13 @@ import { tagsArgument } from '../values/setting-options.ts';
 
 export function addClone(vm: Command, session: Session): void {
   vm.command('clone')
-    .description('Create a full copy of a VM, template or snapshot')
+    .description('Create a copy of a VM, template or snapshot')
     .argument('<vm>', 'name or id of the source, which may be running')
     .argument('<new-name>', 'name of the clone', vmName)
     .option('--snapshot <snapshot>', 'clone the source as it was at this snapshot')
     .option('--storage <storage>', "builtin or a storage, for its disks (default: the source's)")
     .option('--policy <name>', "storage policy of its disks (default: the source's)")
+    .option('--full', 'copy all data (default: disks that stay in their Ceph storage are linked)')
     .option(
       '--ip <address>',
       'address set by cloud-init, as for `vm create`; once per network card, in order (default: DHCP)',
@@ -41,7 +42,7 @@ export function addClone(vm: Command, session: Session): void {
     .option('--skip-unreadable', 'copy around blocks that no replica can read, and list them')
     .option('--no-wait', 'return when the task has begun')
     .note(
-      'The clone gets new MAC addresses, a new UUID and a new cloud-init identity, and does not depend on its source. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
+      'The clone gets new MAC addresses, a new UUID and a new cloud-init identity, and outlives its source, also if it is linked. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
     )
     .examples(
       'holdfast vm clone debian web1 --ip 192.0.2.51/24,gateway=192.0.2.1 --start',
@@ -55,11 +56,11 @@ export function addClone(vm: Command, session: Session): void {
         body: { name, ...plain, cloudInit, addresses: filterIp },
       });
       if (!wait) return session.print(begun, () => `Cloning ${source}: task ${begun.id}.\n`);
-      const { vm: id, host, notes, lacks } = await resultOf(session, begun);
+      const { vm: id, host, notes, lacks, linked } = await resultOf(session, begun);
       const off = plain.template === true ? 'a template' : 'powered off';
       const state = host === null ? off : `running on ${host}`;
-      const text = `Cloned ${source} as VM ${name} (id ${id}). It is ${state}.\n`;
-      session.print({ id, name, host, notes, ...(lacks && { lacks }) }, () => text);
+      const text = `Cloned ${source} as ${linked ? 'linked ' : ''}VM ${name} (id ${id}). It is ${state}.\n`;
+      session.print({ id, name, host, notes, ...defined({ lacks, linked }) }, () => text);
       for (const one of notes) session.tell(`note: ${one}.`);
     });
 }

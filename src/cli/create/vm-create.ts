@@ -37,6 +37,7 @@ Disks:
   path=PATH[,format=raw|qcow2]            a file or device on shared storage
   image=NAME,storage=NAME                 adopt an existing RBD image in place
   With from=, a disk also takes policy= and required=.
+  On Ceph, a disk from=image: is linked to the image, unless it has full=yes.
   With storage=NAME, a new disk is created on that Ceph storage, or \`builtin\`.
   With scratch=yes, it is unreplicated, and empty again at each start.
   With required=no, the VM starts even if the disk is inaccessible.

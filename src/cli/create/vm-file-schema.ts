@@ -78,6 +78,7 @@ const DiskKeys = closed({
     File,
     'Image to import: `image:NAME` of the library, a URL or a file. The command reads a file, with the permissions of its user.',
   ),
+  full: diskKeys.full,
   backingFiles: optional(
     Type.Array(File, { description: 'a list of files' }),
     'The backing chain of `from`, the nearest file first. It is flattened into the new disk.',

@@ -221,7 +221,7 @@ function readDisk(
   const common = {
     ...(size === undefined ? {} : sized(place.child('size'))),
     ...defined({ path: path && withHome(path), policy: wholePolicy(place, policy), required }),
-    ...defined({ storage, image: disk.image, scratch: disk.scratch }),
+    ...defined({ storage, image: disk.image, scratch: disk.scratch, full: disk.full }),
     ...defined({ label: disk.label, bus: disk.bus, serial: disk.serial }),
     ...(disk.limits && { limits: readLimits(place.child('limits'), disk.limits) }),
   };

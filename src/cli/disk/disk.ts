@@ -18,6 +18,7 @@ import { parseDiskName } from '../values/disk-name.ts';
 import { addAccept } from './accept-command.ts';
 import { addDiskChanges } from './disk-changes.ts';
 import { addDiskSet } from './disk-set.ts';
+import { addFlatten } from './flatten-command.ts';
 import { addResize } from './resize-command.ts';
 
 export function diskCommands(session: Session): Command {
@@ -31,6 +32,7 @@ export function diskCommands(session: Session): Command {
   addMove(disk, session);
   addDiskSet(disk, session);
   addResize(disk, session);
+  addFlatten(disk, session);
   addSetPolicy(disk, session);
   addUnpin(disk, session);
   addAccept(disk, session);

@@ -162,8 +162,9 @@ function foreignTables(io: Io, { spec }: VmDetailReply): string[] {
   );
   const onCeph = spec.disks.flatMap((disk) => {
     if (!('image' in disk) || 'media' in disk) return [];
-    const { name, sizeBytes, storage, image, adopted } = disk;
-    return [[name, roundSize(sizeBytes), storage, adopted ? `${image} (adopted)` : image]];
+    const { name, sizeBytes, storage, image, adopted, linkDepth } = disk;
+    const mark = adopted ? ' (adopted)' : linkDepth ? ' (linked)' : '';
+    return [[name, roundSize(sizeBytes), storage, image + mark]];
   });
   return [
     ...(onPaths.length === 0 ? [] : [columns(io, ['DISK', 'PATH', 'FORMAT'], onPaths)]),

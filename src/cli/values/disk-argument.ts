@@ -25,7 +25,7 @@ export type DiskSource = Omit<VmRequestBody['disks'][number], 'from'> & {
 
 /** Ours, and those of QEMU and Proxmox that people may copy. */
 const knownOption =
-  /^\s*(path|from|size|format|policy|required|scratch|storage|image|label|bus|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
+  /^\s*(path|from|full|size|format|policy|required|scratch|storage|image|label|bus|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
 const anyOption = /^\s*[a-z][\w.-]*\s*=/i;
 const imageName = /\.(qcow2|raw|img|vmdk|vhdx|vdi)$/i;
 
@@ -102,6 +102,7 @@ function objectDisk(parts: readonly string[]): DiskSource {
   const keys = [
     'size',
     'from',
+    'full',
     'format',
     'policy',
     'required',
@@ -114,6 +115,7 @@ function objectDisk(parts: readonly string[]): DiskSource {
   const format = settings.field('format', oneOf(imageFormats), 'format');
   const disk = {
     ...settings.field('size', diskSize, 'sizeBytes'),
+    ...settings.field('full', yesOrNo, 'full'),
     ...settings.field('policy', String, 'policy'),
     ...settings.field('required', yesOrNo, 'required'),
     ...settings.field('scratch', yesOrNo, 'scratch'),
@@ -127,6 +129,7 @@ function objectDisk(parts: readonly string[]): DiskSource {
     );
   }
   if (file !== undefined) return { from: { file: withHome(file), ...format }, ...disk };
+  if (disk.full !== undefined) throw new InvalidArgumentError('full= needs from=.');
   if (format.format !== undefined) throw new InvalidArgumentError('format= needs from= or path=.');
   if ((disk.sizeBytes ?? disk.image) !== undefined) return disk;
   throw new InvalidArgumentError('Expected a size, from=FILE or path=PATH.');

@@ -20,10 +20,14 @@ function vmsWhere(catalog: MoveCatalog, test: (state: MoveState, vm: VmView) => 
   return found.map(({ name }) => name);
 }
 
-/** VMs with the target of a move, or an image that is still to be deleted, on the storage. */
+/** VMs with the target of a move, or an image that is still to be deleted, on the storage. The unused base of
+ * a library image does not count: the removal of the storage has just made it so. */
 export function vmsWithSpareImages(catalog: MoveCatalog, storage: string): string[] {
   return vmsWhere(catalog, ({ spares }) =>
-    spares.some(({ disk }) => namedStorageOf(disk) === storage),
+    spares.some(
+      ({ disk, role }) =>
+        namedStorageOf(disk) === storage && !(role === 'garbage' && 'isBase' in disk),
+    ),
   );
 }
 

@@ -26,6 +26,7 @@ export interface OwnedImage extends ImagePlace {
   /** The greatest claim at the time of the scan. */
   readonly claim: string | undefined;
   readonly isAdopted: boolean;
+  readonly linkDepth?: number;
 }
 
 export type ScannedDisk = { readonly name: string } & (OwnedImage | { readonly problem: string });
@@ -95,7 +96,9 @@ export class ImageScan {
       if (metadata === null) continue;
       if (this.#ownerOf(metadata) === formerId) {
         const claim = ownerOf(metadata)?.key;
-        return { name, storage, image, claim, isAdopted: disk.adopted !== undefined };
+        const { linkDepth = 0 } = disk;
+        const link = Number.isSafeInteger(linkDepth) && linkDepth > 0 && { linkDepth };
+        return { name, storage, image, claim, isAdopted: disk.adopted !== undefined, ...link };
       }
       problem = `image ${image} of storage ${storage} does not belong to it`;
     }

@@ -216,10 +216,10 @@ class Recovery {
       .changeSpec(id, (spec) => ({
         ...spec,
         disks: spec.disks.map((disk) => {
-          if (!isRbdDisk(disk) || images.find((one) => one.name === disk.name)?.isAdopted !== false)
-            return disk;
+          const { isAdopted, linkDepth } = images.find((one) => one.name === disk.name) ?? {};
+          if (!isRbdDisk(disk) || isAdopted !== false) return disk;
           const { adopted: _, ...own } = disk;
-          return own;
+          return linkDepth === undefined ? own : { ...own, linkDepth };
         }),
       }))
       .catch(() => {

@@ -127,26 +127,33 @@ export class NamedStorages {
 
   /** Rejects with `conflict` while VMs use it, or it is the default. */
   async remove(name: string): Promise<SettingWrite> {
-    const { settings, storage, emit } = this.#context;
+    const { settings, storage, runner, emit } = this.#context;
     await storage.caughtUp();
+    this.#assertUnused(name);
+    await runner.baseImages.removeFrom(name);
     return settings.edit(async (set) => {
-      const definition = this.#definition(name);
-      const { vms: owners, isDefault } = cephInfo(name, definition, null, this.#facts());
-      const vms = [...new Set([...owners, ...vmsWithSpareImages(storage, name)])];
-      if (vms.length > 0) {
-        const text = `Storage ${name} has disks of VM ${namesText(vms, maxNamed)}`;
-        const hint = 'It can be removed once no VM has a disk on it.';
-        throw new HoldfastError('conflict', text, { hint });
-      }
-      if (isDefault) {
-        const hint = advise`Choose another first: ${action('POST /v1/storages/:storage/default', { storage: 'builtin' })}.`;
-        throw new HoldfastError('conflict', `Storage ${name} is the default`, { hint });
-      }
+      this.#assertUnused(name);
       const write = await set('storage', null, name);
       if (settings.get('storageMonitors', name) !== null) await set('storageMonitors', null, name);
       emit('storage.removed', `Removed storage ${name}`, undefined, { storage: name });
       return write;
     });
+  }
+
+  #assertUnused(name: string): void {
+    const { storage } = this.#context;
+    const definition = this.#definition(name);
+    const { vms: owners, isDefault } = cephInfo(name, definition, null, this.#facts());
+    const vms = [...new Set([...owners, ...vmsWithSpareImages(storage, name)])];
+    if (vms.length > 0) {
+      const text = `Storage ${name} has disks of VM ${namesText(vms, maxNamed)}`;
+      const hint = 'It can be removed once no VM has a disk on it.';
+      throw new HoldfastError('conflict', text, { hint });
+    }
+    if (isDefault) {
+      const hint = advise`Choose another first: ${action('POST /v1/storages/:storage/default', { storage: 'builtin' })}.`;
+      throw new HoldfastError('conflict', `Storage ${name} is the default`, { hint });
+    }
   }
 
   /** `assertAllowed` runs after the check, which takes seconds. */
@@ -190,7 +197,7 @@ export class NamedStorages {
     return {
       defaultStorage: runner.cephPools.defaultStorage() ?? builtInStorage,
       hosts: hosts().filter(({ name }) => !isWitness(name)),
-      vms: storage.vms(),
+      vms: storage.vms().filter(({ spec }) => spec.libraryImage === undefined),
       clientsOf: (vm) => readClients(knownValue(storage, runnerService, cephClientsKey, vm)),
     };
   }

@@ -1,5 +1,5 @@
-// One clone, on the host that can read its source: open a capture, import it into a new VM, and start that.
-// The source is only read, and the import leaves nothing if this host dies.
+// One clone, on the host that can read its source: open a capture, link or copy its disks into a new VM, and start that.
+// The source's data is only read, and the import leaves nothing if this host dies.
 
 import { abridged, type Losses, lackText } from '../../model/backup/losses.ts';
 import type { VmCapture } from '../../model/capture/capture.ts';
@@ -7,6 +7,7 @@ import { asHoldfastError, HoldfastError, reworded } from '../../model/errors.ts'
 import { action, advise } from '../../model/facts/action.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { type LinkRequest } from '../../model/storage/links.ts';
 import { maxDescriptionLength } from '../../model/vm/machine-settings.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import { UnreadableRanges } from '../../ports/nbd/unreadable-ranges.ts';
@@ -18,7 +19,7 @@ import type { CopySource } from '../definition/part.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import type { TaskControl } from '../tasks/registry.ts';
 import type { VmImport } from '../vm/import.ts';
-import { isCopied, planClone } from './clone-plan.ts';
+import { fullCopyNotes, isCopied, linkRequestOf, planClone } from './clone-plan.ts';
 
 type Work = Omit<VmImport, 'finish'>;
 
@@ -43,15 +44,17 @@ export class CloneJob {
   async run(source: VmView): Promise<CloneResult> {
     const task = this.#task;
     const { name, snapshot, start } = this.#request;
+    const link = linkRequestOf(this.#context, this.#request);
     const capture = await this.#context.captures.open(source, {
       purpose: 'cloned',
       isReadOnce: true,
+      link,
       control: task.control,
       ...(snapshot === undefined ? {} : { snapshot }),
     });
     let created;
     try {
-      created = await this.#create(capture);
+      created = await this.#create(capture, link);
     } finally {
       await capture.close();
     }
@@ -74,8 +77,13 @@ export class CloneJob {
     return { vm, name, host, ...outcome };
   }
 
-  async #create(capture: VmCapture): Promise<Pick<CloneResult, 'vm' | 'notes' | 'lacks'>> {
-    const copy = this.#plan(capture);
+  async #create(
+    capture: VmCapture,
+    link: LinkRequest | undefined,
+  ): Promise<Omit<CloneResult, 'name' | 'host'>> {
+    const { parents = {} } = capture;
+    const linked = Object.entries(parents).map(([name, { sizeBytes }]) => ({ name, sizeBytes }));
+    const copy = this.#plan({ ...capture, disks: [...capture.disks, ...linked] });
     this.#task.progress('Creating the disks');
     const unreadable = new UnreadableRanges(
       capture.spec.name,
@@ -88,7 +96,7 @@ export class CloneJob {
     };
     const vm = await createCopy(
       this.#context,
-      { ...copy, beforeReady },
+      { ...copy, parents, beforeReady },
       this.#task.control,
       (work) => {
         filled = work.vm;
@@ -98,10 +106,16 @@ export class CloneJob {
     const { consistency, consistencyNote: why } = capture;
     const crash = `Its disks are as after a power cut${why === null ? '' : `: ${why}`}`;
     const blocked = blockedCards(this.#context, vm);
-    const notes = [...copy.notes, ...blocked, ...(consistency === 'crash' ? [crash] : [])];
+    const notes = [
+      ...copy.notes,
+      ...fullCopyNotes(capture.spec, link),
+      ...blocked,
+      ...(consistency === 'crash' ? [crash] : []),
+    ];
     const { lacks } = unreadable;
-    if (lacks === null) return { vm, notes };
-    return { vm, notes: [`It ${lackText(lacks)}`, ...notes], lacks: abridged(lacks) };
+    const made = { vm, ...(linked.length > 0 && { linked: linked.map(({ name }) => name) }) };
+    if (lacks === null) return { ...made, notes };
+    return { ...made, notes: [`It ${lackText(lacks)}`, ...notes], lacks: abridged(lacks) };
   }
 
   /** In the clone's description, which outlasts the task, and passes to its own clones and backups. */

@@ -1,5 +1,6 @@
 // The definition of a clone: that of a copy with a new identity, and with what its user has chosen.
 
+import { askedParents, type LinkRequest, whyNoParent } from '../../model/storage/links.ts';
 import { isFirmwareState, tpmName } from '../../model/vm/firmware.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
@@ -40,6 +41,23 @@ export function planClone(
     request,
     notes: [...copy.notes, ...own, ...deviceNotes(request, context.settings)],
   };
+}
+
+/** Undefined: all disks are copied. A storage policy puts them into the built-in store. */
+export function linkRequestOf(
+  { upgrade }: HostContext,
+  { full, policy, storage }: CloneRequestBody,
+): LinkRequest | undefined {
+  const isWanted = full !== true && policy === undefined;
+  return isWanted && upgrade.has('linkedClones') ? { storage } : undefined;
+}
+
+/** For the disks that the user would expect to be linked. */
+export function fullCopyNotes(spec: VmSpec, link: LinkRequest | undefined): string[] {
+  return askedParents(spec, link).flatMap((disk) => {
+    const why = whyNoParent(disk);
+    return why === null ? [] : `Its ${disk.name} is a full copy: ${why}`;
+  });
 }
 
 /** Whether the clone gets the content of this disk. The state of a removed TPM or firmware is not copied. */

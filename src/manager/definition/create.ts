@@ -3,6 +3,7 @@
 import type { VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { isOnTestNetwork, privateBridgesOf } from '../../model/network/private-networks.ts';
+import { type LinkParents, linkedTo } from '../../model/storage/links.ts';
 import { withoutDeviceLabels } from '../../model/vm/device-labels/labels.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Creation } from '../../storage/api/storage.ts';
@@ -25,6 +26,8 @@ export interface Draft {
   readonly layout?: DeviceLayout;
   /** The id under which it has claimed its images, or that of the VM whose definition it would replace. */
   readonly id?: VmId;
+  /** What its disks on Ceph are linked to. */
+  readonly parents?: LinkParents | undefined;
   /** Metadata that is written before its disks are filled, by which the hosts find it even if that is interrupted. */
   readonly mark?: readonly [service: string, key: string, value: JsonValue];
 }
@@ -37,8 +40,9 @@ export async function createVm(
   creation: Creation = {},
 ): Promise<VmId> {
   const { storage, identities, emit } = context;
-  const { origin, request, mark, id: vm = storage.newVmId() } = draft;
-  const spec = await define(context, draft, vm);
+  const { origin, request, mark, parents = {}, id: vm = storage.newVmId() } = draft;
+  const defined = await define(context, draft, vm);
+  const spec = { ...defined, disks: defined.disks.map((it) => linkedTo(it, parents[it.name])) };
   const { name } = spec;
   await assertUnowned(spec, vm, context.runner.cephPools);
   if (needs(origin, 'otherRules') && request.skipRuleCheck !== true)
@@ -57,7 +61,12 @@ export async function createVm(
     fill: (_vm, epoch) => storage.setMetadata(vm, ...mark).then(() => creation.fill?.(vm, epoch)),
   };
   await identities.holding({ vm: null, name, values }, () =>
-    store.createVm({ ...spec, ...marksOf(request) }, request, { ...creation, ...marked, vm }),
+    store.createVm({ ...spec, ...marksOf(request) }, request, {
+      ...creation,
+      ...marked,
+      vm,
+      parents,
+    }),
   );
   if (creation.awaitsContent !== true) emit('vm.created', `Created VM ${name}`, { vm, name });
   // The hosts create a network that is not defined only when they hear of a VM on it.

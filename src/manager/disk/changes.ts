@@ -122,14 +122,21 @@ function defineCopy(context: ManagerContext) {
     describe: ({ name }) => ({ title: `Add a disk to VM ${name}` }),
     work: (view, { request, from }, task) =>
       imageSources.using(task, async (open) => {
-        const { facts, copyTo } = await open(from);
+        const { facts, copyTo, parentFor } = await open(from);
         const disk = await defineDisk(
           context,
           view,
           sizedDisk(request, () => facts),
         );
         const fill: FillDisk = (served, flush) => copyTo(served).then(flush);
-        return context.runner.diskChanges.add(view.vm, disk, task.control, () => {}, fill);
+        const parent = request.full === true ? null : await parentFor(disk);
+        return context.runner.diskChanges.add(
+          view.vm,
+          disk,
+          task.control,
+          () => {},
+          parent ?? fill,
+        );
       }),
   });
   return (vm: string, request: DiskRequest, from: string, user: string | null) =>

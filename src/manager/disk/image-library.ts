@@ -75,9 +75,10 @@ export class ImageLibrary {
   }
 
   async remove(nameOrId: string): Promise<void> {
-    const { storage, emit } = this.#context;
+    const { storage, runner, emit } = this.#context;
     await storage.caughtUp();
     const { vm, name } = findImage(storage, nameOrId);
+    await runner.baseImages.removeUnfinished(vm);
     await storage.removeVm(vm);
     emit('image.removed', `Removed image ${shortName(name)}`);
   }

@@ -1,8 +1,9 @@
-// Begins the import of a VM, and fills those of its disks that come from the library or a URL.
+// Begins the import of a VM, and links or fills those of its disks that come from the library or a URL.
 
 import { asHoldfastError } from '../../model/errors.ts';
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { Control } from '../../model/operations/control.ts';
+import { type LinkParent, type LinkParents } from '../../model/storage/links.ts';
 import { checkDraft, createVm, requested } from '../definition/create.ts';
 import { sizedVm } from '../images/lookup.ts';
 import type { ImageTask, Source } from '../images/sources.ts';
@@ -16,17 +17,25 @@ export async function beginWithImages(
   task: ImageTask = { control: new Control(), progress() {} },
 ): Promise<VmImport> {
   const { storage, imports, imageSources } = context;
-  const begin = (sized: VmRequest): Promise<VmImport> =>
-    imports.begin((fill) => createVm(context, requested(sized), { fill }));
+  const begin = (sized: VmRequest, parents?: LinkParents): Promise<VmImport> =>
+    imports.begin((fill) => createVm(context, { ...requested(sized), parents }, { fill }));
   const wanted = hostSourcesOf(request);
   if (wanted.size === 0) return begin(request);
   await storage.caughtUp();
-  storage.trialPlacement()(await checkDraft(context, requested(request)), request); // before a long download
+  const planned = await checkDraft(context, requested(request));
+  storage.trialPlacement()(planned, request); // before a long download
   return imageSources.using(task, async (open) => {
     const sources = new Map<string | undefined, Source>();
     for (const from of new Set(wanted.values())) sources.set(from, await open(from));
-    const work = await begin(sizedVm(request, (from) => sources.get(from)?.facts));
-    await fillFrom(work, (disk) => sources.get(wanted.get(disk)));
+    const sized = sizedVm(request, (from) => sources.get(from)?.facts);
+    const parents: Record<string, LinkParent> = {};
+    for (const [index, disk] of planned.disks.entries()) {
+      if (request.disks[index]?.full === true) continue;
+      const parent = await sources.get(wanted.get(disk.name))?.parentFor(disk);
+      if (parent) parents[disk.name] = parent;
+    }
+    const work = await begin(sized, parents);
+    await fillFrom(work, (disk) => (disk in parents ? undefined : sources.get(wanted.get(disk))));
     return work;
   });
 }

@@ -3,6 +3,7 @@
 import type { HoldfastError } from '../errors.ts';
 import type { VmId } from '../ids.ts';
 import type { Control } from '../operations/control.ts';
+import { type LinkParents, type LinkRequest } from '../storage/links.ts';
 import type { VmSpec } from '../vm/vm.ts';
 import type { FullReadReason } from './full-reads.ts';
 
@@ -48,6 +49,8 @@ export interface CaptureRequest {
   readonly trackFor?: string;
   /** The consumer reads nothing twice, so what it has read need not be preserved. */
   readonly isReadOnce?: boolean;
+  /** The consumer links to RBD images where it can, instead of reading them. */
+  readonly link?: LinkRequest | undefined;
 }
 
 export interface SnapshotCaptureRequest extends CaptureRequest {
@@ -62,8 +65,10 @@ export interface VmCapture extends ConsistencyReport {
   readonly spec: VmSpec;
   /** Milliseconds since 1970. */
   readonly takenAt: number;
-  /** Each of `spec.disks`, except scratch disks, and optional disks that are not accessible. */
+  /** Each of `spec.disks`, except scratch disks, `parents`, and optional disks that are not accessible. */
   readonly disks: readonly CapturedDisk[];
+  /** For a request with `link`. These RBD snapshots exist until `close`. */
+  readonly parents?: LinkParents | undefined;
   /** Resolves if the capture breaks before `close`: the guest or the lock is lost, or the scratch area is full. Reads then
    * fail or hang, so a consumer races its work against this. */
   readonly broken: Promise<HoldfastError>;

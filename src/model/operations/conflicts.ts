@@ -182,6 +182,14 @@ const rules = {
     drains: 'ceph',
     finalStep: 'the disk has begun to grow',
   },
+  diskFlatten: {
+    title: 'disk flatten',
+    busy: 'a disk is being flattened',
+    power: 'any',
+    duration: 'long',
+    content: 'reads', // it writes only what the disk reads as already
+    drains: 'ceph',
+  },
   diskAdd: {
     title: 'disk add',
     busy: 'a disk is being added',

@@ -19,7 +19,7 @@ export type CephClient = {
   /** Absent: its process may be alive, and may write. `killed`: its process is gone, but its last writes may still be on
    * their way. `idle`: it has no write in flight, and never sends another. */
   readonly state?: 'killed' | 'idle';
-  /** A daemon creates or restores a snapshot through it. It never has a `state`: the end of a guest says nothing of it. */
+  /** A daemon creates or restores a snapshot, or flattens the image, through it. It never has a `state`: the end of a guest says nothing of it. */
   readonly use?: 'snapshot';
 };
 

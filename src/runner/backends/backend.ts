@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import { type LinkParent } from '../../model/storage/links.ts';
 import type { DiskSpec } from '../../model/vm/vm.ts';
 import type { Guest, GuestDisk, ServedDisk } from '../../ports/guests.ts';
 import type { BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
@@ -29,8 +30,13 @@ export interface DiskBackend {
   /** Serves it to a running guest that cannot open it by itself. `name` is that of the export. */
   relay?(entry: LocalVm, relay: RelayName, fail: OnError): Promise<ServedDisk>;
 
-  /** Creates or adopts a spare that the VM's record names already. */
-  create?(locked: LockedVm, spare: SpareDisk, sizeBytes: number): Promise<void>;
+  /** Creates or adopts a spare that the VM's record names already. Only an RBD image can have a `parent`. */
+  create?(
+    locked: LockedVm,
+    spare: SpareDisk,
+    sizeBytes: number,
+    parent?: LinkParent,
+  ): Promise<void>;
   /** The spare must be garbage. `isIdle`: its clients have closed it. */
   remove(vm: VmId, spare: SpareDisk, isIdle: boolean): Promise<void>;
 

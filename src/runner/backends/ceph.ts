@@ -3,6 +3,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import { type LinkParent } from '../../model/storage/links.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import type { ImageProvider } from '../../ports/disk-provider.ts';
@@ -13,6 +14,7 @@ import type { DiskSource } from '../../storage/api/transfers.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import { claimImage, releaseImage } from '../ceph/image-ownership.ts';
 import type { ImageWriters, LockedVm } from '../ceph/image-writers.ts';
+import { createImage } from '../ceph/new-image.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
 import { closeRelays } from '../teardown.ts';
@@ -53,11 +55,16 @@ export class CephBackend implements DiskBackend {
     return openRelay(this.#context, this.#writers, entry, { ...relay, disk: this.#disk }, fail);
   }
 
-  create({ vm, name }: LockedVm): Promise<void> {
-    const { image, sizeBytes, adopted } = this.#disk;
+  create(
+    { vm, name }: LockedVm,
+    _spare: SpareDisk,
+    _sizeBytes: number,
+    parent?: LinkParent,
+  ): Promise<void> {
+    const { image, adopted } = this.#disk;
     if (adopted) return claimImage(this.#pool, image, vm, name);
     const hasObjectMap = this.#context.hasLevel('objectMaps');
-    return this.#pool.create(image, sizeBytes, { hasObjectMap });
+    return createImage(this.#pool, this.#disk, { hasObjectMap, parent });
   }
 
   async remove(vm: VmId, { clients = [], snapshots }: SpareDisk, isIdle: boolean): Promise<void> {

@@ -8,6 +8,7 @@ import { Control } from '../../model/operations/control.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
+import { parentDisks } from '../../model/storage/links.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { BackendOf } from '../backends/backend.ts';
@@ -19,8 +20,10 @@ import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
 import type { Operations } from '../operations/operations.ts';
 import { stallOf } from '../operations/readiness.ts';
+import type { ImageSnapshots } from '../snapshots/image-snapshots.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
+import { LinkSnapshot } from './link-snapshot.ts';
 import { OpenCapture } from './open-capture.ts';
 
 const retry = { minMs: 500, maxMs: 64_000 };
@@ -34,6 +37,7 @@ interface Parts {
   readonly writers: ImageWriters;
   readonly tracker: ChangeTracker;
   readonly snapshots: Pick<Snapshots, 'hold' | 'chains'>;
+  readonly imageSnapshots: ImageSnapshots;
 }
 
 export class Captures {
@@ -96,10 +100,14 @@ export class Captures {
       changes,
       request.isReadOnce,
     );
+    const link = this.#linkSnapshot(held, request);
     try {
       this.#admit(held.vm, held.name, request); // it may have started during the wait
       await this.#prepare(held);
-      const capture = await opened.open((work) => this.#whileHeld(entry as LocalVm, work, held));
+      const capture = await opened.open(
+        (work) => this.#whileHeld(entry as LocalVm, work, held),
+        link,
+      );
       const closing = new Deferred<string | undefined>();
       const close = async (keepAs?: string): Promise<void> => {
         closing.resolve(keepAs);
@@ -116,7 +124,14 @@ export class Captures {
     } finally {
       await opened.close();
       if (entry !== undefined) await this.#settle(entry);
+      await link?.remove();
     }
+  }
+
+  #linkSnapshot(held: SnapshotVm, { link }: CaptureRequest): LinkSnapshot | null {
+    const disks = parentDisks(held.objects.spec, link);
+    if (disks.length === 0) return null;
+    return new LinkSnapshot(this.#context, this.#parts.imageSnapshots, held, disks);
   }
 
   async #prepare(held: SnapshotVm): Promise<void> {

@@ -22,6 +22,7 @@ import type { CaptureChanges } from '../changes/capture-changes.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import { type Damaged, GuestInstant, type WhileHeld } from './guest-instant.ts';
+import type { LinkSnapshot } from './link-snapshot.ts';
 import { CaptureScope } from './scope.ts';
 
 const changesContext = 'qemu:dirty-bitmap:changes';
@@ -48,11 +49,16 @@ export class OpenCapture extends CaptureScope {
     this.#isReadOnce = isReadOnce;
   }
 
-  async open(whileHeld: WhileHeld): Promise<Omit<VmCapture, 'close'>> {
+  /** The disks of `link` are not served: it takes their RBD snapshots at the same instant. */
+  async open(whileHeld: WhileHeld, link: LinkSnapshot | null): Promise<Omit<VmCapture, 'close'>> {
     const { objects, running, vm } = this.held;
     const spec = withoutSnapshots(objects.spec);
     const chains = await this.#openObjects(spec);
-    const wanted = spec.disks.filter((disk) => !isObjectDisk(disk) || chains.has(disk.name));
+    const parents = link?.parents;
+    const wanted = spec.disks.filter((disk) =>
+      isObjectDisk(disk) ? chains.has(disk.name) : parents?.[disk.name] === undefined,
+    );
+    await link?.prepare();
     /** The disks that are opened, and those that are read, while the guest is held. */
     const early = new Map<string, OpenSource>();
     const inMemory = new Map<string, DiskSource>();
@@ -68,6 +74,7 @@ export class OpenCapture extends CaptureScope {
         for (const state of objectDisks(wanted).filter(isFirmwareState)) {
           inMemory.set(state.name, { kind: 'bytes', bytes: await objects.readAll(state) });
         }
+        await link?.take();
       };
       report = await this.#instant.take(written, whileHeld, atInstant, () =>
         objects.unlessOver(
@@ -78,7 +85,8 @@ export class OpenCapture extends CaptureScope {
           ),
         ),
       );
-    }
+    } else await link?.take();
+    await link?.complete();
     // Only now: whoever reads a layer caches its tables, which the guest has flushed at the instant.
     const disks: CapturedDisk[] = [];
     for (const disk of wanted) {
@@ -86,7 +94,7 @@ export class OpenCapture extends CaptureScope {
       disks.push(await this.#serve(disk, await objects.unlessOver(Promise.resolve(opening))));
     }
     const verify = () => this.#verify();
-    return { vm, spec, takenAt, disks, ...report, broken: this.broken, verify };
+    return { vm, spec, takenAt, disks, parents, ...report, broken: this.broken, verify };
   }
 
   /** Never rejects: without the bitmap, the next consumer reads everything. */

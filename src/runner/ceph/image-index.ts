@@ -28,7 +28,8 @@ export class ImageIndex {
     this.#readAtMs = this.#clock.now();
     this.#images = new Map();
     for (const { spec, lifecycle } of this.#catalog.vms()) {
-      if (lifecycle !== 'ready') continue;
+      // A base image of the library that is missing is filled again at its next use.
+      if (lifecycle !== 'ready' || spec.libraryImage !== undefined) continue;
       for (const { storage, image } of rbdDisks(spec.disks ?? [])) {
         append(this.#images, storage, image);
       }

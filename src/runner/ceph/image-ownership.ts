@@ -17,6 +17,8 @@ import {
   releaseOf,
   removalOf,
 } from '../../model/storage/image-metadata.ts';
+import { baseSnapshot } from '../../model/storage/links.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import type { ImageProvider } from '../../ports/disk-provider.ts';
 
 export async function identityOf(provider: ImageProvider, name: string): Promise<ImageIdentity> {
@@ -100,7 +102,7 @@ export async function otherOwner(
  * VM's metadata. `snapshots` are the VM's own RBD snapshots; any other keeps the image from being removed. */
 export async function releaseImage(
   provider: ImageProvider,
-  { image, adopted }: { readonly image: string; readonly adopted?: true },
+  { image, adopted, isBase }: Pick<RbdDisk, 'image' | 'adopted' | 'isBase'>,
   vm: VmId,
   snapshots: readonly string[] = [],
 ): Promise<void> {
@@ -109,7 +111,8 @@ export async function releaseImage(
     throw error;
   });
   const isOurs = !isOwnedByOther(metadata, vm);
-  for (const name of isOurs ? snapshots : []) await provider.removeSnapshot(image, name);
+  const own = isBase === true ? [baseSnapshot] : snapshots;
+  for (const name of isOurs ? own : []) await provider.removeSnapshot(image, name);
   if (adopted !== true && isOurs) return provider.remove(image);
   const changes = releaseOf(metadata, vm);
   if (Object.keys(changes).length > 0) await provider.setMetadata(image, changes);

@@ -14,6 +14,7 @@ import type { VmImages } from '../../storage/api/storage.ts';
 import type { CephPools } from '../ceph-pools.ts';
 import { ImageFence } from './image-fence.ts';
 import { claimImage, releaseImage } from './image-ownership.ts';
+import { createImage } from './new-image.ts';
 
 /** A creation that timed out may still take effect when Ceph recovers. So its image is removed again at this interval,
  * until that has succeeded a few times. */
@@ -44,7 +45,7 @@ export function createVmImages(
   });
 
   return {
-    async create(record) {
+    async create(record, parents = {}) {
       // A new image gets its owner in the background, with the VM's definition.
       for (const { storage, image } of imagesOf(record).filter((it) => it.adopted === true)) {
         const label = ownerLabel(record.name, cluster);
@@ -52,8 +53,8 @@ export function createVmImages(
       }
       for (const disk of owned(record)) {
         try {
-          const options = { hasObjectMap: hasObjectMaps() };
-          await cephPools.provider(disk.storage).create(disk.image, disk.sizeBytes, options);
+          const options = { hasObjectMap: hasObjectMaps(), parent: parents[disk.name] };
+          await createImage(cephPools.provider(disk.storage), disk, options);
         } catch (error) {
           const lead = `Cannot create ${disk.name} in storage ${disk.storage}`;
           const failure = reworded(error, (why) => `${lead}: ${why}`);

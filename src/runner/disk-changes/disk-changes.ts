@@ -10,6 +10,7 @@ import type { Control } from '../../model/operations/control.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/storage/disk-list.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
+import { type LinkParent, linkedTo } from '../../model/storage/links.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import {
   type CdromName,
@@ -70,16 +71,18 @@ export class DiskChanges implements DiskChanger {
     wanted: DiskSpec,
     control: Control,
     check: () => void,
-    fill?: FillDisk,
+    content?: FillDisk | LinkParent,
   ): Promise<AddedDisk> {
+    const [fill, parent] = typeof content === 'function' ? [content] : [undefined, content];
     return this.#run(vm, 'diskAdd', control, 'Cannot add a disk to VM ', async (held) => {
       const { self, emit } = this.#context;
-      const disk = await this.#named(held, wanted);
+      const disk = linkedTo(await this.#named(held, wanted), parent);
       check();
       const parts = { backendOf: this.#parts.backendOf, disks: held.running?.disks ?? null };
       if (isPathDisk(disk)) held.commit();
       await this.#parts.diskSets.change(held, {
         create: disk,
+        parent,
         edit: (spec) => withAddedDisk(spec, disk),
         placement: { ...(isScratch(disk) && { preferred: [self] }), mayOvercommit: true },
         prepare: async (target) => {

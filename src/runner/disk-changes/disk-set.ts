@@ -6,6 +6,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import { type LinkParent } from '../../model/storage/links.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
@@ -26,6 +27,8 @@ export interface DiskSetChange {
   readonly edit: SpecEditor;
   /** Storage to create. Each becomes the disk of its name, in the place of a former one. A new image gets a suffix. */
   readonly create?: DiskSpec | readonly DiskSpec[];
+  /** What the one new image is linked to. */
+  readonly parent?: LinkParent | undefined;
   /** The ids of the `former` spares that become disks again. The quota has kept room for them, and is not checked. */
   readonly returning?: readonly string[];
   /** Without `preferred`, new objects prefer the voters of the VM's record. */
@@ -80,7 +83,7 @@ export class DiskSets {
           ...placement,
           toleratesOutage: true,
         });
-        await this.#create(held, target, wanted.sizeBytes);
+        await this.#create(held, target, wanted.sizeBytes, change.parent);
         await prepare?.(named.at(-1) as SpareDisk);
       }
       if (held.isOver()) throw new HoldfastError('not-running', 'its guest or daemon stopped');
@@ -102,10 +105,15 @@ export class DiskSets {
     await this.#garbage.collect(vm).catch((error: unknown) => this.#deferred(vm, name, error));
   }
 
-  async #create(held: LockedVm, target: SpareDisk, sizeBytes: number): Promise<void> {
+  async #create(
+    held: LockedVm,
+    target: SpareDisk,
+    sizeBytes: number,
+    parent?: LinkParent,
+  ): Promise<void> {
     const { disk } = target;
     const backend = this.#backendOf(disk);
-    await backend.create?.(held, target, sizeBytes).catch((error: unknown) => {
+    await backend.create?.(held, target, sizeBytes, parent).catch((error: unknown) => {
       if (!isNewImage(disk)) throw error;
       const failure = asHoldfastError(error);
       const { code, message } = failure;

@@ -10,7 +10,9 @@ import type {
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { assertNotReverting, readySnapshot } from '../../model/snapshots/chain.ts';
 import { definitionAt } from '../../model/snapshots/disk-history.ts';
+import { parentAt, parentDisks } from '../../model/storage/links.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
+import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import {
   hardDisks,
   isObjectDisk,
@@ -38,8 +40,13 @@ export async function captureSnapshot(
   assertNotReverting(objects.spec);
   const snapshot = readySnapshot(objects.spec, request.snapshot);
   const spec = definitionAt(objects.spec, snapshot);
+  const rbdName = rbdSnapshotName(vm, snapshot.id);
+  const parents = Object.fromEntries(
+    parentDisks(spec, request.link).map((disk) => [disk.name, parentAt(disk, rbdName)]),
+  );
   const disks: CapturedDisk[] = [];
   for (const disk of wantedDisks(spec, snapshot, request)) {
+    if (disk.name in parents) continue;
     const isOptional = isObjectDisk(disk) && disk.required === false && only === undefined;
     const address = await backendOf(disk)
       .serveSnapshot?.(scope, snapshot.id, only?.socket)
@@ -49,7 +56,7 @@ export async function captureSnapshot(
     const { name, sizeBytes } = disk;
     if (address) disks.push({ name, sizeBytes, ...address, changes: null });
   }
-  return { vm, spec, disks, takenAt: snapshot.createdAtMs, ...reports[snapshot.guest] };
+  return { vm, spec, disks, parents, takenAt: snapshot.createdAtMs, ...reports[snapshot.guest] };
 }
 
 function wantedDisks(

@@ -42,8 +42,8 @@ export class ImageSnapshots implements SnapshotParticipant {
   }
 
   /** Connecting takes long, so it is done before the guest is held. */
-  async prepare(held: SnapshotVm): Promise<void> {
-    const disks = this.#disks(held);
+  async prepare(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
+    const disks = this.#disks(held).filter(({ name }) => snapshot.disks?.[name] !== null);
     if (disks.length === 0) return;
     this.#assertUsable(held, disks);
     await this.#fence(held, held.running === null ? 'all' : 'snapshot');

@@ -84,6 +84,12 @@ export const copySteps = {
       return 'the clone has begun';
     },
   }),
+  flattenClone: simulatorStep({
+    keys: { as: key(vmName), via },
+    text: ({ as, via }) => `a user flattens ${as}/disk0${at(via)}`,
+    request: ({ as }, manager) =>
+      manager.flattenDisk(as, 'disk0', null).then(() => 'the flattening has begun'),
+  }),
   convert: simulatorStep({
     keys: { vm, via },
     text: ({ vm, via }) => `a user converts the guest of ${vm}${at(via)}`,

@@ -117,6 +117,12 @@ export const DiskResizeRequestSchema = closed({
   addBytes: optional(bytes, 'What to add to the present size.', 'given by `sizeBytes`'),
 });
 
+export const DiskFlattenedSchema = closed({
+  disk: text('Name of the disk.'),
+  wasLinked: boolean('False: there was nothing to do.'),
+});
+export type DiskFlattened = Infer<typeof DiskFlattenedSchema>;
+
 export const DiskResizedSchema = closed({
   disk: text('Name of the disk.'),
   fromBytes: integer('Its former size.'),

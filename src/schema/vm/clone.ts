@@ -1,5 +1,6 @@
 // Schemas of a request to clone a VM, and of its result.
 
+import { Type } from 'typebox';
 import {
   closed,
   Flag,
@@ -34,6 +35,11 @@ export const CloneRequestSchema = closed({
     'that of each disk; `builtin` with `policy`',
   ),
   policy: optional(Policy, "Storage policy of the clone's disks.", 'that of each disk'),
+  full: optional(
+    Flag,
+    'Copy all data.',
+    '`false`: a disk that stays in its Ceph storage is linked to its source',
+  ),
   cloudInit: optional(
     closed({
       sshKeys: optional(cloudInit.sshKeys, 'Replaces the public keys.', "the source's"),
@@ -61,6 +67,7 @@ export const CloneResultSchema = closed({
   vm: field(VmIdText, 'Id of the clone.'),
   name: text('Name of the clone.'),
   host: textOrNull('Where it was started; null if it is off.'),
+  linked: optional(Type.Array(Type.String()), 'The disks that are linked to their source.'),
   notes: texts('What the clone has not got from its source, as sentences without a full stop.'),
   lacks,
 });

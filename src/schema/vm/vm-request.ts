@@ -59,6 +59,11 @@ const from = optional(
 export const diskKeys = {
   sizeBytes: optional(DiskBytes, 'Size of a new disk. Give this, `from`, `path` or `image`.'),
   from,
+  full: optional(
+    Flag,
+    'Copy all data of the library image in `from`.',
+    '`false`: a disk on Ceph is linked to the image',
+  ),
   policy: optional(Policy, 'Storage policy of this disk.', "the VM's `policy`"),
   required: optional(
     Flag,

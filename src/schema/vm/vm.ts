@@ -116,6 +116,10 @@ const DiskSpec = Type.Union([
       Type.Literal(true),
       'The image existed before the VM, and is not removed with it.',
     ),
+    linkDepth: optional(
+      Type.Integer(),
+      'The disk is linked, and had this many ancestors when it was created.',
+    ),
     ...diskSettings,
   }),
 ]);

@@ -72,6 +72,7 @@ export class Removals {
         this.#report('no-lost-write', `${what} was removed, but its guest on ${host} has it`);
       }
       if (exchanged.includes(name)) continue;
+      if ('isBase' in former) continue; // it is filled again from its library image
       if (isScratch(former) && after !== undefined && isScratch(after)) continue;
       const target = specOf(before).snapshots?.find(({ state }) => state === 'reverting');
       if (target?.disks !== undefined && !(name in target.disks)) continue;

@@ -373,6 +373,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'cancelRestore',
     'cutRepository',
     'clone',
+    'flattenClone',
     'suspend',
     'convert',
     'importVm',

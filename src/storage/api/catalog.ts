@@ -4,6 +4,7 @@
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Lifecycle, Lock, NamespaceRecord } from '../../model/record.ts';
+import { type LinkParents } from '../../model/storage/links.ts';
 import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
 import type { Boot, VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility } from './access.ts';
@@ -62,6 +63,8 @@ export interface Creation {
   /** Writes the content of the new disks, under the lock of this epoch. The VM becomes `ready` only when this resolves,
    * and is removed if it rejects or this host fails. */
   readonly fill?: (vm: VmId, epoch: Epoch) => Promise<void>;
+  /** What its new RBD images are linked to. */
+  readonly parents?: LinkParents;
   /** The VM does not become `ready`, and is kept, until `resumeCreation` has filled its disks. */
   readonly awaitsContent?: boolean;
   /** Data is copied to the new disks at once. By default that is so with `fill`. */
@@ -79,7 +82,7 @@ export type Refill = (
 /** The RBD images of VMs, which the store does not hold. It has them created and removed with their VMs' objects, while
  * the VM's record names them. Adopted images are neither created nor removed. */
 export interface VmImages {
-  create(record: NamespaceRecord): Promise<void>;
+  create(record: NamespaceRecord, parents?: LinkParents): Promise<void>;
   /** May be repeated. `isCleanup`: no user has asked for it. */
   remove(record: NamespaceRecord, isCleanup: boolean): Promise<void>;
   /** Whether `remove` has a chance on this host now. */

@@ -83,7 +83,7 @@ export class VmCreator {
         await this.#createComponents(disk);
         await records.create(disk);
       }
-      if (hasImages(namespace)) await this.#options.images?.create(namespace);
+      if (hasImages(namespace)) await this.#options.images?.create(namespace, creation.parents);
       if (creation.fill !== undefined) {
         this.#assertNameOurs(namespace); // before the long part
         await creation.fill(vm, namespace.lock.epoch);

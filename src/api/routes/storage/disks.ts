@@ -4,6 +4,7 @@ import {
   AcceptedBlocksSchema,
   AcceptRequestSchema,
   AddedDiskSchema,
+  DiskFlattenedSchema,
   DiskMoveRequestSchema,
   DiskPolicyRequestSchema,
   DiskResizedSchema,
@@ -51,6 +52,13 @@ export const diskRoutes = {
       'The reply is the task that does it. Its result has `disk`, `fromBytes`, `sizeBytes` and `needsRestart`.',
     body: DiskResizeRequestSchema,
     taskResult: DiskResizedSchema,
+  },
+  'POST /v1/vms/:vm/disks/:disk/flatten': {
+    role: 'operator',
+    members: 'checked',
+    summary: 'Copy into a linked disk what it shares with its parent, also while its VM runs.',
+    details: 'The reply is the task that does it.',
+    taskResult: DiskFlattenedSchema,
   },
   'POST /v1/vms/:vm/disks/:disk/accept': {
     role: 'operator',

@@ -28,6 +28,8 @@ export function diskHandlers(manager: Manager, served: ServedDisks): Handlers<ty
       const change = sizeBytes === undefined ? { addBytes: addBytes ?? 0 } : { sizeBytes };
       return manager.resizeDisk(params.vm, params.disk, change, user);
     },
+    'POST /v1/vms/:vm/disks/:disk/flatten': ({ params, user }) =>
+      manager.flattenDisk(params.vm, params.disk, user),
     'POST /v1/vms/:vm/disks/:disk/accept': ({ params, body, user }) =>
       manager.acceptBlocks(params.vm, params.disk, hostId(body.host), user),
     'POST /v1/vms/:vm/disks/:disk/serve': async ({ params, body }, reply) => {

@@ -59,7 +59,9 @@ export class StandbyTests {
               : planCopy(context, bridge ? 'bridgedTest' : 'test', source, options);
           return asTemporary(copy, mark);
         };
-        return new CloneJob(context, { name, snapshot, keepTpm: true }, task, plan).run(view);
+        return new CloneJob(context, { name, snapshot, keepTpm: true, full: true }, task, plan).run(
+          view,
+        );
       },
     });
   }

@@ -45,6 +45,7 @@ import { withFirewalls } from './firewall.ts';
 import { withGuestConversion } from './guest-conversions.ts';
 import { withNetworkChanges } from './host-networks.ts';
 import { withImport } from './imports.ts';
+import { withLinkedClones } from './linked-clones.ts';
 import { withLiveReplacement, withLiveRestore } from './live-restores.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
@@ -112,6 +113,7 @@ export function roomyPlanOf(seed: number, drives: DrawDrives = drawDevices): Pla
   plan = withDiskChanges(random.stream('disk changes'), plan);
   plan = withSnapshots(random.stream('snapshots'), plan);
   plan = withMixedOperations(random.stream('mixed'), plan);
+  plan = withLinkedClones(random.stream('linked clones'), plan);
   plan = withExtraReplicas(random.stream('copies'), plan);
   plan = withDrains(random.stream('drains'), plan);
   return withLongTimes(random.stream('long times'), plan);

@@ -91,6 +91,11 @@ const card: Attributes = {
 const source: Attributes = {
   from: textAttribute('required', 'Name or id of a template, or of another VM.'),
   snapshot: textAttribute('optional', 'Clone it as it was at this snapshot.'),
+  full: {
+    shape: { kind: 'bool' },
+    use: 'optional',
+    meaning: 'Copy all data. Otherwise a disk on Ceph is linked to its source.',
+  },
 };
 
 export const vmAttributes: Attributes = {

@@ -56,7 +56,8 @@ export async function createClone(
   const source = await client.vm(sourceOf(config));
   const { name, policy, tags = source.spec.tags ?? [] } = config;
   const snapshot = valueAt(config['clone'], 'snapshot');
-  const wanted = { name, snapshot, policy, tags: [...(tags as string[]), ...marks] };
+  const full = valueAt(config['clone'], 'full');
+  const wanted = { name, snapshot, full, policy, tags: [...(tags as string[]), ...marks] };
   const body = mapItems(wanted, (value) => value) as CloneRequestBody;
   const begun = await client.call('POST /v1/vms/:vm/clone', { vm: source.id, body });
   const { vm } = await taskResult(client, begun);

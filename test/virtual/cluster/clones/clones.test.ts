@@ -77,17 +77,17 @@ it('either marks a VM or starts it, when two hosts are asked at once', async () 
   expect(outcomes.size).toBe(2);
 });
 
-it('leaves nothing of a clone that is cancelled, or whose host dies', async () => {
+it('leaves nothing of a full copy that is cancelled, or whose host dies', async () => {
   const { web, cluster, manager, ended, begin, names } = await stopped([onCeph]);
   web.ceph.delaysMs.set('write', 2000);
   const isCopying = () => web.ceph.calls.at(-1)?.call === 'write';
-  const cancelled = await cluster.wait(begin({ name: 'a' }, 'host-1'));
+  const cancelled = await cluster.wait(begin({ name: 'a', full: true }, 'host-1'));
   await cluster.until(isCopying, 5000, 0.5);
   await cluster.wait(manager.tasks.cancel(cancelled.id));
   expect((await ended(cancelled)).state).toBe('cancelled');
   expect([names(), web.ceph.images.size]).toEqual([['web'], 1]);
 
-  await cluster.wait(begin({ name: 'a' }, 'host-1'));
+  await cluster.wait(begin({ name: 'a', full: true }, 'host-1'));
   await cluster.until(isCopying, 5000, 0.5);
   expect(names()).toEqual(['a', 'web']);
   cluster.machine('host-1').crash();

@@ -60,7 +60,7 @@ function diskText(disk: VmReply['spec']['disks'][number]): string {
   if ('path' in disk) return `${disk.path} (${disk.format})`;
   const size = roundSize(disk.sizeBytes);
   if ('scratch' in disk && disk.scratch) return `${size}, scratch`;
-  if ('storage' in disk) return `${size} on ${disk.storage}`;
+  if ('storage' in disk) return `${size} on ${disk.storage}${disk.linkDepth ? ', linked' : ''}`;
   return `${size}, tolerates ${plural(disk.policy.failuresToTolerate, 'host failure')}`;
 }
 

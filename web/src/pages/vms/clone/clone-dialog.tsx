@@ -90,7 +90,7 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
   }
   return (
     <Dialog title={`Clone ${vm.name}`} submitLabel="Clone" onSubmit={clone}>
-      <p>The clone is a full copy, with new MAC addresses, UUID and cloud-init identity.</p>
+      <p>The clone outlives its source, and has new MAC addresses, UUID and cloud-init identity.</p>
       <TextField label="Name of the clone" required {...bind('name')} />
       {snapshots.length > 0 && (
         <SelectField
@@ -100,6 +100,13 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
         />
       )}
       <PlacementFields defaultLabel="The source's" {...bind('placement')} />
+      {vm.spec.disks.some((disk) => 'image' in disk) && (
+        <CheckField
+          label="Full copy"
+          hint="Otherwise, disks that stay in their Ceph storage are linked: that takes seconds, and shares unchanged data."
+          {...bind('full')}
+        />
+      )}
       <SelectField label="When it is complete" options={outcomes} {...bind('outcome')} />
       {vm.spec.tpm && (
         <CheckField

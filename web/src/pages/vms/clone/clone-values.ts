@@ -13,6 +13,7 @@ export const emptyCloneForm = {
   cloudInit: noCloudInit,
   /** For the filters, by card. */
   addresses: {} as Readonly<Record<string, string>>,
+  full: false,
   keepTpm: false,
   skipUnreadable: false,
   outcome: 'off' as 'off' | 'start' | 'template',
@@ -22,7 +23,7 @@ type CloneForm = typeof emptyCloneForm;
 
 /** `firstCard` gets the address; it is not `nic0` if that card was removed. */
 export function cloneRequest(form: CloneForm, firstCard = 'nic0'): CloneRequestBody {
-  const { snapshot, keepTpm, skipUnreadable, outcome } = form;
+  const { snapshot, full, keepTpm, skipUnreadable, outcome } = form;
   const { cloudInit } = cloudInitRequest(form.cloudInit);
   const address = cloudInit?.ip?.['nic0'];
   const addresses = given(
@@ -35,6 +36,7 @@ export function cloneRequest(form: CloneForm, firstCard = 'nic0'): CloneRequestB
       cloudInit: { ...cloudInit, ...(address && { ip: { [firstCard]: address } }) },
     }),
     ...(Object.keys(addresses).length > 0 && { addresses }),
+    ...(full ? { full } : {}),
     ...(keepTpm ? { keepTpm } : {}),
     ...(skipUnreadable ? { skipUnreadable } : {}),
     ...(outcome === 'off' ? {} : { [outcome]: true }),

@@ -1,4 +1,4 @@
-// The dialogs that add, grow, move, change and remove a disk. Each closes once its task has begun.
+// The dialogs that add, grow, move, flatten, change and remove a disk. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
@@ -191,6 +191,21 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
       <p class="muted">The bus and the serial number change at the next start or reboot.</p>
     </Dialog>
   );
+}
+
+export function askToFlattenDisk(vm: VmReply, disk: Disk): void {
+  const name = `${vm.name}/${disk.name}`;
+  confirm({
+    title: `Flatten ${name}?`,
+    body: 'Ceph copies the data that the disk shares with its parent, so the pool needs room for it. The guest keeps running.',
+    action: 'Flatten',
+    isDestructive: false,
+    run: async () =>
+      reportTask(
+        await call('POST /v1/vms/:vm/disks/:disk/flatten', placeOf(vm, disk)),
+        () => `Flattened ${name}`,
+      ),
+  });
 }
 
 export function askToRemoveDisk(vm: VmReply, disk: Disk): void {

@@ -1,6 +1,6 @@
 // A VM's disks and CD-ROM drives.
 
-import { ArrowRightLeft, Disc3, Maximize2, Pencil, Plus, Trash2 } from 'lucide-preact';
+import { ArrowRightLeft, Disc3, Maximize2, Pencil, Plus, Trash2, Unlink } from 'lucide-preact';
 import type { ComponentType } from 'preact';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
@@ -12,6 +12,7 @@ import { type Column, TableCard } from '../../../components/table.tsx';
 import { DriveButton, InsertDialog } from '../../images/insert-dialog.tsx';
 import {
   AddDiskDialog,
+  askToFlattenDisk,
   askToRemoveDisk,
   type DiskDialogProps,
   DiskSettingsDialog,
@@ -37,6 +38,11 @@ function Actions({ vm, disk }: DiskDialogProps) {
       <Button {...common('Move')} icon={ArrowRightLeft} onClick={() => open(MoveDiskDialog)}>
         Move
       </Button>
+      {'linkDepth' in disk && (
+        <Button {...common('Flatten')} icon={Unlink} onClick={() => askToFlattenDisk(vm, disk)}>
+          Flatten
+        </Button>
+      )}
       <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveDisk(vm, disk)}>
         Remove
       </Button>
@@ -54,6 +60,7 @@ export function Disks({ vm }: { vm: VmReply }) {
           {disk.label && <span class="muted">{disk.label} </span>}
           {'source' in disk && <span class="muted">{disk.source?.split('/').at(-1)} </span>}
           {vm.detached.includes(disk.name) && <Badge tone="warning">Detached</Badge>}
+          {'linkDepth' in disk && <Badge>Linked</Badge>}
           {'ejected' in disk && disk.ejected && <Badge>Ejected</Badge>}
         </>
       ),
