@@ -135,6 +135,8 @@ export class CloneJob {
       work.abort(reworded(cause, text, 'Run the command again.'));
     });
     const disks = capture.disks.filter(({ name }) => isCopied(capture.spec, name, this.#request));
+    // The links exist by now, and a copy may take hours.
+    if (disks.length > 0) capture.releaseParents?.();
     const totalBytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     let earlierBytes = 0;
     for (const from of disks) {

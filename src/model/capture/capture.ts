@@ -67,8 +67,10 @@ export interface VmCapture extends ConsistencyReport {
   readonly takenAt: number;
   /** Each of `spec.disks`, except scratch disks, `parents`, and optional disks that are not accessible. */
   readonly disks: readonly CapturedDisk[];
-  /** For a request with `link`. These RBD snapshots exist until `close`. */
+  /** For a request with `link`. These RBD snapshots exist until `releaseParents` or `close`. */
   readonly parents?: LinkParents | undefined;
+  /** Begins to remove the RBD snapshots that were taken for `parents`. */
+  releaseParents?(): void;
   /** Resolves if the capture breaks before `close`: the guest or the lock is lost, or the scratch area is full. Reads then
    * fail or hang, so a consumer races its work against this. */
   readonly broken: Promise<HoldfastError>;

@@ -30,7 +30,7 @@ export type SnapshotRequest = {
 export function newSnapshot(
   active: VmSpec,
   { name, description, memory }: SnapshotRequest,
-  facts: Pick<VmSnapshot, 'id' | 'createdAtMs' | 'guest' | 'disks' | 'recovery'>,
+  facts: Pick<VmSnapshot, 'id' | 'createdAtMs' | 'guest' | 'disks' | 'recovery' | 'isForClone'>,
 ): VmSnapshot {
   const present = startFields.filter((field) => active[field] !== undefined);
   const settings = Object.fromEntries(present.map((field) => [field, active[field]]));
@@ -70,7 +70,7 @@ export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void 
     const text = `VM ${vm} has a snapshot ${name} already`;
     throw new HoldfastError('name-in-use', text, { hint: '', subjects: [] });
   }
-  if (snapshots.length >= maxSnapshots) {
+  if (snapshots.filter((one) => !one.isForClone).length >= maxSnapshots) {
     const text = `VM ${vm} has ${maxSnapshots} snapshots, which is the most that a VM can have`;
     const hint = advise`Remove one first: ${action('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot: snapshots[0]?.name })}.`;
     throw new HoldfastError('conflict', text, { hint });

@@ -39,6 +39,8 @@ export interface Snapshot<Settings> {
   readonly disks?: Readonly<Record<string, number | null>>;
   /** Why its removal was stopped. It stays `removing`, and nothing is merged until a user asks again. */
   readonly stopped?: string;
+  /** It exists only while a linked clone is made, and is never `ready`. From feature level 7 on. */
+  readonly isForClone?: true;
   /** The backup whose content it has, if it was taken of a standby VM. */
   readonly recovery?: RecoveryPoint;
   /** Its content is still being copied from this backup. From feature level 5 on. */

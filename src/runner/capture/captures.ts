@@ -113,7 +113,7 @@ export class Captures {
         closing.resolve(keepAs);
         await settlesWithin(clock, closeTimeoutMs, ended());
       };
-      onOpen({ ...capture, close });
+      onOpen({ ...capture, close, releaseParents: () => void link?.remove() });
       const end = await held.objects
         .unlessOver(Promise.race([closing.promise, opened.broken]))
         .catch((error: unknown) => opened.fail(asHoldfastError(error)));

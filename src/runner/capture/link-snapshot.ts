@@ -17,6 +17,8 @@ export class LinkSnapshot {
   readonly #images: ImageSnapshots;
   readonly #held: SnapshotVm;
   readonly #snapshot: VmSnapshot;
+  #isBegun = false;
+  #removal: Promise<void> | null = null;
 
   constructor(
     context: RunnerContext,
@@ -41,6 +43,7 @@ export class LinkSnapshot {
         createdAtMs: context.clock.wallTime(),
         guest: held.running === null ? 'off' : 'running',
         disks: Object.fromEntries(sizes),
+        isForClone: true,
       },
     );
   }
@@ -48,6 +51,7 @@ export class LinkSnapshot {
   /** `remove` must follow, also if this rejects. */
   async prepare(): Promise<void> {
     const snapshot = this.#snapshot;
+    this.#isBegun = true;
     await this.#held.objects.complete((spec) => {
       const { snapshots = [] } = withoutSnapshot(spec, snapshot.id);
       return { ...spec, snapshots: [...snapshots, snapshot] };
@@ -66,9 +70,14 @@ export class LinkSnapshot {
   }
 
   /** Ceph keeps the data for the children. Never rejects: the sweep of snapshots removes what is left. */
-  async remove(): Promise<void> {
+  remove(): Promise<void> {
+    this.#removal ??= this.#remove();
+    return this.#removal;
+  }
+
+  async #remove(): Promise<void> {
     const held = this.#held;
-    if (held.isOver()) return;
+    if (!this.#isBegun || held.isOver()) return;
     try {
       await this.#images.remove(held, this.#snapshot);
       await held.objects.complete((spec) => withoutSnapshot(spec, this.#snapshot.id));

@@ -40,6 +40,7 @@ export const SnapshotSchema = closed({
     }),
     'The backup from which a live restore is filling it.',
   ),
+  isForClone: optional(Type.Literal(true), 'It exists only while a linked clone is made.'),
   hasMemory: optional(Type.Literal(true), "It has the guest's memory."),
 });
 

@@ -340,3 +340,10 @@ it.each([
 ])('knows whether `tofu %s` destroys', (line, env, expected) => {
   expect(isDestruction(line.split(' '), env)).toBe(expected);
 });
+
+it('keeps `full` of a clone and of a disk, which only the creation reads', async () => {
+  await cli('vm create debian --memory 64MiB --disk 1MiB --template');
+  const disks = { boot: small, data: { ...small, full: true } };
+  await apply(vm('web', { clone: { from: 'debian', full: true }, disks }));
+  expect(hardDisks(spec('web').disks)).toHaveLength(2);
+});

@@ -1,8 +1,10 @@
 // Linked clones of VMs on Ceph, and `disk flatten`. The oracle of the source judges whether a clone is of one instant.
 
 import { expect, it } from 'vitest';
+import { formatLevelFile } from '../../../../src/model/feature-level.ts';
 import { maxLinkDepth } from '../../../../src/model/storage/links.ts';
 import type { CloneRequestBody } from '../../../../src/schema/vm/clone.ts';
+import { Cluster } from '../../../support/cluster.ts';
 import { linksOf } from './links.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
@@ -106,6 +108,31 @@ it('links the clones of a template that all hosts are asked for at once', async 
   );
   for (const task of tasks) expect(await it.done(task)).toMatchObject({ linked: ['disk0'] });
   expect(it.snapshots()).toEqual([0, 0]);
+});
+
+it('needs room in the quota for the whole clone, and none for its snapshot', async () => {
+  const it = await withWeb([onCeph], 'new');
+  const { cluster, manager } = it;
+  const quota = { diskBytes: 32 * MiB };
+  await cluster.wait(manager.projects.create('shop', { storages: ['*'], quota }));
+  await cluster.wait(manager.changeVm('web', { project: 'shop' }));
+  await cluster.run(500);
+  expect(await it.clone('a')).toMatchObject({ linked: ['disk0'] });
+  expect((await it.ended(it.begin('b'))).error?.code).toBe('quota-exceeded');
+  expect([it.snapshots(), it.ceph.images.size]).toEqual([[0, 0], 2]);
+});
+
+it('makes a full copy while a host may be unable to remove a parent', async () => {
+  const cluster = new Cluster({ hosts: 3, ceph: true });
+  for (const { virtual } of cluster.machines)
+    virtual.config.levelFile = formatLevelFile({ floor: 6, level: 6 });
+  await cluster.start();
+  await cluster.addCeph();
+  const { manager } = cluster.machine('host-2');
+  const { done, imageOf } = linksOf({ cluster, manager, ceph: cluster.world.ceph });
+  await cluster.wait(manager.createVm({ name: 'web', memoryBytes: 96 * MiB, disks: [onCeph] }));
+  await done(manager.cloneVm('web', { name: 'a' }, null));
+  expect(imageOf('a').parent).toBeNull();
 });
 
 it('links a VM that is suspended', async () => {

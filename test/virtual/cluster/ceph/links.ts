@@ -6,7 +6,11 @@ import { rbdDisks } from '../../../../src/model/vm/vm.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
 import type { WebOnCeph } from './web-on-ceph.ts';
 
-export function linksOf({ cluster, manager, ceph }: WebOnCeph) {
+export function linksOf({
+  cluster,
+  manager,
+  ceph,
+}: Pick<WebOnCeph, 'cluster' | 'manager' | 'ceph'>) {
   async function ended(begun: Promise<Task>): Promise<Task> {
     for (let task = await cluster.wait(begun); ; await cluster.run(200)) {
       task = await cluster.wait(manager.tasks.get(task.id));

@@ -228,3 +228,14 @@ it('recovers a VM without a scratch disk that fits on no host', async () => {
     { outcome: 'recovered', notes: [expect.stringContaining('no scratch disks')] },
   ]);
 });
+
+it('recovers a linked disk as linked', async () => {
+  const fixture = await started();
+  const { image, disks } = plant(fixture, 'child', {});
+  const key = 'holdfast.vm.id-child.7';
+  const copy = JSON.parse(image.metadata.get(key) ?? '');
+  copy.spec.disks = [{ ...disks[0], linkDepth: 2 }];
+  image.metadata.set(key, JSON.stringify(copy));
+  await fixture.recover({ acceptDataLoss: true });
+  expect(fixture.manager.vm('child').spec.disks).toMatchObject([{ linkDepth: 2 }]);
+});
