@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest';
 import { isLongRun } from '../support/effort.ts';
-import { explore, searchFor } from '../virtual/simulator/planted-bug-search.ts';
+import { explore, exploreWith, searchFor } from '../virtual/simulator/planted-bug-search.ts';
 import { plantedBugs } from '../virtual/simulator/planted-bugs.ts';
 
 /** Generous, because CI runs this file at a low priority. */
@@ -29,4 +29,16 @@ test('finds a planted bug', { timeout }, async () => {
   const bug = plantedBugs.find(({ name }) => name === 'protection reported without commit');
   const { found, ignored } = await searchFor(bug, { maxSeed: 300, jobs: 1 });
   expect(found, `${bug.why}; other findings: ${JSON.stringify(ignored)}`).not.toBeNull();
+});
+
+test('reports each seed that meets an endless loop', { timeout }, async () => {
+  const patch = {
+    name: 'endless loop',
+    why: 'a job of each daemon never returns',
+    file: 'runner/space-watch.ts',
+    find: 'function run(job: Job): void {',
+    replace: 'function run(job: Job): void { for (;;);',
+  };
+  const { found } = await exploreWith(patch, '--seeds', 2, '--jobs', 1, '--stuck-after', 2);
+  expect(found).toMatchObject([1, 2].map((seed) => ({ seed, invariant: 'progress' })));
 });

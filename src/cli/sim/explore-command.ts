@@ -58,6 +58,12 @@ export function addExplore(sim: Command, session: Session): void {
       wholeNumber(1, 1024),
     )
     .option('--stop-after <number>', 'Stop after this many failing seeds', wholeNumber(1, 1000), 5)
+    .option(
+      '--stuck-after <seconds>',
+      'Report a seed that makes no progress for this long as an endless loop',
+      wholeNumber(1, 86_400),
+      60,
+    )
     .option('--out <dir>', 'Directory in which failures are saved as scenario files', 'explored')
     .option(
       '--no-recovery',
@@ -89,6 +95,7 @@ export function addExplore(sim: Command, session: Session): void {
         jobs: Math.min(options.jobs ?? availableParallelism(), seeds),
         minutes: options.minutes ?? Number.POSITIVE_INFINITY,
         stopAfter: options.stopAfter,
+        stuckAfterSeconds: options.stuckAfter,
         skipsRecovery: !options.recovery,
         out: options.shrink ? options.out : null,
       });
@@ -154,7 +161,10 @@ async function replay({ io, format }: Session, asked: Seed, json: boolean): Prom
 }
 
 interface RunOptions
-  extends Pick<PoolOptions, 'from' | 'seeds' | 'kind' | 'jobs' | 'stopAfter' | 'skipsRecovery'> {
+  extends Pick<
+    PoolOptions,
+    'from' | 'seeds' | 'kind' | 'jobs' | 'stopAfter' | 'stuckAfterSeconds' | 'skipsRecovery'
+  > {
   readonly minutes: number;
   /** Folder for the shrunk findings; null if they are not to be shrunk. */
   readonly out: string | null;

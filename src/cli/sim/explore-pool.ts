@@ -1,9 +1,7 @@
 // The worker pool of `sim explore`. Hands seeds to threads until the seeds or the time run out, or enough failures are
 // found. Then shrinks the failures, one per thread.
 
-import { setFlagsFromString } from 'node:v8';
-import { Worker } from 'node:worker_threads';
-import { simulationFlags } from '../../platform/simulation-flags.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import {
   type CopyHits,
   copyKinds,
@@ -11,7 +9,8 @@ import {
 } from '../../simulator/explore/fault-points/copies.ts';
 import { addCoverage, type Coverage, noCoverage } from './explore-coverage.ts';
 import type { Finding, PlanKind, ShrunkFinding } from './explore-seed.ts';
-import type { WorkerMessage, WorkerReply, WorkerTask } from './explore-worker.ts';
+import { ExploreThread } from './explore-thread.ts';
+import type { WorkerReply, WorkerTask } from './explore-worker.ts';
 
 export interface PoolOptions {
   /** The first seed, and how many to run. */
@@ -22,6 +21,8 @@ export interface PoolOptions {
   /** When to stop, by `performance.now()`. */
   readonly untilMs: number;
   readonly stopAfter: number;
+  /** A seed fails if none of its simulated events ends for so long. */
+  readonly stuckAfterSeconds: number;
   readonly closed: AbortSignal;
   /** Look for violated invariants only. */
   readonly skipsRecovery: boolean;
@@ -70,6 +71,15 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
     return { task: 'shrink', seed: finding.seed, kind, maxRuns: options.shrinkRuns };
   }
 
+  /** False: there are enough findings already. */
+  function report(finding: Finding): boolean {
+    if (findings.length >= options.stopAfter) return false;
+    findings.push(finding);
+    sum.found += 1;
+    options.onFound(finding);
+    return true;
+  }
+
   function take(reply: WorkerReply): void {
     if (reply.task === 'shrink') {
       shrunk.set(reply.seed, reply);
@@ -81,79 +91,43 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
     sum.faults += reply.faults;
     for (const copy of copyKinds) sum.midCopy[copy] += reply.midCopy[copy];
     addCoverage(coverage, reply.coverage);
-    if (reply.found !== null && findings.length < options.stopAfter) {
-      findings.push(reply.found);
-      sum.found += 1;
-      toShrink.push(reply.found);
-      options.onFound(reply.found);
-    }
+    if (reply.found !== null && report(reply.found)) toShrink.push(reply.found);
     options.onProgress(sum);
   }
 
-  const threads: Promise<void>[] = [];
-  try {
-    for (let job = 0; job < options.jobs; job += 1) {
-      // Workers start one after the other, because a worker that starts uses a switch of the whole process.
-      const worker = await startWorker();
-      const thread = work(worker, nextTask, take);
-      // Reported when all are awaited; the others end their seed.
-      thread.catch(() => {
-        hasFailed = true;
-      });
-      threads.push(thread);
-    }
-  } finally {
-    await Promise.all(threads);
+  /** A finding without progress is not shrunk, because each attempt would take the whole timeout. */
+  function takeStuck({ task, seed }: WorkerTask): void {
+    if (task === 'shrink') return;
+    const text = `no simulated event has ended for ${options.stuckAfterSeconds} s, which indicates an endless loop`;
+    sum.seeds += 1;
+    report({ seed, invariant: 'progress', atMs: null, text });
+    options.onProgress(sum);
   }
+
+  const starts = new Mutex();
+  const start = () => starts.run(() => ExploreThread.start());
+
+  /** Runs tasks on one thread until there are no more. */
+  async function work(): Promise<void> {
+    let thread = await start();
+    try {
+      for (let task = nextTask(); task !== null; task = nextTask()) {
+        const reply = await thread.run(task, options.stuckAfterSeconds);
+        if (reply !== null) take(reply);
+        else {
+          takeStuck(task);
+          await thread.end();
+          thread = await start();
+        }
+      }
+    } finally {
+      await thread.end();
+    }
+  }
+
+  const threads = Array.from({ length: options.jobs }, work);
+  // Reported when all are awaited; the others end their seed.
+  for (const thread of threads) thread.catch(() => (hasFailed = true));
+  await Promise.all(threads);
   return { ...sum, coverage, findings, shrunk };
-}
-
-async function startWorker(): Promise<Worker> {
-  for (const flag of simulationFlags) setFlagsFromString(flag);
-  const program = new URL(
-    `./explore-worker${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`,
-    import.meta.url,
-  );
-  const worker = new Worker(program);
-  await heard(worker, 'ready');
-  return worker;
-}
-
-/** Runs tasks on one thread until there are no more. */
-async function work(
-  worker: Worker,
-  next: () => WorkerTask | null,
-  take: (reply: WorkerReply) => void,
-): Promise<void> {
-  try {
-    for (let task = next(); task !== null; task = next()) {
-      worker.postMessage(task);
-      const { seed } = task;
-      const reply = await heard(worker, task.task).catch((cause: unknown) => {
-        throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
-      });
-      take(reply);
-    }
-  } finally {
-    await worker.terminate();
-  }
-}
-
-/** The next message of the thread, which must be of that kind; rejects if the thread ends first. */
-function heard<Kind extends WorkerMessage['task']>(
-  worker: Worker,
-  kind: Kind,
-): Promise<Extract<WorkerMessage, { readonly task: Kind }>> {
-  return new Promise((resolve, reject) => {
-    const exited = () => reject(new Error('an explore worker exited'));
-    worker.once('error', reject);
-    worker.once('exit', exited);
-    worker.once('message', (message: WorkerMessage) => {
-      worker.off('error', reject);
-      worker.off('exit', exited);
-      if (message.task === kind) {
-        resolve(message as Extract<WorkerMessage, { readonly task: Kind }>);
-      } else reject(new Error(`an explore worker replied with ${message.task} instead of ${kind}`));
-    });
-  });
 }

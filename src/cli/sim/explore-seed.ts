@@ -19,7 +19,8 @@ import { runScenario } from '../../simulator/run/run.ts';
 
 export interface Finding {
   readonly seed: number;
-  /** The broken invariant, the check that has failed at a look, or `liveness` if all was not well after the faults. */
+  /** The broken invariant, the check that has failed at a look, `liveness` if all was not well after the faults, or
+   * `progress` for an endless loop. */
   readonly invariant: string;
   /** When it was found, in milliseconds from time 0; null if at the end of the run. */
   readonly atMs: number | null;

@@ -1,7 +1,7 @@
 // The worker thread of `sim explore`: runs seeds one at a time and shrinks those that fail. Each run gets its own turn
 // of the event loop, outside any promise.
 
-import { parentPort } from 'node:worker_threads';
+import { parentPort, workerData } from 'node:worker_threads';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import type { CopyHits } from '../../simulator/explore/fault-points/copies.ts';
 import { type Coverage, coverageOf } from './explore-coverage.ts';
@@ -37,7 +37,14 @@ export type WorkerReply =
 
 const post = (message: WorkerMessage) => parentPort?.postMessage(message);
 
-const settle = settlePromises();
+/** Shows the pool that this thread makes progress; see explore-thread.ts. */
+const steps = workerData as Int32Array;
+const settleOnce = settlePromises();
+
+function settle(): void {
+  settleOnce();
+  Atomics.add(steps, 0, 1);
+}
 
 // Stack traces cost time, and nobody reads them: most errors are answers of one host to another. A replay of the seed
 // does not run in this thread, and has them.

@@ -124,10 +124,14 @@ function binOf(event: Scheduled, page: number): number {
   return Math.floor((event.atMs - page * pageMs) * binsPerMs);
 }
 
+/** More events at one instant are timers that set each other for ever. */
+const maxEventsPerInstant = 5_000_000;
+
 export class VirtualTime {
   /** Number of events that have run. */
   events = 0;
   #nowMs = 0;
+  #eventsBeforeNow = 0;
   #order = 0;
   readonly #calendar = new Calendar();
   readonly #settle: () => void;
@@ -163,7 +167,11 @@ export class VirtualTime {
     if (next === undefined || next.atMs > untilMs) return false;
     this.#calendar.takeFirst();
     const { callback, receiver } = next;
-    if (next.atMs > this.#nowMs) this.#nowMs = next.atMs;
+    if (next.atMs > this.#nowMs) {
+      this.#nowMs = next.atMs;
+      this.#eventsBeforeNow = this.events;
+    } else if (this.events - this.#eventsBeforeNow > maxEventsPerInstant)
+      throw new Error(`an endless loop of events keeps the time at ${this.#nowMs} ms`);
     this.events += 1;
     if (receiver === null) callback?.();
     else if (callback !== null) receiver.receive(callback, next);

@@ -114,6 +114,20 @@ function copyCompiled(copy: string, bug: Patch): string {
   return program;
 }
 
+/** Runs `sim explore` of a copy of the compiled program that has the patch. */
+export async function exploreWith(
+  patch: Patch,
+  ...options: (string | number)[]
+): Promise<Exploration> {
+  const copy = mkdtempSync(join(tmpdir(), 'hf-planted-'));
+  try {
+    linkPackages(copy);
+    return await explore(copyCompiled(copy, patch), ...options);
+  } finally {
+    rmSync(copy, { recursive: true, force: true });
+  }
+}
+
 /** Returns the path of a `holdfast` that has the bug, in an empty folder. */
 export async function buildProgramWith(bug: Patch, folder: string): Promise<string> {
   linkPackages(folder);
