@@ -83,10 +83,11 @@ export interface OpenImage {
   close(): Promise<void>;
 }
 
-/** With `snapshot`, it rejects with `unknown-object` if the image has no such RBD snapshot. */
+/** With `snapshot`, it rejects with `unknown-object` if the image has no such RBD snapshot. With `waits`, `read`, `write`,
+ * `zero` and `flush` do not time out. */
 export type OpenImageOptions =
-  | { readonly readOnly: boolean; readonly snapshot?: undefined }
-  | { readonly readOnly: true; readonly snapshot: string };
+  | { readonly readOnly: boolean; readonly snapshot?: undefined; readonly waits?: true }
+  | { readonly readOnly: true; readonly snapshot: string; readonly waits?: undefined };
 
 export interface StorageCheck {
   readonly fsid: string;

@@ -189,8 +189,10 @@ export interface Guest {
   readonly thawProblem?: string | null;
   /** It is stopped until the storage of one of its disks has space again. */
   readonly isOutOfSpace?: boolean;
-  /** Its watchdog has expired after a stall by Holdfast, and may not have been armed again. */
+  /** Its watchdog has expired in or after a stall, and may not have been armed again. */
   readonly isWatchdogOff?: boolean;
+  /** Withdraws the event `watchdog`, because a stall that explains it was found only afterwards. Sets `isWatchdogOff`. */
+  excuseWatchdog?(): void;
   /** What is under way inside the guest, for the `activate` of a migration's target. */
   readonly pending?: MachineState;
   /** Presses a key that does nothing, which wakes a guest that sleeps without its firmware. Never throws. */

@@ -277,8 +277,8 @@ export interface VmRunner {
   probeStorages(names: readonly string[]): Promise<void>;
   /** Whether every placement group that these images depend on has answered a new probe. Never rejects. */
   reachesImages(images: ImagesByStorage): Promise<boolean>;
-  /** How many disk requests the VM's guest has completed; null if that is unknown. Never rejects. */
-  completedRequests(vm: VmId): Promise<number | null>;
+  /** How many reads and writes the VM's guest has completed on its RBD images; null if that is unknown. Never rejects. */
+  completedOnCeph(vm: VmId): Promise<number | null>;
   /** Records, here or through another host, that the VM was powered off at this epoch. Resolves with whether it is recorded. */
   recordPowerOff(vm: VmId, epoch: Epoch): Promise<boolean>;
   /** Kills a hung guest, as if it had crashed. Rejects with `conflict`, and does nothing, if the guest is not hung (any

@@ -11,6 +11,7 @@ import type { Fencing } from './fencing.ts';
 import type { GuestDisks } from './guest-disks.ts';
 import { killUnable } from './kills.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
+import { stallOf } from './operations/readiness.ts';
 import type { PowerOffRecorder } from './power-off-recorder.ts';
 import { SizeSync } from './size-sync.ts';
 import type { Teardown } from './teardown.ts';
@@ -77,6 +78,7 @@ export class GuestEvents {
               entry.migratingTo !== null ||
               entry.operation?.copiesMemory === true ||
               guest.stalls.silences('all'),
+            stall: () => stallOf(this.#context, entry, { drains: 'osds' }),
             onLacking: (nics) => {
               if (nics.join() === entry.lackedNics.join()) return;
               entry.lackedNics = nics;

@@ -4,7 +4,7 @@
 import type { Emit } from '../model/events.ts';
 import type { VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
-import { type DiskSpec, imagesOf, isObjectDisk, pathDisks } from '../model/vm/vm.ts';
+import { type DiskSpec, imagesOf, isObjectDisk, pathDisks, rbdDisks } from '../model/vm/vm.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
 import { slowdownOf } from '../ports/hypervisor/cpu-share.ts';
@@ -91,12 +91,16 @@ export async function activityOf(
   return { requests: served.requests + own.requests, inFlight: served.inFlight + own.inFlight };
 }
 
-/** Counts the requests that a guest has completed on all its disks; null if that is unknown. */
-export async function completedRequests(
-  entry: { readonly guest: Guest | null; readonly disks: OpenDisks | null } | undefined,
+/** Counts the reads and writes that a guest has completed on its RBD images; null if that is unknown. */
+export async function completedOnCeph(
+  guest: Guest | null | undefined,
+  disks: readonly DiskSpec[],
 ): Promise<number | null> {
-  const own = await entry?.guest?.pathActivity().catch(() => null);
-  if (own == null) return null;
-  const served = entry?.disks?.activity() ?? { requests: 0, inFlight: 0 };
-  return own.requests - own.inFlight + served.requests - served.inFlight;
+  const names = rbdDisks(disks).map(({ name }) => name);
+  const counters = await guest?.diskIo?.().catch(() => null);
+  // A guest that is no QEMU has one counter for all its disks.
+  if (counters?.length === 0)
+    return (await guest?.pathActivity().catch(() => null))?.requests ?? null;
+  const onCeph = counters?.filter(({ disk }) => names.includes(disk));
+  return onCeph?.reduce((sum, { reads, writes }) => sum + reads + writes, 0) ?? null;
 }

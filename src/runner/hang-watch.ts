@@ -51,7 +51,7 @@ export class HangWatch {
   #isDumpAnnounced = false;
   #polledAtMs = 0;
   #isHung = false;
-  #isExpired = false;
+  #expiredAtMs: number | null = null;
   #panickedAtMs: number | null = null;
 
   constructor(options: HangWatchOptions) {
@@ -76,8 +76,17 @@ export class HangWatch {
   }
 
   setWatchdogExpired(isExpired: boolean): void {
-    this.#isExpired = isExpired;
+    this.#expiredAtMs = isExpired ? (this.#expiredAtMs ?? this.#options.clock.now()) : null;
     this.#set(false);
+  }
+
+  /** Whether the guest's watchdog has expired in the last `ms`. */
+  hasExpiredWithin(ms: number): boolean {
+    return this.#options.clock.now() - (this.#expiredAtMs ?? -Infinity) <= ms;
+  }
+
+  get #isExpired(): boolean {
+    return this.#expiredAtMs !== null;
   }
 
   get isDumpExpected(): boolean {
@@ -108,7 +117,7 @@ export class HangWatch {
   reset(): void {
     this.#panickedAtMs = null;
     this.#isDumpAnnounced = false;
-    this.#isExpired = false;
+    this.#expiredAtMs = null;
     this.end();
   }
 

@@ -4,7 +4,7 @@
 import { HoldfastError } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import { roughDuration } from '../model/text/rough-duration.ts';
-import { imagesOf } from '../model/vm/vm.ts';
+import { mayWaitForCeph } from './ceph/stall.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 import type { Kill, Teardown } from './teardown.ts';
@@ -41,16 +41,9 @@ export async function killOnOrder(
 }
 
 /** The order may be older than a change of the VM's rules, or than a stall. */
-async function verdictOn(
-  { storage, cephPools }: RunnerContext,
-  entry: LocalVm,
-): Promise<Kill | null> {
-  // QEMU does not show a request that waits for Ceph, so a silent guest proves nothing until Ceph has answered in full.
-  const images = imagesOf(storage.vm(entry.vm)?.spec.disks ?? []);
-  if (images !== undefined) {
-    const found = cephPools.problemOf(images) ?? (await cephPools.probeInFull(images));
-    if (found !== null && found.problem.reachesOsds !== true) return null;
-  }
+async function verdictOn(context: RunnerContext, entry: LocalVm): Promise<Kill | null> {
+  if (await mayWaitForCeph(context, entry)) return null;
+  const { storage } = context;
   const { service, hang, guest, vm } = entry;
   if (storage.vm(vm)?.spec.protected === false) return null;
   if (service.isRestartDue) {

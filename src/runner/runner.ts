@@ -45,7 +45,7 @@ import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
 import { GuestEvents } from './guest-events.ts';
-import { completedRequests } from './guest-watch.ts';
+import { completedOnCeph } from './guest-watch.ts';
 import { killOnOrder } from './kills.ts';
 import { BaseImages } from './linked-disks/base-images.ts';
 import { flattenDisk } from './linked-disks/flatten-disk.ts';
@@ -71,6 +71,7 @@ import { StandbyUpdate } from './standby/update.ts';
 import { Admission } from './start/admission.ts';
 import { PrestartedGuests } from './start/prestarted-guests.ts';
 import { Starter } from './start/start.ts';
+import { watchStorageStalls } from './storage-stalls.ts';
 import { closeRelays, Teardown } from './teardown.ts';
 
 /** The parts that the others build on. */
@@ -182,6 +183,7 @@ function follow(context: RunnerContext, { vms, fencing }: ReturnType<typeof crea
   watchPaths(context, vms);
   watchPools(context);
   watchSpace(context, vms);
+  watchStorageStalls(context, vms);
   watchNodes(context);
 }
 
@@ -232,7 +234,8 @@ export function createRunner(context: RunnerContext): Runner {
       await context.cephPools.probeInFull(Object.fromEntries(names.map((name) => [name, []])));
     },
     reachesImages: async (images) => (await context.cephPools.probeInFull(images)) === null,
-    completedRequests: (vm) => completedRequests(vms.get(vm)),
+    completedOnCeph: (vm) =>
+      completedOnCeph(vms.get(vm)?.guest, context.storage.vm(vm)?.spec.disks ?? []),
     killHung: (vm, epoch) => killOnOrder(context, parts, vm, epoch),
 
     running: () => vms.rows(),

@@ -198,7 +198,7 @@ export class FakeRunner implements VmRunner {
   assertResources = async () => {};
   probeStorages = async () => {};
   reachesImages = async () => true;
-  completedRequests = async () => null;
+  completedOnCeph = async () => null;
   recordPowerOff = async () => false;
 
   async killHung(vm: VmId, at: Epoch): Promise<void> {

@@ -3,7 +3,8 @@
 //
 // That another host announces no problem proves nothing, because it pings a large pool in turns. So it is asked to ping all
 // placement groups, twice, with 10 s between. A VM leaves only if a host has had all answers both times, this host has
-// missed some throughout, and the guest has completed no request in between. A quarantined host needs one such answer.
+// missed some throughout, and the guest has completed no request on its images in between. A quarantined host needs one
+// such answer.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
@@ -38,7 +39,7 @@ export interface CutOffOptions {
   readonly peer: Peer;
   readonly storagePeer?: Peer;
   readonly storage: Pick<StorageCatalog, 'vm'>;
-  readonly runner: Pick<VmRunner, 'running' | 'offer' | 'reachesImages' | 'completedRequests'>;
+  readonly runner: Pick<VmRunner, 'running' | 'offer' | 'reachesImages' | 'completedOnCeph'>;
   readonly targets: () => readonly Target[];
   readonly isProtected: (vm: VmId) => boolean;
   /** The network that reaches the host; null if neither does. */
@@ -136,7 +137,7 @@ export class CutOffVms {
           .catch(() => undefined),
       ),
     );
-    const counts = await Promise.all(suspects.map(({ vm }) => runner.completedRequests(vm)));
+    const counts = await Promise.all(suspects.map(({ vm }) => runner.completedOnCeph(vm)));
     for (const [index, suspect] of suspects.entries()) {
       const hosts = asked.filter((_, number) => answers[number]?.[index] === true);
       const completed = counts[index] ?? null;

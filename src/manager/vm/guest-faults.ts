@@ -57,7 +57,10 @@ export function guestFaults(
   const lost = rbdDisks(view.spec.disks).find((disk) => isMissing(disk, offer?.storages));
   if (lost !== undefined) faults.push({ kind: 'image-missing', text: missingText(lost) });
   if (guest.isWatchdogOff)
-    faults.push({ kind: 'watchdog-off', text: 'its watchdog expired in a pause, and is off' });
+    faults.push({
+      kind: 'watchdog-off',
+      text: 'its watchdog expired in a pause or a stall, and is off',
+    });
   if (lacksCpuShare(view, guest)) {
     const text = 'its CPU weight and limit have no effect, because its host cannot use cgroups';
     faults.push({ kind: 'cpu-unlimited', text });

@@ -394,7 +394,7 @@ function guestFaults({ view, place, ref, info }: VmFacts): Risk[] {
     risk(
       'its watchdog is off',
       'watchdog-off',
-      'Its watchdog expired while Holdfast had paused or frozen the guest',
+      'Its watchdog expired while the guest was paused or frozen, or waited for its storage',
       {
         next: 'The device stays off until the guest arms it again, as it does when it boots.',
         actions: [run('Reboot it', 'POST /v1/vms/:vm/reboot', { vm: ref })],

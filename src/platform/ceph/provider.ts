@@ -32,6 +32,8 @@ const removalTimeouts = 90;
  * image is. */
 const copyTimeouts = 4320;
 const progressMs = 500;
+/** 24 days. */
+const longestTimerMs = 2 ** 31 - 1;
 /** The worker's own answer has the better reason, so it gets this much longer. */
 const probeGraceMs = 500;
 
@@ -124,9 +126,10 @@ class RbdProvider implements ImageProvider {
     }
   }
 
-  async open(image: string, { readOnly, snapshot }: OpenImageOptions): Promise<OpenImage> {
+  async open(image: string, { readOnly, snapshot, waits }: OpenImageOptions): Promise<OpenImage> {
     const timeoutMs = ioTimeouts * this.#options.timeoutMs;
-    const worker = this.#newWorker(timeoutMs, false);
+    const ioMs = waits ? longestTimerMs : timeoutMs;
+    const worker = this.#newWorker(ioMs, false);
     if (this.#isClosed) worker.close();
     this.#imageWorkers.add(worker);
     const end = (): void => {
@@ -142,10 +145,10 @@ class RbdProvider implements ImageProvider {
     let closed: Promise<void> | null = null;
     return {
       ...opened,
-      read: (offset, length) => worker.call('read', [offset, length], timeoutMs),
-      write: (offset, data) => worker.call('write', [offset, data], timeoutMs),
-      zero: (offset, length) => worker.call('zero', [offset, length], timeoutMs),
-      flush: () => worker.call('flush', [], timeoutMs),
+      read: (offset, length) => worker.call('read', [offset, length], ioMs),
+      write: (offset, data) => worker.call('write', [offset, data], ioMs),
+      zero: (offset, length) => worker.call('zero', [offset, length], ioMs),
+      flush: () => worker.call('flush', [], ioMs),
       grow: (sizeBytes) => worker.call('grow', [sizeBytes], timeoutMs),
       allocated: (offset, length) => worker.call('allocated', [offset, length], timeoutMs),
       createSnapshot: (name) => worker.call('createSnapshot', [name], this.#options.timeoutMs),

@@ -1,6 +1,6 @@
-// The times in which Holdfast itself keeps a guest from answering. Whatever pauses, freezes or throttles a guest holds a
-// stall for that long, and the watch for hangs counts only the time without one. Each stall has a bound, so that a lost
-// handle cannot hide a hang for ever. See docs/internals/protocols/ha.md, "Hung guests".
+// The times in which Holdfast itself, or Ceph, keeps a guest from answering. Whatever pauses, freezes or throttles a guest holds
+// a stall for that long, and the watch for hangs counts only the time without one. Most stalls have a bound, so that
+// a lost handle cannot hide a hang for ever. See docs/internals/protocols/ha.md, "Hung guests".
 
 import type { Clock } from '../clock.ts';
 
@@ -14,6 +14,7 @@ export const stallKinds = {
   save: { silences: 'all', maxMs: 24 * 60 * minuteMs, text: 'its memory is being saved' },
   throttle: { silences: 'work', maxMs: 24 * 60 * minuteMs, text: 'a migration throttles it' },
   restore: { silences: 'work', maxMs: 30 * 24 * 60 * minuteMs, text: 'it waits for its backup' },
+  ceph: { silences: 'work', maxMs: Number.POSITIVE_INFINITY, text: 'it waits for Ceph' },
   monitor: { silences: 'work', maxMs: 10 * minuteMs, text: 'its QEMU is busy with a command' },
   freeze: { silences: 'work', maxMs: 15 * minuteMs, text: 'it was asked to freeze' },
   command: { silences: 'agent', maxMs: 5 * minuteMs, text: 'its agent is busy with a command' },

@@ -108,20 +108,24 @@ export class GuestOs {
     guest.emit({ type: 'mute' });
   }
 
-  /** Holdfast may have kept the guest from serving its watchdog. */
+  /** A stall may have kept the guest from serving its watchdog. */
   get wasStalled(): boolean {
     return this.#guest.stalls.mayHaveStarvedWatchdog(watchdogMemoryMs);
   }
 
   onWatchdogExpired(): void {
-    const { log, vm, saveInBackground, emit } = this.#guest;
-    if (this.wasStalled || slowdownOf(this.#guest.cpu) > starvedSlowdown) {
-      log.warn(`the watchdog of ${vm} has expired after a stall by Holdfast; ignoring it`);
-      saveInBackground({ isWatchdogOff: true });
-      return emit({ type: 'faultsChanged' });
-    }
+    const { saveInBackground, emit } = this.#guest;
+    if (this.wasStalled || slowdownOf(this.#guest.cpu) > starvedSlowdown)
+      return this.excuseWatchdog();
     saveInBackground({ watchdogExpired: true });
     emit({ type: 'watchdog' });
+  }
+
+  excuseWatchdog(): void {
+    const { log, vm, saveInBackground, emit } = this.#guest;
+    log.warn(`the watchdog of ${vm} has expired in or after a stall; ignoring it`);
+    saveInBackground({ isWatchdogOff: true, watchdogExpired: false });
+    emit({ type: 'faultsChanged' });
   }
 
   onReset(): void {

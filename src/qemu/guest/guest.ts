@@ -280,6 +280,10 @@ export class QemuGuest implements Guest {
     return this.#launch.record?.isWatchdogOff === true;
   }
 
+  excuseWatchdog(): void {
+    this.#os.excuseWatchdog();
+  }
+
   /** QEMU has answered this daemon, which it does only when it has opened all disks. */
   get hasResponded(): boolean {
     return this.#hasResponded;

@@ -1,8 +1,12 @@
 // Whether QEMU would stand still if it drained a VM's RBD images. It answers nothing until their requests have ended.
 
+import type { VmId } from '../../model/ids.ts';
 import type { OperationRule } from '../../model/operations/conflicts.ts';
+import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { type ImageProblem, stallsGuests } from '../../model/storage-problem.ts';
-import { type DiskSpec, imagesOf } from '../../model/vm/vm.ts';
+import { type DiskSpec, imagesOf, runnerService } from '../../model/vm/vm.ts';
+import type { Guest } from '../../ports/guests.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { RunnerContext } from '../context.ts';
 
 export type Drain = Pick<OperationRule, 'drains' | 'freesPool'>;
@@ -20,4 +24,38 @@ export function cephStallOf(
     ([storage, images]) => cephPools.problemOf({ [storage]: images }) ?? [],
   );
   return problems.find(stalls) ?? null;
+}
+
+type StallContext = Pick<RunnerContext, 'cephPools' | 'storage'>;
+
+interface VmWithGuest {
+  readonly vm: VmId;
+  readonly guest: Guest | null;
+  readonly operation: OperationRule | null;
+}
+
+/** The VM's disks, and those that an operation is giving to its guest or taking away, such as both sides of a move. */
+function disksInGuest(
+  { storage }: StallContext,
+  { vm, guest, operation }: VmWithGuest,
+): readonly DiskSpec[] {
+  const disks = storage.vm(vm)?.spec.disks ?? [];
+  if (operation === null && guest?.blockCopy?.last?.isSettled !== false) return disks;
+  const { spares } = readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
+  return [...disks, ...spares.map(({ disk }) => disk)];
+}
+
+/** Whether the last probe has found a problem for which the guest's requests, and a drain by its QEMU, would wait. */
+export function waitsForCeph(context: StallContext, entry: VmWithGuest): boolean {
+  return cephStallOf(context, disksInGuest(context, entry), { drains: 'osds' }) !== null;
+}
+
+/** QEMU does not show a request that waits for Ceph, so its silence, or its guest's, proves nothing until Ceph has answered
+ * a full probe. Never rejects. */
+export async function mayWaitForCeph(context: StallContext, entry: VmWithGuest): Promise<boolean> {
+  const { cephPools } = context;
+  const images = imagesOf(disksInGuest(context, entry));
+  if (images === undefined) return false;
+  const found = cephPools.problemOf(images) ?? (await cephPools.probeInFull(images));
+  return found !== null && found.problem.reachesOsds !== true;
 }

@@ -70,6 +70,7 @@ function running() {
       size: { sync: async () => true },
       track: (change) => change,
       isOver: () => false,
+      stall: () => null,
       onLacking: (nics) => void (guest.lacking = nics),
       mustWait: () => guest.isMigrating,
     },

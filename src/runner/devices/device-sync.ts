@@ -30,6 +30,8 @@ export interface SyncedGuest {
   readonly isOver: () => boolean;
   /** Nothing is changed while this holds. */
   readonly mustWait: () => boolean;
+  /** Why QEMU would stand still if it drained a disk now, as it may for a change of limits; null if it would not. */
+  readonly stall: () => string | null;
   /** Takes the cards that the guest should have, and cannot get. */
   readonly onLacking: (nics: readonly string[]) => void;
   /** Keeps a migration from beginning before the change has ended. */
@@ -104,13 +106,12 @@ export class DeviceSync {
   }
 
   async #sync(waitMs: number, problems: string[]): Promise<void> {
-    const { vm, devices, mustWait } = this.#guest;
+    const { vm, mustWait } = this.#guest;
     const view = this.#context.storage.vm(vm.vm);
     this.#syncedVersion = null;
     if (view === null || mustWait()) return;
     const departures = this.#departures;
-    this.#syncedLimits = limitsByDisk(view.spec.disks);
-    const areLimited = await devices.setDiskLimits(this.#syncedLimits);
+    const areLimited = await this.#syncLimits(view, problems);
     await this.#syncUsb(view, problems);
     // No card is added before its rules.
     const hasRules = (await this.syncRules()).length === 0;
@@ -120,6 +121,19 @@ export class DeviceSync {
     const isCurrent = departures === this.#departures;
     if (areLimited && areSettled && hasSize && isCurrent)
       this.#syncedVersion = view.spec.version ?? 0;
+  }
+
+  /** Returns whether nothing is left to try. */
+  async #syncLimits({ spec }: VmView, problems: string[]): Promise<boolean> {
+    const limits = limitsByDisk(spec.disks);
+    const stall = this.#guest.stall();
+    if (stall === null) {
+      this.#syncedLimits = limits;
+      return this.#guest.devices.setDiskLimits(limits);
+    }
+    if (!sameJson(limits, this.#syncedLimits))
+      problems.push(`The running guest gets its I/O limits later: ${stall}.`);
+    return false;
   }
 
   /** The guest's driver goes on looking for a device that it lacks. */

@@ -2,28 +2,25 @@
 // argument is in docs/internals/protocols/disk-move.md.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { diskMovesKey, movedAt, readMoveState } from '../../model/storage/disk-move.ts';
-import { hardDisks, runnerService } from '../../model/vm/vm.ts';
+import { movedAt } from '../../model/storage/disk-move.ts';
+import { hardDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { BackendOf } from '../backends/backend.ts';
-import { cephStallOf } from '../ceph/stall.ts';
+import { waitsForCeph } from '../ceph/stall.ts';
 import type { RunnerContext } from '../context.ts';
 import type { MoveGarbage } from '../disk-changes/garbage.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
+import { SettleTimeout } from '../settle-timeout.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
 import { CopyPace } from './copy-pace.ts';
 import type { Move } from './move.ts';
 
 const pollMs = 200;
-/** A guest whose block copy cannot be ended for so long is killed, unless it is waiting for Ceph. */
-const settleTimeoutMs = 60_000;
 
 export interface LiveParts {
   readonly vms: LocalVms;
@@ -109,7 +106,7 @@ export class LiveMoves {
       spare.object && storage.space.reserve({ objects: [spare.object.id] }, move.fail);
     const pace = spare.object && new CopyPace(storage.space, clock, spare.object.id);
     scanned?.setScanned(true);
-    await this.#copy(move, running.blockCopy, target, pace).finally(() => {
+    await this.#copy(move, running, target, pace).finally(() => {
       release?.();
       scanned?.setScanned(false);
     });
@@ -120,7 +117,7 @@ export class LiveMoves {
 
   async #copy(
     move: Move,
-    blockCopy: BlockCopy,
+    { entry, blockCopy }: CopyingGuest,
     target: BlockCopyTarget,
     pace: CopyPace | undefined,
   ): Promise<void> {
@@ -136,16 +133,8 @@ export class LiveMoves {
       const limit = progress.isReady ? null : pace?.next(progress.copiedBytes);
       const isSet =
         pace === undefined || (await blockCopy.limit(limit ?? null).catch(ifBusy)) !== null;
-      isReady = progress.isReady && isSet && !this.#waitsForCeph(move.operation.vm);
+      isReady = progress.isReady && isSet && !waitsForCeph(this.#context, entry);
     }
-  }
-
-  /** Whether QEMU would wait for Ceph if it drained the VM's disks, or either side of a move. */
-  #waitsForCeph(vm: VmId): boolean {
-    const { storage } = this.#context;
-    const { spares } = readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
-    const disks = [...(storage.vm(vm)?.spec.disks ?? []), ...spares.map(({ disk }) => disk)];
-    return cephStallOf(this.#context, disks, { drains: 'osds' }) !== null;
   }
 
   /** Lets the guest continue on the side that the record names, and removes the other. Returns whether it has moved. */
@@ -168,14 +157,13 @@ export class LiveMoves {
   /** Never rejects. False: the guest has ended, or is left to the next daemon. */
   async #settle(entry: LocalVm, blockCopy: BlockCopy, isCommitted: boolean): Promise<boolean> {
     const { clock } = this.#context;
-    let sinceMs = clock.now();
+    const timeout = new SettleTimeout(this.#context, entry);
     while (!this.#parts.vms.isClosed && entry.guest !== null && entry.guest.state !== 'exited') {
       try {
         await blockCopy.settle(isCommitted ? 'target' : 'source');
         return true;
       } catch (error) {
-        if (entry.guest?.state === 'paused' || this.#waitsForCeph(entry.vm)) sinceMs = clock.now();
-        if (isError(error, 'conflict') || clock.now() - sinceMs > settleTimeoutMs) {
+        if (isError(error, 'conflict') || (await timeout.hasPassed())) {
           this.#kill(entry, asHoldfastError(error));
           return false;
         }

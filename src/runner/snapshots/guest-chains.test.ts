@@ -16,7 +16,7 @@ it('does not let the retry of an adoption end a hold that has begun since', asyn
     storage: { vm: () => null, space: { shortage: () => null } },
   } as unknown as RunnerContext;
   const chains = new GuestChains(context, { isClosed: false } as LocalVms, {} as Teardown);
-  const entry = { guest: { state: 'running' } } as LocalVm;
+  const entry = { guest: { state: 'running' }, operation: null } as LocalVm;
   const guest = { isConnected: false, unsettled: { kind: 'hold' } as LayerWork | null };
   const layers = Object.assign(guest, {
     async release() {

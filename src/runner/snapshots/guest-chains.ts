@@ -7,15 +7,13 @@ import { objectDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { GuestLayers, LayerFormat } from '../../ports/hypervisor/disk-layers.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
-import { cephStallOf } from '../ceph/stall.ts';
 import type { RunnerContext } from '../context.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { SettleTimeout } from '../settle-timeout.ts';
 import type { Teardown } from '../teardown.ts';
 
 const pollMs = 200;
-/** A guest whose hold or merge cannot be ended for so long is killed. */
-const settleTimeoutMs = 60_000;
 
 export class GuestChains {
   readonly #context: RunnerContext;
@@ -66,7 +64,7 @@ export class GuestChains {
       isKnown = (await storage.spareDisks.abandon(entry.vm).catch(() => null)) !== null;
       if (!isKnown) await pause(clock, pollMs);
     }
-    let sinceMs = clock.now();
+    const timeout = new SettleTimeout(this.#context, entry);
     while (isThere()) {
       const work = layers.unsettled;
       const spec = storage.vm(entry.vm)?.spec;
@@ -79,8 +77,7 @@ export class GuestChains {
         }
         if (layers.unsettled === null) return true;
       } catch (error) {
-        if (entry.guest?.state === 'paused' || this.#waitsForStorage(entry)) sinceMs = clock.now();
-        if (isError(error, 'conflict') || clock.now() - sinceMs > settleTimeoutMs) {
+        if (isError(error, 'conflict') || (await timeout.hasPassed(this.#waitsForSpace(entry)))) {
           const why = `its layers cannot be put in order: ${asHoldfastError(error).message}`;
           if (this.#mayKill(entry)) killUnable(this.#teardown, entry, 'storage', why);
           return false;
@@ -91,11 +88,9 @@ export class GuestChains {
     return false;
   }
 
-  /** A merge cannot end while its writes wait for a full device, and QEMU answers nothing while it drains a stalled image. */
-  #waitsForStorage({ vm }: LocalVm): boolean {
+  /** A merge cannot end while its writes wait for a full device. */
+  #waitsForSpace({ vm }: LocalVm): boolean {
     const { storage } = this.#context;
-    const disks = storage.vm(vm)?.spec.disks ?? [];
-    if (cephStallOf(this.#context, disks, { drains: 'osds' }) !== null) return true;
     const objects = storage.vm(vm) === null ? [] : storage.objects(vm).map(({ object }) => object);
     return storage.space.shortage({ objects, freesSpace: true }, true) !== null;
   }

@@ -83,6 +83,16 @@ export const cephSteps = {
     text: () => "Ceph's second pool answers again",
     apply: (_, { cephFaults }) => cephFaults.setSecondPoolSilent(false),
   }),
+  fillSecondPool: simulatorStep({
+    keys: { storage },
+    text: () => "Ceph's second pool is full",
+    apply: (_, { cephFaults }) => cephFaults.setSecondPoolFull(true),
+  }),
+  freeSecondPool: simulatorStep({
+    keys: { storage },
+    text: () => "Ceph's second pool has free space again",
+    apply: (_, { cephFaults }) => cephFaults.setSecondPoolFull(false),
+  }),
   fillPool: wholeStep("Ceph's pool is full", (ceph) => ceph.setFull(true)),
   freePool: wholeStep("Ceph's pool has free space again", (ceph) => ceph.setFull(false)),
   openForeignWriter: simulatorStep({

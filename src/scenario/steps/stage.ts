@@ -34,6 +34,7 @@ export interface SimulatedStage extends Stage {
     setGroupSilent(group: number, isSilent: boolean): void;
     useSecondPool(use: 'data' | 'parent'): void;
     setSecondPoolSilent(isSilent: boolean): void;
+    setSecondPoolFull(isFull: boolean): void;
     replaceMonitors(): void;
   };
   readonly network: Stage['network'] & {

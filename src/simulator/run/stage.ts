@@ -155,6 +155,7 @@ function cephFaultsOf({ ceph }: World): SimulatedStage['cephFaults'] {
     setGroupSilent: (group, isSilent) => ceph.rados.setGroupsSilent([group], isSilent),
     useSecondPool: (use) => ceph.useSecondPool(use),
     setSecondPoolSilent: (isSilent) => ceph.rados.setGroupsSilent(second, isSilent),
+    setSecondPoolFull: (isFull) => ceph.rados.setSecondPoolFull(isFull),
     replaceMonitors: () => ceph.rados.replaceMonitors(),
   };
 }

@@ -123,6 +123,17 @@ test('a watchdog that expires after a long pause says nothing about the guest', 
   expect(pendingOf(record, 0)).toEqual({});
 });
 
+test('nor, for the next daemon, does one whose stall was found only afterwards', async () => {
+  const { daemon } = await bench();
+  const { os, events, record } = daemon();
+  os.onWatchdogExpired();
+  os.excuseWatchdog();
+  expect([events, pendingOf(record, 0)]).toEqual([
+    ['watchdog', 'faultsChanged'],
+    { isWatchdogOff: true },
+  ]);
+});
+
 test('nor does one that expires after a move from a host that had stalled the guest', async () => {
   const { daemon } = await bench();
   const { os, events, record } = daemon(toLaunchChange({ wasStalled: true }, 0));

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { readReports } from '../../../src/cli/demo/guest-reports.ts';
 import { holdfast, run } from '../../../src/lab/program.ts';
@@ -122,9 +123,27 @@ it('keeps the disk after a cancellation, and never touches an existing file', as
   ]);
 });
 
+it('lets a guest whose disk is relayed wait for a full pool', async () => {
+  const { cluster, ceph, writes, lastWrote } = lab();
+  await move('ceph');
+  const host = cluster.host(await writes(id));
+  const guest = host.guestOf(id);
+  await ceph.setFull(true);
+  try {
+    await eventually(async () => {
+      const before = await lastWrote(id, host.name);
+      await delay(3000);
+      expect(await lastWrote(id, host.name)).toBe(before);
+    });
+  } finally {
+    await ceph.setFull(false);
+  }
+  await writes(id);
+  expect(host.guestOf(id)).toBe(guest);
+});
+
 it('migrates a guest whose disk is relayed, and moves an image that QEMU has open', async () => {
   const { cluster, provider, writes } = lab();
-  await move('ceph');
   await cluster.client.call('POST /v1/vms/:vm/migrate', { vm: id, body: { to: 'h3' } });
   expect(await writes(id, 'h2')).toBe('h3');
   await move('builtin');

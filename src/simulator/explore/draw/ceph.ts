@@ -26,7 +26,8 @@ const faultsOfCeph: Kinds = {
 /** Faults that the osdmap does not show, and that an ordinary probe may miss. */
 const hiddenFaults: Kinds = {
   silentGroup: [drawSilentGroup, 0.6],
-  secondPool: [drawSecondPool, 0.45],
+  secondPool: [(random) => drawSecondPool(random, 'silenceSecondPool', 'reviveSecondPool'), 0.45],
+  fullSecondPool: [(random) => drawSecondPool(random, 'fillSecondPool', 'freeSecondPool'), 0.25],
   newMonitors: [() => [[0, { kind: 'replaceMonitors' }]], 0.45],
 };
 
@@ -118,11 +119,15 @@ function drawSilentGroup(random: SeededRandom): Act[] {
   return lasting(forMs, { kind: 'silenceGroup', group }, { kind: 'reviveGroup', group });
 }
 
-function drawSecondPool(random: SeededRandom): Act[] {
+function drawSecondPool(
+  random: SeededRandom,
+  begin: 'silenceSecondPool' | 'fillSecondPool',
+  end: 'reviveSecondPool' | 'freeSecondPool',
+): Act[] {
   const forMs = 10_000 + random.below(60_000);
   return [
     [0, { kind: 'useSecondPool', use: random.pick(['data', 'data', 'parent'] as const) }],
-    ...lasting(forMs, { kind: 'silenceSecondPool' }, { kind: 'reviveSecondPool' }),
+    ...lasting(forMs, { kind: begin }, { kind: end }),
   ];
 }
 

@@ -30,5 +30,6 @@ export function cephEnds(
 function simulatedEnd(step: StepKind): StepKind[] {
   if (step.kind === 'silenceGroup') return [{ kind: 'reviveGroup', group: step.group }];
   if (step.kind === 'openForeignWriter') return [{ kind: 'closeForeignWriter', vm: step.vm }];
+  if (step.kind === 'fillSecondPool') return [{ kind: 'freeSecondPool' }];
   return step.kind === 'silenceSecondPool' ? [{ kind: 'reviveSecondPool' }] : [];
 }

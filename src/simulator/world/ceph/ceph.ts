@@ -199,12 +199,17 @@ export class VirtualCeph {
     return { kind: 'no-pool', detail: `there is no pool ${access.pool}` };
   }
 
-  /** What these silent placement groups mean for the images. */
-  silence(groups: readonly number[], images: readonly string[]): ProbeResult {
+  /** Whether the pool that takes the image's writes is full. */
+  isFullFor({ inSecondPool }: Image): boolean {
+    return this.rados.isAnyFull([inSecondPool === 'data' ? secondPool : 0]);
+  }
+
+  /** What these silent placement groups, and a full second pool, mean for the images. */
+  hiddenProblem(groups: readonly number[], images: readonly string[]): ProbeResult {
     const own = groups.filter((group) => group < secondPool);
     const affected = images.filter((name) => this.images.get(name)?.inSecondPool != null);
     const found = own.length > 0 || affected.length === 0 ? own : groups;
-    if (found.length === 0) return { problem: null, unaffected: [] };
+    if (found.length === 0) return this.#fullSecondPool(images);
     const detail = 'placement groups do not answer';
     const problem = {
       kind: 'unresponsive',
@@ -213,6 +218,14 @@ export class VirtualCeph {
     } as const;
     if (own.length > 0) return { problem, unaffected: [] };
     return { problem: { ...problem, pool: 'second' }, unaffected: [], affected };
+  }
+
+  #fullSecondPool(images: readonly string[]): ProbeResult {
+    const affected = images.filter((name) => this.images.get(name)?.inSecondPool === 'data');
+    if (affected.length === 0 || !this.rados.isAnyFull([secondPool]))
+      return { problem: null, unaffected: [] };
+    const problem = { kind: 'full', detail: 'pool second is full', pool: 'second' } as const;
+    return { problem, unaffected: [], affected };
   }
 
   /** Whether every placement group would answer the host. */
@@ -226,11 +239,11 @@ export class VirtualCeph {
   serves(host: string, images: readonly string[]): boolean {
     const groups = images.flatMap((name) => this.images.get(name)?.groups() ?? []);
     const failed = this.problem(host)?.groups ?? [];
-    const isSilent = this.silence(this.rados.silentGroups, images).problem !== null;
-    return !isSilent && !groups.some((group) => failed.includes(group));
+    const { problem } = this.hiddenProblem(this.rados.silentGroups, images);
+    return problem === null && !groups.some((group) => failed.includes(group));
   }
 
-  /** Why the host cannot use the whole pool now, apart from `silence`; null: it can. `groups`: the affected placement groups. */
+  /** Why the host cannot use the whole pool now, apart from `hiddenProblem`; null: it can. `groups`: the affected placement groups. */
   problem(
     host: string,
     access: CephAccess | null = null,

@@ -63,14 +63,14 @@ export class VirtualProber {
     }
     this.wasConnected ||= ceph.connectProblem(host, this.#access) === null;
     const monitors = this.wasConnected ? { monitors: ceph.monitors } : {};
-    const silence = ceph.silence(this.#silent, names);
-    if (found === null) return { ...silence, ...monitors };
+    const hidden = ceph.hiddenProblem(this.#silent, names);
+    if (found === null) return { ...hidden, ...monitors };
     const isUnaffected = (name: string) =>
       ceph.images
         .get(name)
         ?.groups()
         .every((group) => !found.groups.includes(group)) === true;
-    const unaffected = silence.problem === null ? names.filter(isUnaffected) : [];
+    const unaffected = hidden.problem === null ? names.filter(isUnaffected) : [];
     return { problem: found.problem, unaffected, ...monitors };
   }
 }

@@ -181,7 +181,7 @@ export class VirtualProvider implements ImageProvider {
     });
   }
 
-  async open(name: string, { readOnly, snapshot }: OpenImageOptions): Promise<OpenImage> {
+  async open(name: string, { readOnly, snapshot, waits }: OpenImageOptions): Promise<OpenImage> {
     const { host, process } = this.#client;
     const session = new ImageSession(this.#ceph, this.#ceph.newClient(host, process, null), name);
     const opening = this.#call<void>('open', 'read', (finish) =>
@@ -192,7 +192,7 @@ export class VirtualProvider implements ImageProvider {
     opening.catch(() => session.close());
     await opening;
     const shown = snapshot === undefined ? undefined : snapshotOf(session.image, snapshot);
-    return this.#opened(session, readOnly, shown);
+    return this.#opened(session, readOnly, shown, waits);
   }
 
   async close(): Promise<void> {
@@ -204,7 +204,9 @@ export class VirtualProvider implements ImageProvider {
     throw new HoldfastError('name-in-use', `image ${name} exists already`);
   }
 
-  #opened(session: ImageSession, isReadOnly: boolean, shown?: Pages): OpenImage {
+  #opened(session: ImageSession, isReadOnly: boolean, shown?: Pages, waits?: true): OpenImage {
+    const timedIo = <T>(kind: 'read' | 'write', send: (finish: Finish<T>) => void) =>
+      this.#timed(kind, kind, send, waits);
     const { image } = session;
     const fenced = refuse('storage-refused', `the client of image ${image.name} is blocklisted`);
     // A client that only resizes the image may do so beside the guest.
@@ -215,12 +217,13 @@ export class VirtualProvider implements ImageProvider {
       isUsed = true;
     };
     const write = (offset: number, length: number, data: Uint8Array | null) =>
-      this.#timed<void>('write', 'write', (finish) => {
+      timedIo<void>('write', (finish) => {
         if (isReadOnly || offset + length > image.sizeBytes) {
           return finish(
             refuse('bad-request', `image ${image.name} cannot be written at ${offset}`),
           );
         }
+        if (this.#ceph.isFullFor(image)) return finish(refuse('disk-full', 'the pool is full'));
         use();
         session.write(offset, length, data, (isFenced) => finish(isFenced ? fenced : () => {}));
       });
@@ -228,7 +231,7 @@ export class VirtualProvider implements ImageProvider {
       sizeBytes: (shown && image.snapshotSizes.get(shown)) ?? image.sizeBytes,
       client: session.client.address,
       read: (offset, length) =>
-        this.#timed('read', 'read', (finish) => {
+        timedIo('read', (finish) => {
           use();
           session.read(
             offset,
@@ -327,6 +330,7 @@ export class VirtualProvider implements ImageProvider {
     call: string,
     kind: RadosRequest['kind'],
     send: (finish: Finish<T>) => void,
+    waits = false,
   ): Promise<T> {
     const { time, calls, delaysMs } = this.#ceph;
     const { host, process } = this.#client;
@@ -337,7 +341,7 @@ export class VirtualProvider implements ImageProvider {
         kind === 'read' ? 'timeout' : 'outcome-unknown',
         `Ceph did not answer within ${callTimeoutMs / 1000} s`,
       );
-      const timer = time.after(callTimeoutMs, () => resolve(late), process);
+      const timer = time.after(callTimeoutMs, () => waits || resolve(late), process);
       const finish: Finish<T> = (result) => {
         timer.cancel();
         time.after(0.1, () => resolve(result), process);

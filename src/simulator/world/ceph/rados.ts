@@ -19,7 +19,7 @@ export interface Sender {
 
 export interface RadosRequest {
   readonly groups: readonly number[];
-  /** A read needs only the primary OSDs. A `write` also waits while the pool is full, and a `change` does not. */
+  /** A read needs only the primary OSDs. A `write` also waits while its pool is full, and a `change` does not. */
   readonly kind: 'read' | 'change' | 'write';
 }
 
@@ -67,6 +67,7 @@ export class Rados {
   readonly #cuts = new Map<string, 'monitors' | 'osds' | 'both'>();
   #hasMonitors = true;
   #isFull = false;
+  #isSecondFull = false;
   readonly #waiters = new Set<Waiter>();
 
   constructor(time: VirtualTime, random: SeededRandom, shape: PoolShape) {
@@ -128,6 +129,11 @@ export class Rados {
     this.#changed();
   }
 
+  setSecondPoolFull(isFull: boolean): void {
+    this.#isSecondFull = isFull;
+    this.#changed();
+  }
+
   cut(host: string, from: 'monitors' | 'osds' | 'both' = 'both'): void {
     this.#cuts.set(host, (this.#cuts.get(host) ?? from) === from ? from : 'both');
     this.changedAtMs = this.#time.now();
@@ -147,6 +153,11 @@ export class Rados {
 
   get isFull(): boolean {
     return this.#isFull;
+  }
+
+  /** Whether one of these placement groups belongs to a pool that is full. */
+  isAnyFull(groups: readonly number[]): boolean {
+    return groups.some((group) => (group < secondPool ? this.#isFull : this.#isSecondFull));
   }
 
   get silentGroups(): number[] {
@@ -245,7 +256,7 @@ export class Rados {
   }
 
   #canServe({ groups, kind }: RadosRequest): boolean {
-    if (kind === 'write' && this.#isFull) return false;
+    if (kind === 'write' && this.isAnyFull(groups)) return false;
     return groups.every((group) => {
       if (this.#silentGroups.has(group)) return false;
       const needed = this.#acting(group).slice(0, kind === 'read' ? 1 : undefined);

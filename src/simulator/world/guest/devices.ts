@@ -1,6 +1,7 @@
-// The vCPUs, the memory and the port rules of a simulated guest. Its network cards change only at a start, and its
-// disks have no limits.
+// The vCPUs, the memory and the port rules of a simulated guest. Its network cards change only at a start, and the
+// limits of its disks slow nothing down.
 
+import type { DiskLimits } from '../../../model/disk-limits.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { canGrow } from '../../../model/vm/machine-settings.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
@@ -14,6 +15,7 @@ export class VirtualDevices {
   cpus: number;
   memoryBytes: number;
   portRules: PortRulesByCard;
+  diskLimits: Readonly<Record<string, DiskLimits>>;
   readonly #launch: GuestLaunch;
   readonly #passed: PassedDevices;
 
@@ -23,6 +25,7 @@ export class VirtualDevices {
     this.cpus = launch.cpus;
     this.memoryBytes = launch.memoryBytes;
     this.portRules = launch.portRules ?? {};
+    this.diskLimits = launch.diskLimits ?? {};
   }
 
   hasCard(name: string): boolean {
@@ -34,7 +37,10 @@ export class VirtualDevices {
     const { settings, nics = [] } = this.#launch;
     if (!canGrow(settings) && !nics.some(isBridged) && !this.#passed.mayGetUsb) return undefined;
     return {
-      setDiskLimits: async () => true,
+      setDiskLimits: async (limits) => {
+        if (daemon.isAlive) this.diskLimits = limits;
+        return true;
+      },
       setPortRules: async (rules) => {
         if (daemon.isAlive) this.portRules = { ...this.portRules, ...rules };
       },

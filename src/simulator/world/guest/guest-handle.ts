@@ -46,6 +46,8 @@ export class GuestHandle implements Guest {
   readonly foundDeadlineMs: number;
   readonly wasMigrating: boolean;
   readonly stalls: Stalls;
+  isWatchdogOff = false;
+  #onEvent: ((event: GuestEvent) => void) | null = null;
 
   constructor(guest: VirtualGuest, daemon: Process, streams: Streams) {
     this.#streams = streams;
@@ -235,12 +237,20 @@ export class GuestHandle implements Guest {
 
   handle(onEvent: (event: GuestEvent) => void): void {
     if (!this.#daemon.isAlive) return;
+    this.#onEvent = onEvent;
     this.#guest.attach(this.#daemon, (event) => {
+      if (event.type === 'reset') this.isWatchdogOff = false;
       if (event.type !== 'watchdog' || !this.stalls.mayHaveStarvedWatchdog(watchdogMemoryMs))
         onEvent(event);
+      else this.excuseWatchdog();
     });
     this.#guest.os.takeOver(this.#daemon, this.stalls);
     this.#guest.passed.watch(this.#daemon);
+  }
+
+  excuseWatchdog(): void {
+    this.isWatchdogOff = true;
+    this.#onEvent?.({ type: 'faultsChanged' });
   }
 
   async detach(): Promise<void> {

@@ -1,25 +1,16 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
-import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { BlockCopy } from '../../../../src/ports/hypervisor/block-copy.ts';
+import { VirtualProber } from '../../../../src/simulator/world/ceph/prober.ts';
+import { groupCount } from '../../../../src/simulator/world/ceph/rados.ts';
 import { VirtualBlockCopy } from '../../../../src/simulator/world/guest/block-copy.ts';
-import { MiB, onCeph, WebOnCeph } from './web-on-ceph.ts';
+import { MiB, onCeph, quickHang, WebOnCeph } from './web-on-ceph.ts';
 
 const small = { ...onCeph, sizeBytes: 4 * MiB };
 
 async function fill(web: WebOnCeph): Promise<void> {
   web.ceph.rados.setFull(true);
   await web.cluster.run(4000);
-}
-
-async function ended({ cluster, manager }: WebOnCeph, begun: Promise<{ id: string }>) {
-  const { id } = await cluster.wait(begun);
-  for (let polls = 0; polls < 100; polls += 1) {
-    const task = await cluster.wait(manager.tasks.get(id));
-    if (hasTaskEnded(task)) return task;
-    await cluster.run(200);
-  }
-  throw new Error('the task does not end');
 }
 
 const move = ({ manager }: WebOnCeph) => manager.moveDisk('web', 'disk0', { to: 'builtin' }, null);
@@ -29,12 +20,12 @@ const rbdSnapshots = ({ ceph }: WebOnCeph) =>
 it("refuses to move a running VM's disk out of a full pool, and moves it while the VM is off", async () => {
   const web = await WebOnCeph.running([small]);
   await fill(web);
-  expect((await ended(web, move(web))).error).toMatchObject({
+  expect((await web.ended(move(web))).error).toMatchObject({
     message: 'Cannot move web/disk0: it is waiting for storage ceph',
     todo: expect.stringContaining('while the VM is off'),
   });
   await web.cluster.wait(web.manager.stopVm('web', { force: true }));
-  expect((await ended(web, move(web))).error).toBeNull();
+  expect((await web.ended(move(web))).error).toBeNull();
 });
 
 it('refuses a reset in a full pool', async () => {
@@ -52,6 +43,8 @@ it('does not migrate a guest whose host reaches no OSD', async () => {
   const result = await web.cluster.wait(migrations.wait(begun?.id ?? ''));
   expect(JSON.stringify(result)).toContain('waiting for storage ceph');
 });
+
+const silence = () => Promise.reject(new HoldfastError('timeout', 'QEMU does not answer'));
 
 /** Lets a test change what QEMU answers about a disk move. */
 function withBlockCopy(change: (copy: BlockCopy) => Partial<BlockCopy>): void {
@@ -82,12 +75,11 @@ it('does not hold the guest for the switch while the pool is full', async () => 
   await web.cluster.run(5000);
   expect(holds).not.toHaveBeenCalled();
   web.ceph.rados.setFull(false);
-  expect((await ended(web, begun)).error).toBeNull();
+  expect((await web.ended(begun)).error).toBeNull();
   await web.writes();
 });
 
 it('keeps a guest whose QEMU cannot end a move because the pool has filled at the switch', async () => {
-  const silence = () => Promise.reject(new HoldfastError('timeout', 'QEMU does not answer'));
   withBlockCopy(({ settle }) => ({
     hold() {
       web.ceph.rados.setFull(true);
@@ -99,7 +91,7 @@ it('keeps a guest whose QEMU cannot end a move because the pool has filled at th
   const begun = move(web);
   await web.cluster.run(70_000);
   web.ceph.rados.setFull(false);
-  expect((await ended(web, begun)).state).toBe('failed');
+  expect((await web.ended(begun)).state).toBe('failed');
   await web.writes();
   expect(web.cluster.boots('web')).toBe(1);
 });
@@ -107,16 +99,16 @@ it('keeps a guest whose QEMU cannot end a move because the pool has filled at th
 it("removes a running VM's snapshot from a full pool", async () => {
   const web = await WebOnCeph.running([small]);
   const { snapshots } = web.manager;
-  await ended(web, snapshots.create('web', { name: 'monday' }, null));
+  await web.ended(snapshots.create('web', { name: 'monday' }, null));
   await fill(web);
-  expect((await ended(web, snapshots.remove('web', 'monday', null))).error).toBeNull();
+  expect((await web.ended(snapshots.remove('web', 'monday', null))).error).toBeNull();
   expect(rbdSnapshots(web)).toEqual([]);
 });
 
 it('frees the pool before it merges the layers of a VM that also has a built-in disk', async () => {
   const web = await WebOnCeph.running([small, { sizeBytes: 4 * MiB, storage: 'builtin' }]);
   const { snapshots } = web.manager;
-  await ended(web, snapshots.create('web', { name: 'monday' }, null));
+  await web.ended(snapshots.create('web', { name: 'monday' }, null));
   await fill(web);
   const removal = snapshots.remove('web', 'monday', null);
   await web.cluster.run(5000);
@@ -124,6 +116,79 @@ it('frees the pool before it merges the layers of a VM that also has a built-in 
   expect(web.ceph.calls.filter(({ call }) => call === 'removeSnapshot')).toHaveLength(1);
   expect(web.manager.vm('web').spec.snapshots).toMatchObject([{ state: 'removing' }]);
   web.ceph.rados.setFull(false);
-  expect((await ended(web, removal)).error).toBeNull();
+  expect((await web.ended(removal)).error).toBeNull();
   await web.writes();
+});
+
+it('does not get a guest killed as hung if the pool fills when a move out of it has committed', async () => {
+  withBlockCopy(({ settle }) => ({
+    settle(side) {
+      if (!hasFilled) web.ceph.rados.setFull((hasFilled = true));
+      return web.ceph.rados.isFull ? silence() : settle(side);
+    },
+  }));
+  let hasFilled = false;
+  const web: WebOnCeph = await WebOnCeph.running([small], quickHang);
+  const begun = move(web);
+  await web.cluster.run(20_000);
+  web.ceph.rados.setFull(false);
+  expect((await web.ended(begun)).error).toBeNull();
+  await web.expectUndisturbed();
+});
+
+it('keeps a guest whose QEMU cannot end a move because of a group that no ordinary probe finds', async () => {
+  const { probe } = VirtualProber.prototype;
+  const spy = vi.spyOn(VirtualProber.prototype, 'probe');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(async function (this: VirtualProber, ...args) {
+    const found = await probe.apply(this, args);
+    return args[2] === undefined ? { problem: null, unaffected: [] } : found;
+  });
+  let hasBegun = false;
+  withBlockCopy(({ settle }) => ({
+    settle(side) {
+      if (!hasBegun) web.ceph.rados.setGroupsSilent([groupCount], (hasBegun = true));
+      return web.ceph.rados.silentGroups.length > 0 ? silence() : settle(side);
+    },
+  }));
+  const web: WebOnCeph = await WebOnCeph.running([small], { guestSilentAfterMs: 600_000 });
+  const begun = move(web);
+  await web.cluster.run(70_000);
+  web.ceph.rados.setGroupsSilent([groupCount], false);
+  expect((await web.ended(begun)).error).toBeNull();
+  await web.expectUndisturbed();
+});
+
+it('lets only the guests wait whose data pool is full', async () => {
+  const web = await WebOnCeph.running([small], quickHang);
+  const { cluster, ceph, manager } = web;
+  ceph.useSecondPool('data');
+  ceph.rados.setSecondPoolFull(true);
+  await cluster.run(15_000);
+  const writes = cluster.writes('web');
+  await cluster.wait(manager.createVm({ name: 'db', memoryBytes: 96 * MiB, disks: [small] }));
+  await cluster.wait(manager.startVm('db', {}));
+  await cluster.until(() => cluster.writes('db') > 0, 5000);
+  expect((await web.why()).summary).toContain('pool second is full');
+  expect(cluster.writes('web')).toBe(writes);
+  ceph.rados.setSecondPoolFull(false);
+  await web.expectUndisturbed();
+});
+
+it('gives a guest new I/O limits only when the pool has space again', async () => {
+  const web = await WebOnCeph.empty();
+  const { cluster, manager } = web;
+  await cluster.runWeb({ disks: [{ ...small, limits: { iops: 100 } }], maxCpus: 2 });
+  const { devices } = cluster.machine('host-1').guest('web');
+  await fill(web);
+  const { warning } = await cluster.wait(
+    manager.changeVm('web', { disks: { disk0: { limits: { iops: 200 } } } }),
+  );
+  expect(warning).toBe(
+    'The running guest gets its I/O limits later: it is waiting for storage ceph.',
+  );
+  await cluster.run(3000);
+  expect(devices.diskLimits).toEqual({ disk0: { iops: 100 } });
+  web.ceph.rados.setFull(false);
+  await cluster.until(() => devices.diskLimits['disk0']?.iops === 200, 5000);
 });

@@ -3,9 +3,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { VirtualProber } from '../../../../src/simulator/world/ceph/prober.ts';
 import { groupCount, secondPool } from '../../../../src/simulator/world/ceph/rados.ts';
-import { onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
+import { MiB, onCeph, quickHang, storage, WebOnCeph } from './web-on-ceph.ts';
 
-const quickHang = { guestSilentAfterMs: 3000, guestHungAfterMs: 6000 };
 const secondGroups = Array.from({ length: groupCount }, (_, group) => secondPool + group);
 
 /** No I/O of its guest shows that it is well. */
@@ -14,12 +13,6 @@ async function idleWeb(): Promise<WebOnCeph> {
   web.cluster.workload.intervalMs = 600_000;
   await web.cluster.runWeb({ disks: [onCeph] });
   return web;
-}
-
-async function expectUndisturbed(web: WebOnCeph): Promise<void> {
-  await web.writes();
-  expect([...web.events('vm.evacuating'), ...web.events('vm.exited')]).toEqual([]);
-  expect([web.cluster.running('web'), web.cluster.boots('web')]).toEqual([['host-1'], 1]);
 }
 
 describe('a silent placement group, which the hosts notice one after the other', () => {
@@ -42,7 +35,7 @@ describe('a silent placement group, which the hosts notice one after the other',
       web.ceph.rados.setGroupsSilent(groups, false);
       await web.cluster.run(3000);
     }
-    await expectUndisturbed(web);
+    await web.expectUndisturbed();
   });
 
   it('keeps the guests of a host that is cut off from Ceph there', async () => {
@@ -89,7 +82,18 @@ it('a guest waits for its data pool, and VMs without data there still start', as
   await cluster.wait(manager.createVm({ name: 'db', memoryBytes: 96 * 2 ** 20, disks: [onCeph] }));
   await cluster.wait(manager.startVm('db', {}));
   ceph.rados.setGroupsSilent(secondGroups, false);
-  await expectUndisturbed(web);
+  await web.expectUndisturbed();
+});
+
+it('a guest leaves a host that is cut off from Ceph, although its other disk completes I/O', async () => {
+  const web = await WebOnCeph.empty();
+  web.cluster.workload.usesFirstOnly = true;
+  await web.cluster.runWeb({ disks: [{ sizeBytes: MiB, storage: 'builtin' }, onCeph] });
+  web.ceph.rados.cut('host-1');
+  await web.cluster.run(8000);
+  await web.writes();
+  await web.restarted(25_000);
+  expect(web.events('vm.evacuating')).toHaveLength(1);
 });
 
 describe('a host that has lost only the monitors', () => {
@@ -107,7 +111,7 @@ describe('a host that has lost only the monitors', () => {
     web.cluster.machine('host-1').killDaemon();
     await web.cluster.machine('host-1').boot();
     await web.cluster.run(40_000);
-    await expectUndisturbed(web);
+    await web.expectUndisturbed();
   });
 });
 
