@@ -38,7 +38,7 @@ import { NetworkProbes } from '../runner/network/network-probes.ts';
 import { createRunner } from '../runner/runner.ts';
 import type { LocalNbd } from '../storage/api/local-nbd.ts';
 import type { Transfers } from '../storage/api/transfers.ts';
-import { serveImage } from '../storage/export/image-export.ts';
+import { serveBase, serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
 import { copyThrough } from '../storage/export/transfer-copy.ts';
 import { createStore, type Store } from '../storage/store.ts';
@@ -350,6 +350,8 @@ function runnerOf(
     storage,
     guests: ports.guests,
     serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
+    serveBase: (...wanted) =>
+      serveBase({ clock: base.clock, streams: ports.streams, log }, ...wanted),
     nbd: nbdOf(base),
     repositories: ports.repositories && resolvingNames(ports.repositories, base.settings),
     changeFiles: ports.changeFiles,

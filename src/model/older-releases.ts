@@ -161,6 +161,7 @@ export const features = {
   cephNamespace: { level: 7, subject: 'A Ceph storage in a RADOS namespace' },
   forgottenDisks: { level: 7, subject: 'Keeping no ids of removed disks' },
   linkedClones: { level: 7, subject: 'A linked disk' },
+  liveRestoreOnCeph: { level: 7, subject: 'A live restore onto Ceph' },
   retiredPartials: { level: 7, subject: 'Keeping a partial replica until its disk is verified' },
   objectMaps: { level: 7, subject: 'Giving a new RBD image an object map' },
 } as const;

@@ -171,6 +171,8 @@ export interface LaunchRecord {
     readonly targetSocket?: string | null;
     readonly isSettled: boolean;
   };
+  /** The disks that had layers at the start. Releases before 0.8.0 do not say. */
+  readonly layeredDisks?: readonly string[];
   /** There has been `layerWork` since the start. */
   readonly hasChangedLayers?: true;
   /** The work on layers that has not been settled. `prepared` has the new layer of each disk. */
@@ -240,6 +242,7 @@ async function prepareFolder(
     memoryBytes: presentSize(launch).memoryBytes,
     boot: bootId(),
     disks: launch.disks.map((disk) => disk.name),
+    ...(launch.layers && { layeredDisks: Object.keys(launch.layers) }),
     physicalBlockBytes: physicalBlockBytesOf(launch),
     taps,
     passed: launch.passed?.assignments ?? [],

@@ -17,8 +17,9 @@ import type { HistoryFiles } from '../ports/history-files.ts';
 import type { Jobs } from '../ports/jobs.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
+import { type ExportAddress } from '../storage/api/export-copy.ts';
 import type { StorageLimits } from '../storage/api/limits.ts';
-import type { LocalNbd } from '../storage/api/local-nbd.ts';
+import { type BaseServer, type LocalNbd, type ServedImage } from '../storage/api/local-nbd.ts';
 import type { StorageRelocation } from '../storage/api/relocation.ts';
 import type {
   StorageCatalog,
@@ -57,6 +58,7 @@ export interface RunnerContext {
   readonly socketPath: (vm: VmId, disk: string) => string;
   /** Serves an RBD image over NBD. */
   readonly serveImage: (options: ImageExport) => Promise<{ close(): Promise<void> }>;
+  readonly serveBase: (address: ExportAddress, image: ServedImage) => Promise<BaseServer>;
   readonly nbd: LocalNbd;
   readonly guestConverter?: GuestConverter | undefined;
   /** An address may be the name of a repository. */

@@ -2,7 +2,7 @@
 
 import type { HoldfastError } from '../model/errors.ts';
 import { operationRules } from '../model/operations/conflicts.ts';
-import { chainOf, deviceDisks, isSnapshotPart } from '../model/snapshots/chain.ts';
+import { chainOf, deviceDisks, isSnapshotPart, layersOf } from '../model/snapshots/chain.ts';
 import { dormantObjects } from '../model/snapshots/dependence.ts';
 import { diskMovesKey, movedAt, readMoveState } from '../model/storage/disk-move.ts';
 import {
@@ -10,6 +10,7 @@ import {
   hardDisks,
   imagesOf,
   isObjectDisk,
+  isRbdDisk,
   objectDisks,
   runnerService,
 } from '../model/vm/vm.ts';
@@ -20,6 +21,7 @@ import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { BackendOf } from './backends/backend.ts';
 import type { RunnerContext } from './context.ts';
 import { killUnable } from './kills.ts';
+import { serveToGuest } from './live-restore/guest-bases.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
 
@@ -136,7 +138,10 @@ export class GuestDisks {
     }
     if (!isObjectDisk(disk)) {
       if (hotplug === undefined) return false;
-      const plug = async () => hotplug.plug(disk, await this.#relay(entry, disk));
+      const names = chainOf({ disks: this.#recorded(entry) }, name).slice(1);
+      const layers = await openAll(disks, names);
+      if (layers.length < names.length) return false;
+      const plug = async () => hotplug.plug(disk, await this.#relay(entry, disk), layers);
       await changeHardware(entry, plug());
       return true;
     }
@@ -155,21 +160,29 @@ export class GuestDisks {
     return true;
   }
 
-  /** For an adopted guest: relays the disks that were hot-plugged, and have not moved since. */
+  /** For an adopted guest: relays the disks that were hot-plugged or had layers at its launch, and have not moved since. */
   async reopenRelays(entry: LocalVm): Promise<void> {
     const { storage } = this.#context;
-    const served = entry.guest?.hotplug?.served ?? [];
+    const { hotplug, layers, disks } = entry.guest ?? {};
+    const bases = layers?.atLaunch.filter((name) => disks?.includes(name) !== false);
+    const served = [...(hotplug?.served ?? []), ...(bases ?? [])];
     const plugged = hardDisks(this.#recorded(entry)).filter(({ name }) => served.includes(name));
     const state = knownValue(storage, runnerService, diskMovesKey, entry.vm);
     const moved = movedAt(readMoveState(state), entry.epoch);
-    for (const disk of plugged) if (moved[disk.name] === undefined) await this.#relay(entry, disk);
+    for (const disk of plugged) {
+      if (moved[disk.name] === undefined)
+        await this.#relay(entry, disk, bases?.includes(disk.name));
+    }
   }
 
   /** Returns the socket; null if the disk needs no relay. The guest must not have a client of its own for it: that is fenced. */
-  async #relay(entry: LocalVm, disk: DiskSpec): Promise<string | null> {
+  async #relay(entry: LocalVm, disk: DiskSpec, wasBase = false): Promise<string | null> {
     const backend = this.#backendOf(disk);
     if (backend.relay === undefined) return null;
     const { name } = disk;
+    const hasLayers = layersOf({ disks: this.#recorded(entry) }, name).length > 0;
+    if (isRbdDisk(disk) && (hasLayers || wasBase))
+      return (await serveToGuest(this.#context, entry, disk)).served.socket;
     const id = `plugged-${name}`;
     const onError = ({ message }: HoldfastError): void => {
       if (!this.#vms.isStopping(entry))

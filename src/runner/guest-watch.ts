@@ -74,7 +74,7 @@ export function watchGuest(options: {
  * alone does not prove that it is hung, unless it has panicked. So does one that may be waiting for a path or for Ceph. */
 export async function activityOf(
   guest: Guest,
-  disks: OpenDisks,
+  disks: Pick<OpenDisks, 'disks' | 'activity'>,
   defined: readonly DiskSpec[],
   { guests, cephPools }: Pick<RunnerContext, 'guests' | 'cephPools'>,
   hasPanicked: boolean,

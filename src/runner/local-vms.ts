@@ -2,16 +2,18 @@
 // the lock's epoch, the guest and the disks. Each entry has its own queue of steps, so that no step waits for another
 // VM, and two steps of one VM never overlap.
 
+import { type HoldfastError } from '../model/errors.ts';
 import { type Room, roomOf, type Sizing, sizingOf } from '../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { OperationRule } from '../model/operations/conflicts.ts';
 import { asksForDevices } from '../model/passthrough/counts.ts';
 import { settingsOf } from '../model/passthrough/requests.ts';
 import { Mutex } from '../model/primitives/mutex.ts';
+import { sum } from '../model/primitives/totals.ts';
 import { liveRestoreOf } from '../model/vm/snapshot.ts';
 import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
-import type { DiskActivity, Guest } from '../ports/guests.ts';
+import { type DiskActivity, type Guest, type ServedDisk } from '../ports/guests.ts';
 import { isBug } from '../ports/job-failures.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
 import type { IncomingVm, RunningVm } from './api.ts';
@@ -22,6 +24,33 @@ import { activityOf, type GuestWatch, watchGuest } from './guest-watch.ts';
 import { LifeCycle } from './life-cycle.ts';
 import { ServiceWatch } from './service/service-watch.ts';
 import type { StartCancellation } from './start-cancellation.ts';
+
+interface Relay {
+  readonly disk: string;
+  readonly base?: ServedBase;
+  close(): Promise<void>;
+}
+
+/** See `ImageBase`. */
+export interface ServedBase {
+  readonly served: ServedDisk;
+  readonly failure: HoldfastError | null;
+  attach(locked: Pick<LocalVm, 'vm' | 'name' | 'epoch'>): void;
+  settle(): Promise<void>;
+  activity(): DiskActivity;
+  close(): Promise<void>;
+}
+
+/** The requests to all that the daemon serves as the guest's objects, or below its layers. */
+export function servedActivity({ disks, relays }: LocalVm): DiskActivity {
+  const all = [disks, ...[...relays.values()].map(({ base }) => base)].flatMap(
+    (one) => one?.activity() ?? [],
+  );
+  return {
+    requests: sum(all.map(({ requests }) => requests)),
+    inFlight: sum(all.map(({ inFlight }) => inFlight)),
+  };
+}
 
 export interface LocalVm extends GuestWatch {
   readonly vm: VmId;
@@ -59,8 +88,8 @@ export interface LocalVm extends GuestWatch {
   isDrilled: boolean;
   /** See `RunningVm.isPoweredOff`. */
   isPoweredOff: boolean;
-  /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
-  readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
+  /** The RBD images that this daemon serves to the guest, by the id of the move, hot-plug or live restore that has made each. */
+  readonly relays: Map<string, Relay>;
   /** The guest is paused for a lock transfer, and must not be resumed before its ticket is revoked. */
   isYielded: boolean;
   /** Reports the guest as paused if its last lock transfer has left it so. */
@@ -392,6 +421,7 @@ export class LocalVms {
     const spec = this.spec(entry);
     if (guest?.stalls.silences('all')) return null;
     if (guest === null || disks === null || spec === null || !life.is('running')) return null;
-    return activityOf(guest, disks, spec.disks, this.#context, entry.hang.isDumpExpected);
+    const served = { disks: disks.disks, activity: () => servedActivity(entry) };
+    return activityOf(guest, served, spec.disks, this.#context, entry.hang.isDumpExpected);
   }
 }

@@ -46,7 +46,11 @@ export function backupRows(io: Io, vm: VmReply): Pair[] {
 
 export function liveRestoreText(restore: LiveRestoreReply): string {
   const { totalBytes, problem, damage } = restore;
-  const faults = [problem && `stalled: ${problem}`, damage && `damaged: ${damage}`];
+  const faults = [
+    restore.isCopied && "merging the guest's writes",
+    problem && `stalled: ${problem}`,
+    damage && `damaged: ${damage}`,
+  ];
   return [`${restoredPercent(restore)}% of ${roundSize(totalBytes)}`, ...faults]
     .filter(Boolean)
     .join('; ');

@@ -3,7 +3,7 @@
 import { knownNeeds } from '../../model/feature-level.ts';
 import { limits } from '../../model/limits.ts';
 import { labelRule, vmNameRule } from '../../model/names.ts';
-import { withoutSnapshots } from '../../model/snapshots/chain.ts';
+import { layeredImages, withoutSnapshots } from '../../model/snapshots/chain.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 
 const format = 1;
@@ -19,10 +19,11 @@ export interface DefinitionCopy {
   readonly spec: VmSpec;
 }
 
-/** Snapshots are left out, except for one that is being reverted to: the images may be partly rolled back. */
+/** Snapshots are left out, except for one that is being reverted to or is of a live restore: the images are incomplete then. */
 export function formatCopy({ spec, ...copy }: DefinitionCopy): string {
-  const reverting = spec.snapshots?.find(({ state }) => state === 'reverting');
-  const kept = { ...withoutSnapshots(spec), ...(reverting && { snapshots: [reverting] }) };
+  const isRestoring = layeredImages(spec).length > 0;
+  const pending = spec.snapshots?.find(({ state }) => isRestoring || state === 'reverting');
+  const kept = { ...withoutSnapshots(spec), ...(pending && { snapshots: [pending] }) };
   return JSON.stringify({ format, ...copy, spec: kept });
 }
 

@@ -7,6 +7,7 @@ import { mapInPool } from '../../model/primitives/pool.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
+import { unfinishedRestoreOf } from '../../model/vm/snapshot.ts';
 import {
   cdromName,
   type DiskSpec,
@@ -146,6 +147,11 @@ class Recovery {
       const text = 'it would lack a disk; add --accept-data-loss to recover it all the same';
       throw new HoldfastError('conflict', text);
     }
+    if (unfinishedRestoreOf(scanned.copy.spec) !== null && wanted.acceptDataLoss !== true) {
+      const text =
+        'its live restore had not ended; restore its backup again, or add --accept-data-loss';
+      throw new HoldfastError('conflict', text);
+    }
     if (wanted.dryRun !== true) await this.#create(copy, images, vm);
     vm.outcome = wanted.dryRun === true ? 'recoverable' : 'recovered';
   }
@@ -238,6 +244,8 @@ function cautions(
     tpm && 'it gets a new TPM, without the former keys',
     snapshots?.some(({ state }) => state === 'reverting') &&
       'a revert was in progress: complete it with `rbd snap rollback` before a start',
+    unfinishedRestoreOf({ ...(snapshots && { snapshots }) }) &&
+      "a live restore was in progress: its images lack the guest's writes, and may lack parts of the backup",
     nics.some(({ allow, floating }) => allow ?? floating) &&
       'a card has exemptions from its address filter',
     isBootImage(boot) && `it boots the hosts' image ${boot}`,

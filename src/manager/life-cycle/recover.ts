@@ -7,6 +7,7 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { deviceDisks } from '../../model/snapshots/chain.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
 import { objectDisks, pathDisks, rbdDisks, specOf, type VmSpec } from '../../model/vm/vm.ts';
@@ -39,7 +40,7 @@ export function createVmRecoverer(context: ManagerContext) {
       return `VM ${name} is running on ${place.host}, and a copy would duplicate it; stop it first`;
     }
     const [image] = rbdDisks(spec.disks);
-    const hasDisks = objectDisks(spec.disks).some((disk) => !isFirmwareState(disk));
+    const hasDisks = objectDisks(deviceDisks(spec.disks)).some((disk) => !isFirmwareState(disk));
     if (!hasDisks && image !== undefined) {
       return `The disks of VM ${name} are on Ceph; remove the VM once its lost hosts are removed, and run \`holdfast vm recover --from ${image.storage}\``;
     }

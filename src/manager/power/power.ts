@@ -28,7 +28,7 @@ import { silentDaemonText } from '../../model/text/silent-daemon-text.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { assertImported } from '../../model/vm/import-mark.ts';
 import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
-import { liveRestoreOf } from '../../model/vm/snapshot.ts';
+import { unfinishedRestoreOf } from '../../model/vm/snapshot.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { imagesOf, requirementsOf } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -171,7 +171,7 @@ export class VmPower {
         // The copy of a live restore gives way, or its lease ends, even if its host has missed the request.
         const waits =
           hasAsked &&
-          liveRestoreOf(storage.vm(vm)?.spec) !== null &&
+          unfinishedRestoreOf(storage.vm(vm)?.spec) !== null &&
           clock.now() - askedAtMs < 2 * timings.leaseDurationMs;
         if (waits) await pause(clock, timings.heartbeatIntervalMs);
         const { epoch } = lock;

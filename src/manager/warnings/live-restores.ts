@@ -13,7 +13,8 @@ export function liveRestoreWarnings(vms: readonly VmInfo[]): Warning[] {
     const subject = vmSubject({ vm: id, name });
     const accept = action('POST /v1/vms/:vm/live-restore/accept', { vm: name });
     if (problem !== null) {
-      const text = `The live restore of VM ${name} is stalled, with ${roundSize(missingBytes)} missing: ${problem}`;
+      const missing = liveRestore.isCopied ? '' : `, with ${roundSize(missingBytes)} missing`;
+      const text = `The live restore of VM ${name} is stalled${missing}: ${problem}`;
       const fix = advise`It goes on by itself when the cause is gone. If the backup is lost for good, ${accept} gives up what is missing.`;
       return warning(
         'restore-stalled',

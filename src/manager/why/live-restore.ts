@@ -22,7 +22,10 @@ export function liveRestoreRisks({
     remedy ?? (hosts.length > 0 && `Make the repository ${repository} readable on ${named(hosts)}`),
     damage !== null && 'Put an intact copy of the damaged file into the repository',
   ].filter((text) => text !== false);
-  const found = finding<VmReason>('live-restore', `It still needs its backup, and ${clause}`, {
+  const need = info.liveRestore.isCopied
+    ? 'Its writes are not in Ceph yet'
+    : 'It still needs its backup';
+  const found = finding<VmReason>('live-restore', `${need}, and ${clause}`, {
     details: faults.slice(1).map((fault) => sentence(`Also, ${fault}`)),
     next: 'The restore goes on by itself when it can. What the guest has written is kept.',
     hosts,

@@ -6,7 +6,8 @@ import { action, advise } from '../facts/action.ts';
 import type { JsonValue } from '../json.ts';
 import { sum } from '../primitives/totals.ts';
 import type { NamespaceRecord } from '../record.ts';
-import { liveRestoreOf, type RestoreSource } from '../vm/snapshot.ts';
+import { layeredImages } from '../snapshots/chain.ts';
+import { liveRestoreOf, type RestoreSource, unfinishedRestoreOf } from '../vm/snapshot.ts';
 import { runnerService, specOf, type VmSpec } from '../vm/vm.ts';
 
 /** In the metadata of the runner's service. Every VM with a `RestoreSource` has it. */
@@ -16,7 +17,7 @@ export const restoreProgressKey = 'liveRestore';
 export type Gap = readonly [start: number, end: number];
 
 export type RestoreProgress = {
-  /** By disk, in ascending order. Everything else is durable in the disk's object. A disk that is not listed is one gap. */
+  /** By disk, in ascending order. Everything else is durable in the disk's object or image. A disk that is not listed is one gap. */
   readonly gaps: Readonly<Record<string, readonly Gap[]>>;
   /** The first damage that was found in the backup. */
   readonly damage?: string;
@@ -26,6 +27,8 @@ export type RestoreProgress = {
   readonly failure?: string;
   /** That failure was for want of space in the store, and says nothing about the backup. */
   readonly lacksSpace?: boolean;
+  /** That failure was Ceph's, and says nothing about the backup. */
+  readonly lacksCeph?: boolean;
 };
 
 export function readRestoreProgress(value: JsonValue | undefined): RestoreProgress {
@@ -64,15 +67,16 @@ export function withAcceptedBytes(spec: VmSpec, acceptedBytes: number): VmSpec {
 
 /** The commit point of a live restore. Its snapshot is then merged like any other. */
 export function withRestoreEnded(spec: VmSpec): VmSpec {
+  const isOnCeph = layeredImages(spec).length > 0;
   const snapshots = spec.snapshots?.map(({ restore, ...one }) =>
-    restore ? { ...one, state: 'removing' as const } : one,
+    restore ? { ...one, state: 'removing' as const, ...(isOnCeph && { restored: restore }) } : one,
   );
   return snapshots ? { ...spec, snapshots } : spec;
 }
 
 /** `subject` begins the message. */
 export function assertRestored(spec: VmSpec, subject = `VM ${spec.name}`): void {
-  const source = liveRestoreOf(spec);
+  const source = unfinishedRestoreOf(spec);
   if (source === null) return;
   throw new HoldfastError(
     'conflict',

@@ -6,6 +6,7 @@ import { action, advise } from '../facts/action.ts';
 import { revertedCards } from '../vm/card-state.ts';
 import { withAttachment } from '../vm/disk-settings.ts';
 import { withDiskPlace } from '../vm/hardware.ts';
+import { type RbdDisk } from '../vm/rbd-disk.ts';
 import { snapshotMedia } from '../vm/snapshot.ts';
 import {
   type DiskSpec,
@@ -14,6 +15,7 @@ import {
   isScratch,
   type ObjectDisk,
   objectDisks,
+  rbdDisks,
   startFields,
   type VmSnapshot,
   type VmSpec,
@@ -51,6 +53,11 @@ export function layersOf(
     .filter(({ media, of, merged }) => media === 'layer' && of === disk && merged !== true)
     .filter(({ snapshot = 0 }) => snapshot < at)
     .sort((a, b) => (a.snapshot ?? 0) - (b.snapshot ?? 0));
+}
+
+/** The RBD images that have a layer. Only a live restore gives them one. */
+export function layeredImages(spec: Disks): RbdDisk[] {
+  return rbdDisks(spec.disks).filter(({ name }) => layersOf(spec, name).length > 0);
 }
 
 /** The names of the objects that hold a disk's content now, or at the snapshot with the id `at`. The first is raw, and

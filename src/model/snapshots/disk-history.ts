@@ -128,6 +128,6 @@ export function definitionAt(whole: VmSpec, snapshot: VmSnapshot): VmSpec {
 export function sizeAbove(spec: VmSpec, name: string, snapshot: number): number | null {
   const next = snapshotsWith(spec, name).find(({ id }) => id > snapshot);
   if (next !== undefined) return sizeAt(spec, next, name);
-  const disk = objectDisks(spec.disks).find((one) => one.name === name);
-  return disk === undefined || isRemovedDisk(disk) ? null : disk.sizeBytes;
+  const disk = spec.disks.find((one) => one.name === name);
+  return disk === undefined || isPathDisk(disk) || isRemovedDisk(disk) ? null : disk.sizeBytes;
 }

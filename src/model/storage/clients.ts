@@ -19,8 +19,9 @@ export type CephClient = {
   /** Absent: its process may be alive, and may write. `killed`: its process is gone, but its last writes may still be on
    * their way. `idle`: it has no write in flight, and never sends another. */
   readonly state?: 'killed' | 'idle';
-  /** A daemon creates or restores a snapshot, or flattens the image, through it. It never has a `state`: the end of a guest says nothing of it. */
-  readonly use?: 'snapshot';
+  /** `snapshot`: a daemon creates or restores a snapshot, or flattens the image, through it. `base`: a daemon writes the image
+   * of a live restore through it. Such a client never has a `state`: the end of a guest says nothing of it. */
+  readonly use?: 'snapshot' | 'base';
 };
 
 export function readClients(value: JsonValue | undefined): readonly CephClient[] {

@@ -15,8 +15,10 @@ export function restoredPercent({ totalBytes, missingBytes }: Restore): number {
 
 /** Only then may a user give up what is missing. */
 export function mayBeLost({ state, remedy }: { state: string; remedy: string | null }): boolean {
-  return state !== 'copying' && !remedy;
+  return state !== 'copying' && state !== 'merging' && !remedy;
 }
+
+export const mergingText = "All is copied, and the guest's writes are being merged into Ceph";
 
 export function cancelLossText(vm: string, { backup, keepsFormerDisks }: Restore): string {
   const effect = keepsFormerDisks

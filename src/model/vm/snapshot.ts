@@ -45,6 +45,8 @@ export interface Snapshot<Settings> {
   readonly recovery?: RecoveryPoint;
   /** Its content is still being copied from this backup. From feature level 5 on. */
   readonly restore?: RestoreSource;
+  /** The former `restore`, if a disk is on Ceph: the restore then lasts until the snapshot is merged. From feature level 7 on. */
+  readonly restored?: RestoreSource;
 }
 
 /** See src/model/backup/live-restore.ts. */
@@ -66,6 +68,13 @@ export function liveRestoreOf(
   spec: { readonly snapshots?: readonly Snapshot<unknown>[] } | undefined,
 ): RestoreSource | null {
   return spec?.snapshots?.[0]?.restore ?? null;
+}
+
+/** Like `liveRestoreOf`, but also while the guest's writes are being merged into RBD images. */
+export function unfinishedRestoreOf(
+  spec: { readonly snapshots?: readonly Snapshot<unknown>[] } | undefined,
+): RestoreSource | null {
+  return liveRestoreOf(spec) ?? spec?.snapshots?.[0]?.restored ?? null;
 }
 
 /** The hard disks that a revert to the snapshot removes. */

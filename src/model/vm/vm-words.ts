@@ -117,6 +117,7 @@ export function survivalWord(vm: Vm, { survives, cause }: Survival): VmWord {
 export function backupWord({ backups, liveRestore }: Vm): VmWord | null {
   if (liveRestore?.state === 'copying')
     return [`${restoredPercent(liveRestore)}% restored`, 'info'];
+  if (liveRestore?.state === 'merging') return ['restore merging', 'info'];
   if (liveRestore) return [`restore ${liveRestore.state}`, 'danger'];
   return backups?.failure === undefined ? null : backupFailureWord(backups.failure);
 }

@@ -52,6 +52,10 @@ export class LiveLayers implements GuestLayers {
     return this.#options.record()?.hasChangedLayers === true;
   }
 
+  get atLaunch(): readonly string[] {
+    return this.#options.record()?.layeredDisks ?? [];
+  }
+
   get #work(): Work | undefined {
     return this.#options.record()?.layerWork;
   }

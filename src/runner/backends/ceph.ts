@@ -170,7 +170,7 @@ export class CephBackend implements DiskBackend {
     const { locked } = holder;
     const disk = this.#disk;
     if (holder.isRelayed(disk.name)) {
-      const text = `Cannot resize ${locked.name}/${disk.name}: it was added on Ceph, or moved there, while the guest ran`;
+      const text = `Cannot resize ${locked.name}/${disk.name}: it was added on Ceph, or moved or restored there, while the guest ran`;
       const hint = 'Migrate or reboot the VM first, so that it opens the image itself.';
       throw new HoldfastError('conflict', text, { hint });
     }

@@ -4,34 +4,22 @@ import {
   gapsOf,
   missingBytesOf,
   type RestoreProgress,
-  readRestoreProgress,
   restoreProgressKey,
   withRestoreEnded,
 } from '../../model/backup/live-restore.ts';
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
-import { liveRestoreOf, type RestoreSource } from '../../model/vm/snapshot.ts';
+import { layeredImages } from '../../model/snapshots/chain.ts';
+import { type RestoreSource } from '../../model/vm/snapshot.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import type { UnfilledDisk } from '../../ports/backup-repositories.ts';
 import { settlesWithin } from '../../ports/clock.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
 import { writeMetered } from '../backends/metered-writes.ts';
-import { type RunnerContext, type RunnerStorage, repositoriesOf } from '../context.ts';
+import { type RunnerContext, repositoriesOf } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
+import { mayEnd, progressOf } from './progress.ts';
 
 const pollMs = 100;
-
-export function progressOf(storage: Pick<RunnerStorage, 'getMetadata'>, vm: VmId): RestoreProgress {
-  return readRestoreProgress(knownValue(storage, runnerService, restoreProgressKey, vm));
-}
-
-/** Nothing is missing, or no more than a user has given up. */
-export function mayEnd(storage: RunnerStorage, vm: VmId): boolean {
-  const source = liveRestoreOf(storage.vm(vm)?.spec);
-  if (source === null) return false;
-  return missingBytesOf(source, progressOf(storage, vm)) <= (source.acceptedBytes ?? 0);
-}
 
 export class GapFill {
   readonly #context: RunnerContext;
@@ -52,24 +40,37 @@ export class GapFill {
       if (!mayEnd(storage, vm)) await this.#copy();
     } catch (error) {
       objects.assertWanted();
-      if (!mayEnd(storage, vm)) {
-        const { code, message: failure } = asHoldfastError(error);
-        const lacksSpace = code === 'no-capacity' || code === 'disk-full';
-        if (code !== 'stopped') await this.#record({ ...this.#progress, failure, lacksSpace });
-        throw error;
-      }
+      if (!mayEnd(storage, vm)) await this.#fail(error);
     }
     if (!mayEnd(storage, vm)) return null;
+    for (const { name } of layeredImages(objects.spec)) {
+      const settled = objects.base(name).then((base) => base?.settle());
+      await objects
+        .unlessOver(settled, () => objects.obstacle ?? objects.lossOf([name]))
+        .catch((error: unknown) => {
+          objects.assertWanted();
+          return this.#fail(error);
+        });
+    }
     const lostBytes = missingBytesOf(this.#source, this.#progress);
     await objects.complete(withRestoreEnded);
     return lostBytes;
+  }
+
+  async #fail(error: unknown): Promise<never> {
+    const { code, message: failure } = asHoldfastError(error);
+    const { lacksCeph: _, ...known } = this.#progress;
+    const lacksSpace = code === 'no-capacity' || code === 'disk-full';
+    const ofCeph = code === 'storage-unavailable' && { lacksCeph: true };
+    if (code !== 'stopped') await this.#record({ ...known, failure, lacksSpace, ...ofCeph });
+    throw error;
   }
 
   get #progress(): RestoreProgress {
     return progressOf(this.#context.storage, this.#held.vm);
   }
 
-  /** An optional disk that is away does not hold up the others. */
+  /** An optional disk or an image that is away does not hold up the others. */
   async #copy(): Promise<void> {
     const { objects } = this.#held;
     const targets: UnfilledDisk[] = [];
@@ -94,7 +95,9 @@ export class GapFill {
     const { at, backup } = this.#source;
     const latest: { filled?: RestoreProgress; shortage?: HoldfastError } = {};
     // The guest only reads these objects, so none of its writes is metered.
-    const openings = targets.map(({ name }) => async () => ({
+    const images = layeredImages(objects.spec).map(({ name }) => name);
+    const inStore = targets.filter(({ name }) => !images.includes(name));
+    const openings = inStore.map(({ name }) => async () => ({
       object: await objects.growable(name),
     }));
     const onShort = (error: HoldfastError): void => void (latest.shortage = error);
@@ -120,7 +123,7 @@ export class GapFill {
   }
 
   async #advance(filled: RestoreProgress): Promise<void> {
-    const { failure: _, lacksSpace: __, ...known } = this.#progress;
+    const { failure: _, lacksSpace: __, lacksCeph: ___, ...known } = this.#progress;
     const next = { ...known, ...filled, gaps: { ...known.gaps, ...filled.gaps } };
     if (!(await this.#record(next))) return;
     // That gives the exports their new gaps.

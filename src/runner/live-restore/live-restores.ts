@@ -5,6 +5,7 @@ import { type RestoreProgress, restoreProgressKey } from '../../model/backup/liv
 import { asHoldfastError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { layeredImages } from '../../model/snapshots/chain.ts';
 import { repositoryProblem } from '../../model/vm/capabilities.ts';
 import { liveRestoreOf, type RestoreSource } from '../../model/vm/snapshot.ts';
 import { restartPriorities, runnerService } from '../../model/vm/vm.ts';
@@ -16,11 +17,12 @@ import type { BackupBase, LiveRestorer, UnrestoredDisk } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import { type RunnerContext, repositoriesOf, viewOf } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
-import type { LocalVms } from '../local-vms.ts';
+import { type LocalVms, servedActivity } from '../local-vms.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { openBackupBase } from './backup-base.ts';
-import { GapFill, mayEnd, progressOf } from './gap-fill.ts';
+import { GapFill } from './gap-fill.ts';
+import { mayEnd, progressOf } from './progress.ts';
 import { LiveReplacements, restoreSnapshot } from './replacement.ts';
 import type { RepositoryProbes } from './repository-probes.ts';
 import { SourceExports } from './source-exports.ts';
@@ -178,18 +180,20 @@ export class LiveRestores implements LiveRestorer {
    * that hangs, so requests that stand still count too. */
   #excuseGuest(vm: VmId, restore: Restore): void {
     const { vms, repositoryProbes } = this.#parts;
-    const { guest, disks } = vms.get(vm) ?? {};
-    const { requests, inFlight = 0 } = disks?.activity() ?? {};
+    const entry = vms.get(vm);
+    const { requests, inFlight = 0 } = entry?.disks ? servedActivity(entry) : {};
     const isOut = repositoryProblem(repositoryProbes.unreachable, restore.source.at.path) !== null;
-    guest?.stalls.set('restore', isOut || (inFlight > 0 && requests === restore.requests));
+    entry?.guest?.stalls.set('restore', isOut || (inFlight > 0 && requests === restore.requests));
     restore.requests = requests;
   }
 
   #forget(vm: VmId): void {
-    const { guest, disks } = this.#parts.vms.get(vm) ?? {};
+    const entry = this.#parts.vms.get(vm);
+    const { guest, disks } = entry ?? {};
     guest?.stalls.set('restore', false);
     // That takes the last gaps from the exports.
     for (const { name } of disks?.disks ?? []) disks?.openLate(name).catch(() => undefined);
+    if (entry) for (const { base } of entry.relays.values()) base?.attach(entry);
     this.#restores.delete(vm);
   }
 
@@ -198,7 +202,7 @@ export class LiveRestores implements LiveRestorer {
     restore.lock = { epoch, holder, sinceMs: this.#context.clock.now() };
   }
 
-  #isDue({ vm, lock, lifecycle }: VmView, restore: Restore): boolean {
+  #isDue({ vm, lock, lifecycle, spec }: VmView, restore: Restore): boolean {
     const { source, triedAtMs, outcome } = restore;
     const { storage, clock } = this.#context;
     const { vms, repositoryProbes } = this.#parts;
@@ -207,7 +211,9 @@ export class LiveRestores implements LiveRestorer {
     if (!vms.has(vm) && clock.now() - (restore.lock?.sinceMs ?? 0) < freeLockMs) return false;
     const waitedMs = clock.now() - triedAtMs;
     if (waitedMs < delayMs[vms.has(vm) ? 'running' : 'off']) return false;
-    if (mayEnd(storage, vm)) return true;
+    // Only with images can the end fail for long.
+    if (mayEnd(storage, vm))
+      return layeredImages(spec).length === 0 || outcome !== 'failed' || waitedMs >= delayMs.failed;
     if (repositoryProblem(repositoryProbes.unreachable, source.at.path) !== null) return false;
     return this.#filling.size < maxFills && (outcome === undefined || waitedMs >= delayMs[outcome]);
   }

@@ -14,7 +14,7 @@ import { isFirmwareState } from '../../model/vm/firmware.ts';
 import type { RestoreSource } from '../../model/vm/snapshot.ts';
 import {
   hardDisks,
-  objectDisks,
+  isPathDisk,
   runnerService,
   type VmSnapshot,
   type VmSpec,
@@ -30,7 +30,7 @@ import { pendingResize } from '../operations/readiness.ts';
 import { layerFormatOf } from '../snapshots/guest-chains.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
-import { layerOf } from '../snapshots/steps.ts';
+import { layerOf, withLayerPolicy } from '../snapshots/steps.ts';
 
 interface Parts {
   readonly snapshots: Pick<Snapshots, 'hold'>;
@@ -105,8 +105,10 @@ export class LiveReplacements implements LiveReplacer {
     if (growing !== undefined)
       throw new HoldfastError('conflict', `its ${growing} is being resized`);
     const format = layerFormatOf(context);
-    const bases = objectDisks(hardDisks(replacement.disks));
-    const layers = bases.map((disk) => layerOf(disk, id, format));
+    const bases = hardDisks(replacement.disks).flatMap((disk) => (isPathDisk(disk) ? [] : [disk]));
+    const layers = bases.map((disk) =>
+      layerOf(withLayerPolicy(context, held.vm, disk), id, format),
+    );
     const disks = Object.fromEntries(bases.map(({ name, sizeBytes }) => [name, sizeBytes]));
     const restore = { ...source, disks, replaces: replacement.disks.map(({ name }) => name) };
     await diskSets.change(held, {

@@ -11,7 +11,7 @@ import {
 } from '../../model/ha/migration.ts';
 import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { MigrationDetails } from '../../model/monitoring/history.ts';
-import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
+import { chainOf, deviceDisks, layeredImages } from '../../model/snapshots/chain.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { type DiskSpec, isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -194,7 +194,8 @@ export class MigrationSource {
     const open = disks.disks.map(({ name }) => name);
     const attached = objectDisks(deviceDisks(spec.disks))
       .filter(({ name }) => (guest.disks ?? open).includes(name))
-      .flatMap(({ name }) => chainOf(spec, name));
+      .flatMap(({ name }) => chainOf(spec, name))
+      .concat(layeredImages(spec).flatMap(({ name }) => chainOf(spec, name).slice(1)));
     const closed = attached.find((name) => !open.includes(name));
     if (closed !== undefined) throw new HoldfastError('inaccessible', `${closed} is inaccessible`);
     const request = {

@@ -6,7 +6,8 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import { sizingOf } from '../../model/ha/footprint.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
-import { objectDisks, rbdDisks } from '../../model/vm/vm.ts';
+import { layeredImages } from '../../model/snapshots/chain.ts';
+import { objectDisks } from '../../model/vm/vm.ts';
 import { pause, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { IncomingMigration } from '../../ports/hypervisor/migration.ts';
@@ -18,8 +19,10 @@ import type { RunnerContext } from '../context.ts';
 import { catchUpRules } from '../devices/port-rule-sync.ts';
 import { gatherScratchDisks } from '../disk-changes/scratch.ts';
 import { killUnable } from '../kills.ts';
+import { giveToGuest } from '../live-restore/guest-bases.ts';
+import { ImageBase } from '../live-restore/image-base.ts';
 import type { LocalVm } from '../local-vms.ts';
-import { launchOf } from '../start/launch.ts';
+import { directImages, launchOf } from '../start/launch.ts';
 import type { StartParts } from '../start/parts.ts';
 import { StartCancellation } from '../start-cancellation.ts';
 import { Abort } from './abort.ts';
@@ -48,6 +51,8 @@ export class MigrationTarget {
   readonly #abort = new Abort();
   #preparing: Promise<unknown> = Promise.resolve();
   #parked: ParkedDisks | null = null;
+  /** The images below layers, until the guest has them. */
+  readonly #bases: ImageBase[] = [];
   #guest: Guest | null = null;
   #receiver: Receiver | null = null;
   /** The Ceph clients of the guest here, once the VM's record lists them. */
@@ -141,9 +146,16 @@ export class MigrationTarget {
     this.#abort.assertNone();
     const missing = this.#absentDisks().map((name) => ({ name, reason: 'the guest lacks it' }));
     const { backendOf } = this.#parts;
+    for (const disk of layeredImages(spec))
+      this.#bases.push(await ImageBase.serve(this.#context, vm, disk));
+    for (const base of this.#bases) base.connect();
+    const opened = {
+      disks: [...parked.disks, ...this.#bases.map(({ served }) => served)],
+      missing,
+    };
     // `spec` is as the guest was started. Its machine has the rules that are in force.
-    const { portRules: _, ...launch } = launchOf(spec, { disks: parked.disks, missing }, backendOf);
-    const images = rbdDisks(spec.disks);
+    const { portRules: _, ...launch } = launchOf(spec, opened, backendOf);
+    const images = directImages(spec);
     const before = images.length === 0 ? null : await writers.watchers(view.name, images);
     const deadlineMs = clock.now() + receiveForMs;
     const source = { source: from, machine };
@@ -239,6 +251,7 @@ export class MigrationTarget {
       void this.#parts.writers.migrated(entry, this.#clients, this.#watchers);
     this.#parked = null;
     disks.openParked(entry, parked);
+    for (const base of this.#bases.splice(0)) giveToGuest(entry, base);
     await activated;
     entry.start?.assertMay('run');
     guestEvents.attach(entry, guest);
@@ -292,6 +305,7 @@ export class MigrationTarget {
         );
       }
       await this.#parked?.close().catch((error: unknown) => log.debug(String(error)));
+      for (const base of this.#bases.splice(0)) await base.close();
       this.#parts.vms.unreserve(vm);
       this.#onEnded();
     })();

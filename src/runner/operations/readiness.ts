@@ -82,7 +82,9 @@ export function stallOf(
 
 export function assertNoGaps({ storage }: RunnerContext, vm: VmId, rule: OperationRule): void {
   const spec = storage.vm(vm)?.spec;
-  if (spec !== undefined && !rule.toleratesGaps) assertRestored(spec, 'it');
+  if (spec === undefined || rule.toleratesGaps) return;
+  // The merge is the last step of a restore onto Ceph.
+  if (rule !== operationRules.merge || liveRestoreOf(spec) !== null) assertRestored(spec, 'it');
 }
 
 /** At the end of a migration QEMU stops the guest until all its reads are answered. */

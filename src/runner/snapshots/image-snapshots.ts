@@ -6,6 +6,7 @@
 import { aboutVm, asHoldfastError, HoldfastError, type Statement } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
+import { layersOf } from '../../model/snapshots/chain.ts';
 import { sizeAt } from '../../model/snapshots/disk-history.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
 import { problemText } from '../../model/storage-problem.ts';
@@ -89,7 +90,8 @@ export class ImageSnapshots implements SnapshotParticipant {
   }
 
   async remove(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
-    const { id } = snapshot;
+    const { id, restored } = snapshot;
+    if (restored !== undefined) return; // its images have had layers instead
     const { spec } = held.objects;
     const disks = spec.disks
       .filter(isRbdDisk)
@@ -107,7 +109,7 @@ export class ImageSnapshots implements SnapshotParticipant {
   #disks(held: SnapshotVm): RbdDisk[] {
     const view = this.#context.storage.vm(held.vm);
     if (view === null) throw lockLost(held);
-    return rbdDisks(view.spec.disks);
+    return rbdDisks(view.spec.disks).filter(({ name }) => layersOf(view.spec, name).length === 0);
   }
 
   /** Holding a guest drains its I/O, which would wait for Ceph. */

@@ -3,7 +3,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
-import { chainOf, partsOf } from '../../model/snapshots/chain.ts';
+import { chainOf, layeredImages, partsOf } from '../../model/snapshots/chain.ts';
 import { sizeAbove, sizeAt } from '../../model/snapshots/disk-history.ts';
 import { withMerged } from '../../model/snapshots/edits.ts';
 import { namesText } from '../../model/text/names-text.ts';
@@ -50,6 +50,8 @@ class Merge {
   readonly #below: string;
   /** Null unless a guest has the disk. */
   readonly #entry: LocalVm | null;
+  /** The element below is an RBD image, which takes no space in the store, and has not grown. */
+  readonly #isIntoImage: boolean;
   #shortage: HoldfastError | null = null;
 
   constructor(context: RunnerContext, held: SnapshotVm, plan: Plan) {
@@ -60,6 +62,7 @@ class Merge {
     this.#plan = plan;
     this.#chain = chainOf(objects.spec, plan.disk, plan.snapshot.id + 1);
     this.#below = this.#chain.at(-2) ?? plan.disk;
+    this.#isIntoImage = layeredImages(objects.spec).some(({ name }) => name === this.#below);
     this.#entry = running !== null && objects.isInGuest(plan.disk) ? running.entry : null;
   }
 
@@ -68,6 +71,7 @@ class Merge {
     const { space } = this.#context.storage;
     this.#assertWanted();
     this.#assertCopyPossible();
+    if (this.#isIntoImage) return;
     if (space.shortage(await this.#demand(this.#plan.sizeBytes), true) === null) return;
     const shortage = space.shortage(await this.#demand(await this.#estimate()), true);
     if (shortage !== null) throw shortage;
@@ -77,6 +81,7 @@ class Merge {
   async run(chains: GuestChains): Promise<void> {
     this.#assertWanted();
     this.#assertCopyPossible();
+    if (this.#isIntoImage) return this.#intoImage(chains);
     const release = await this.#reserve(await this.#demand(await this.#estimate()));
     try {
       const hasGrown = await this.#growBelow();
@@ -86,6 +91,14 @@ class Merge {
     } finally {
       release();
     }
+  }
+
+  async #intoImage(chains: GuestChains): Promise<void> {
+    const { objects } = this.#held;
+    await objects.open(this.#below); // that takes the last gaps from its export
+    if (this.#entry === null) await this.#withTool();
+    else await this.#inGuest(this.#entry, chains, false);
+    await objects.closeBase(this.#below);
   }
 
   async #demand(bytes: number): Promise<SpaceDemand> {
@@ -173,7 +186,9 @@ class Merge {
         throw error;
       });
       if (progress !== null) this.#held.report(progress.copiedBytes, progress.totalBytes);
-      isReady = progress?.isReady === true;
+      // The guest is about to be held, and would stay so until Ceph takes writes again.
+      const isStalled = this.#isIntoImage && this.#held.objects.lossOf([this.#below]) !== null;
+      isReady = progress?.isReady === true && !isStalled;
     }
   }
 

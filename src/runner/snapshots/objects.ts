@@ -2,7 +2,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import { chainOf } from '../../model/snapshots/chain.ts';
+import { chainOf, layeredImages } from '../../model/snapshots/chain.ts';
 import { withObject, withSize } from '../../model/snapshots/edits.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
@@ -16,6 +16,9 @@ import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { abandonmentOf } from '../disk-changes/fill.ts';
+import { baseOfGuest, serveToGuest } from '../live-restore/guest-bases.ts';
+import { ImageBase, imageOutage } from '../live-restore/image-base.ts';
+import { type ServedBase } from '../local-vms.ts';
 import type { Operation } from '../operations/held.ts';
 
 const pollMs = 200;
@@ -32,6 +35,8 @@ export class VmObjects {
   #areWritesLost = false;
   readonly #lender: VmObjects | undefined;
   readonly #opened = new Set<string>();
+  /** By disk, the images below layers that no guest has. */
+  readonly #bases = new Map<string, ServedBase>();
 
   /** `lender` has the disks of the stopped VM open already, under the same lock. */
   constructor(context: RunnerContext, diskSets: DiskSets, held: Operation, lender?: VmObjects) {
@@ -74,6 +79,10 @@ export class VmObjects {
     const { storage } = this.#context;
     const { vm, name: vmName } = this.#held;
     if (storage.vm(vm) === null) return new HoldfastError('unknown-vm', 'the VM was removed');
+    for (const disk of layeredImages(this.spec).filter(({ name }) => names.includes(name))) {
+      const failure = imageOutage(this.#context, disk) ?? this.#knownBase(disk.name)?.failure;
+      if (failure) return new HoldfastError('storage-unavailable', failure.message);
+    }
     for (const { kind, name, accessible } of storage.objects(vm)) {
       if (kind !== 'disk' || accessible.accessible || !names.includes(name)) continue;
       const { of = name, media } =
@@ -104,10 +113,37 @@ export class VmObjects {
 
   /** The object stays open until it is dropped or the work ends; a running guest keeps it. */
   async open(name: string): Promise<ServedObject> {
+    const base = await this.base(name);
+    if (base !== null) return base.served;
     this.#opened.add(name);
     const opened = await this.unlessOver((await this.#disks()).openLate(name));
     if ('reason' in opened) throw new HoldfastError('inaccessible', `${name}: ${opened.reason}`);
     return { name, socket: opened.socket };
+  }
+
+  /** Serves an RBD image that has a layer, with the gaps of the record. Null: the name is not that of such an image. */
+  async base(name: string): Promise<ServedBase | null> {
+    const disk = layeredImages(this.spec).find((one) => one.name === name);
+    if (disk === undefined) return null;
+    const { vm, running } = this.#held;
+    const base =
+      running === null
+        ? (this.#bases.get(name) ?? (await ImageBase.serve(this.#context, vm, disk)))
+        : await serveToGuest(this.#context, running.entry, disk);
+    if (running === null) this.#bases.set(name, base);
+    base.attach(this.#held);
+    return base;
+  }
+
+  /** Does nothing if a guest has the image. */
+  async closeBase(name: string): Promise<void> {
+    await this.#bases.get(name)?.close();
+    this.#bases.delete(name);
+  }
+
+  #knownBase(name: string): ServedBase | undefined {
+    const { running } = this.#held;
+    return running === null ? this.#bases.get(name) : baseOfGuest(running.entry, name);
   }
 
   /** Opens the disk's objects as they are now, or as the snapshot has them, the raw base first. */
@@ -226,6 +262,8 @@ export class VmObjects {
 
   /** Closes what was opened for a VM without a guest. */
   async close(): Promise<void> {
+    if (this.#bases.size > 0)
+      await Promise.all([...this.#bases.keys()].map((name) => this.closeBase(name)));
     const disks = await this.#own?.catch(() => null);
     if (this.#lender === undefined) await disks?.close();
     else {

@@ -2,15 +2,26 @@
 // docs/internals/protocols/snapshots.md.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { type VmId } from '../../model/ids.ts';
 import { coveredDisks, partsOf } from '../../model/snapshots/chain.ts';
 import { snapshotsWith, withDiskDeleted } from '../../model/snapshots/disk-history.ts';
 import { withNewSnapshot, withoutSnapshot, withState } from '../../model/snapshots/edits.ts';
+import { memoryPolicy } from '../../model/snapshots/saved-memory.ts';
+import { type RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { partName } from '../../model/vm/snapshot.ts';
-import { isRemovedDisk, type ObjectDisk, objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
+import {
+  isRbdDisk,
+  isRemovedDisk,
+  type ObjectDisk,
+  objectDisks,
+  rbdDisks,
+  type VmSnapshot,
+} from '../../model/vm/vm.ts';
 import type { LayerFormat, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SnapshotStep } from '../../ports/probe.ts';
-import type { RunnerContext } from '../context.ts';
+import { type RunnerContext, viewOf } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
+import { namespaceOf } from '../saved-memory/record.ts';
 import { revertDisks } from './disk-revert.ts';
 import { whileFrozen } from './freeze.ts';
 import { type GuestChains, layerFormatOf, layersOfGuest } from './guest-chains.ts';
@@ -40,9 +51,11 @@ export class SnapshotSteps {
     await objects.edit((spec) => withNewSnapshot(spec, snapshot));
     this.#reached(held, 'begun', id);
     const layers: Record<string, ServedObject> = {};
-    for (const disk of objectDisks(coveredDisks(objects.spec))) {
+    const covered = coveredDisks(objects.spec);
+    const images = snapshot.restore === undefined ? [] : rbdDisks(covered);
+    for (const disk of [...objectDisks(covered), ...images]) {
       if (snapshot.disks?.[disk.name] === null) continue;
-      const layer = layerOf(disk, id, format);
+      const layer = layerOf(withLayerPolicy(this.#context, held.vm, disk), id, format);
       await objects.add(layer, disk.name, format.emptyHeader(disk.sizeBytes));
       this.#reached(held, 'layerAdded', id);
       if (running !== null) layers[disk.name] = await objects.open(layer.name);
@@ -170,7 +183,20 @@ export class SnapshotSteps {
   }
 }
 
-export function layerOf(disk: ObjectDisk, snapshot: number, format: LayerFormat): ObjectDisk {
+type Base = Pick<ObjectDisk, 'name' | 'sizeBytes' | 'policy'>;
+
+/** An RBD image has no policy, so its layer gets that of saved memory. */
+export function withLayerPolicy(
+  context: RunnerContext,
+  vm: VmId,
+  disk: ObjectDisk | RbdDisk,
+): Base {
+  if (!isRbdDisk(disk)) return disk;
+  const { disks } = viewOf(context, vm).spec;
+  return { ...disk, policy: memoryPolicy([...disks, disk], namespaceOf(context, vm).policy) };
+}
+
+export function layerOf(disk: Base, snapshot: number, format: LayerFormat): ObjectDisk {
   const { thick: _, ...policy } = disk.policy;
   const name = partName(disk.name, snapshot);
   const sizeBytes = format.objectBytes(disk.sizeBytes);

@@ -1,15 +1,23 @@
 // Turns a VM's specification and its open disks into what the guest driver starts.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { chainOf, deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
+import { chainOf, deviceDisks, layeredImages, layersOf } from '../../model/snapshots/chain.ts';
 import { attachmentsByDisk } from '../../model/vm/disk-settings.ts';
 import { hasDrive } from '../../model/vm/drives.ts';
 import { limitsByDisk } from '../../model/vm/effective-limits.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
 import { portRulesOf } from '../../model/vm/port-rules.ts';
+import { type RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { machineKeys, storedSettings } from '../../model/vm/settings/values.ts';
-import { cdromNames, cdromOf, hardDisks, type VmSpec } from '../../model/vm/vm.ts';
-import type { GuestLaunch } from '../../ports/guests.ts';
+import {
+  cdromNames,
+  cdromOf,
+  type DiskSpec,
+  hardDisks,
+  rbdDisks,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
+import { type GuestLaunch, type ServedDisk } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { BackendOf } from '../backends/backend.ts';
 
@@ -25,6 +33,12 @@ export function missingDisks(
   });
 }
 
+/** The images that QEMU opens itself. The daemon serves those that have a layer. */
+export function directImages(spec: VmSpec): RbdDisk[] {
+  return rbdDisks(spec.disks).filter(({ name }) => layersOf(spec, name).length === 0);
+}
+
+/** `opened` includes the images that have a layer. */
 export function launchOf(
   spec: VmSpec,
   opened: Pick<OpenDisks, 'disks' | 'missing'>,
@@ -33,6 +47,7 @@ export function launchOf(
   const { name, cpus, memoryBytes, boot, hardware, nics, cloudInit, bootOrder } = spec;
   const absentDisks = missingDisks(spec, opened).map((one) => one.name);
   const uefi = uefiBuildOf(spec);
+  const layered = layeredImages(spec).map((disk) => disk.name);
   return {
     name,
     cpus,
@@ -40,7 +55,11 @@ export function launchOf(
     boot,
     disks: deviceDisks(spec.disks)
       .filter((disk) => !absentDisks.includes(disk.name))
-      .flatMap((disk) => backendOf(disk).forLaunch(opened.disks)),
+      .flatMap((disk) =>
+        layered.includes(disk.name)
+          ? servedAs(opened, disk)
+          : backendOf(disk).forLaunch(opened.disks),
+      ),
     ...servedLayers(spec, opened, absentDisks),
     absentDisks,
     diskOrder: hardDisks(spec.disks).map((disk) => disk.name),
@@ -64,16 +83,18 @@ function drivesOf(spec: VmSpec): Pick<GuestLaunch, 'cdrom' | 'cdrom2'> {
   return Object.fromEntries(drives);
 }
 
+function servedAs(opened: Pick<OpenDisks, 'disks'>, { name }: DiskSpec): ServedDisk {
+  const found = opened.disks.find((one) => one.name === name);
+  if (found === undefined) throw new HoldfastError('inaccessible', `${name} is not open`);
+  return { name, socket: found.socket };
+}
+
 function servedLayers(
   spec: VmSpec,
   opened: Pick<OpenDisks, 'disks'>,
   absent: readonly string[],
 ): Pick<GuestLaunch, 'layers'> {
-  const served = ({ name }: { readonly name: string }) => {
-    const found = opened.disks.find((one) => one.name === name);
-    if (found === undefined) throw new HoldfastError('inaccessible', `layer ${name} is not open`);
-    return { name, socket: found.socket };
-  };
+  const served = (layer: DiskSpec) => servedAs(opened, layer);
   const chains = hardDisks(spec.disks)
     .filter(({ name }) => !absent.includes(name))
     .map(({ name }) => [name, layersOf(spec, name).map(served)] as const)

@@ -7,8 +7,10 @@ import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { restartKey } from '../../model/ha/restart.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { requestsOf } from '../../model/passthrough/requests.ts';
+import { layeredImages } from '../../model/snapshots/chain.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { assertNoStandby } from '../../model/standby/standby.ts';
+import { isImageOf } from '../../model/storage/backing.ts';
 import { presentRules } from '../../model/vm/card-state.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
@@ -23,16 +25,18 @@ import {
   foreignClients,
   reportForeignClients,
 } from '../ceph/foreign-clients.ts';
+import { type Watchers } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { renewScratchDisks } from '../disk-changes/scratch.ts';
+import { serveToGuest } from '../live-restore/guest-bases.ts';
 import type { LocalVm } from '../local-vms.ts';
 import { discardLostSavedMemory } from '../saved-memory/record.ts';
 import { Resume } from '../saved-memory/resume.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { StartCancellation } from '../start-cancellation.ts';
 import { closeDisks } from '../teardown.ts';
-import { launchOf, missingDisks } from './launch.ts';
+import { directImages, launchOf, missingDisks } from './launch.ts';
 import { type StartParts } from './parts.ts';
 import type { PrestartedGuest } from './prestarted-guests.ts';
 
@@ -192,6 +196,7 @@ export class Starter {
       missingDisks(this.#specOf(start), entry.disks),
     );
     const spec = this.#specOf(start);
+    for (const disk of layeredImages(spec)) await serveToGuest(this.#context, entry, disk);
     const usesCeph = rbdDisks(spec.disks).length + writers.listed(vm).length > 0;
     const tracks = this.#parts.tracker.forStart(vm, epoch);
     if (usesCeph || tracks.length > 0) {
@@ -240,7 +245,9 @@ export class Starter {
     const { guests, storage } = this.#context;
     const { backendOf } = this.#parts;
     const deadlineMs = this.#deadlineToLaunch(start, epoch);
-    const launch = { vm: start.view.vm, epoch, ...launchOf(spec, disks, backendOf), deadlineMs };
+    const bases = [...start.entry.relays.values()].flatMap(({ base }) => base?.served ?? []);
+    const opened = { disks: [...disks.disks, ...bases], missing: disks.missing };
+    const launch = { vm: start.view.vm, epoch, ...launchOf(spec, opened, backendOf), deadlineMs };
     const leaseDeadline = () => (start.entry.isLost ? null : storage.leaseDeadline(launch.vm));
     const hasDevices = requestsOf(spec).length > 0;
     const forDevices = hasDevices && { leaseDeadline, reservations: start.reservations };
@@ -284,7 +291,7 @@ export class Starter {
     const guest = await (usesCeph ? this.#launchOnCeph(start, epoch, spec, launch) : launch());
     if (tracks.length > 0) await this.#parts.tracker.continueIn(guest, tracks);
     cancellation.assertMay('run');
-    const isHeld = tracks.length + rbdDisks(spec.disks).length > 0;
+    const isHeld = tracks.length + directImages(spec).length > 0;
     if (isHeld && !start.resume) await guest.begin?.();
     return guest;
   }
@@ -304,9 +311,12 @@ export class Starter {
       writers.fenceFormer(locked),
       writers.assertOwner(locked, images),
     ]);
-    const before = await writers.watchers(view.name, images);
+    const watched = await writers.watchers(view.name, images);
+    const direct = directImages(spec);
+    const isDirect = (it: Watchers['images'][number]) => direct.some((disk) => isImageOf(disk, it));
+    const before = { ...watched, images: watched.images.filter(isDirect) };
     const listed = [...fenced, ...writers.listed(view.vm)];
-    const foreign = await foreignClients(this.#context, view.vm, before, listed);
+    const foreign = await foreignClients(this.#context, view.vm, watched, listed);
     if (needsImagesAlone) assertNoForeignClients(view.name, foreign);
     const guest = await launch().catch(async (error: unknown) => {
       await admission.assertCephPools(view.name, spec); // then it is not the VM's fault

@@ -17,8 +17,8 @@ export const LiveRestoreSchema = closed({
   backup: text('Id of the backup.'),
   repository: text('Name or path of its repository.'),
   state: field(
-    Type.Enum(['copying', 'stalled', 'damaged']),
-    '`stalled`: nothing can be copied at present. `damaged`: all that is missing is damaged in the backup.',
+    Type.Enum(['copying', 'stalled', 'damaged', 'merging']),
+    "`stalled`: nothing can be copied at present. `damaged`: all that is missing is damaged in the backup. `merging`: all is copied, and the guest's writes are being merged into its disks on Ceph.",
   ),
   totalBytes: integer('The size of the disks that are being restored.'),
   missingBytes: integer('How much of them is still read from the backup, empty space included.'),
@@ -30,6 +30,10 @@ export const LiveRestoreSchema = closed({
   keepsFormerDisks: optional(
     Type.Literal(true),
     'It replaces the disks of an existing VM. A cancellation gives the VM its former disks back, and the end deletes them.',
+  ),
+  isCopied: optional(
+    Type.Literal(true),
+    'Only the merge into Ceph is left. The backup is no longer needed, and the restore cannot be cancelled.',
   ),
   damage: textOrNull('The first damage that was found: its disk, offset, chunk and file.'),
 });

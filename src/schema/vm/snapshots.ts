@@ -8,6 +8,15 @@ import { recoveryPoint } from './standby-mark.ts';
 
 const SnapshotName = Type.String({ pattern: vmNameRule.pattern, description: vmNameRule.syntax });
 
+const RestoreSourceSchema = closed({
+  at: field(Type.Unknown(), 'The repository.'),
+  backup: text('Id of the backup.'),
+  disks: field(Type.Record(Type.String(), Type.Integer()), 'The sizes of the disks.'),
+  replaces: optional(Type.Array(Type.String()), 'The disks that it has given an existing VM.'),
+  reservedBytes: optional(Type.Integer(), 'The quota that it keeps for the former disks.'),
+  acceptedBytes: optional(Type.Integer(), 'How much a user has given up.'),
+});
+
 export const SnapshotSchema = closed({
   id: integer('Greater than that of any earlier snapshot of the VM.'),
   name: text('Name of the snapshot.'),
@@ -29,16 +38,10 @@ export const SnapshotSchema = closed({
     closed(recoveryPoint),
     'The backup that it equals, if it was taken of a standby VM.',
   ),
-  restore: optional(
-    closed({
-      at: field(Type.Unknown(), 'The repository.'),
-      backup: text('Id of the backup.'),
-      disks: field(Type.Record(Type.String(), Type.Integer()), 'The sizes of the disks.'),
-      replaces: optional(Type.Array(Type.String()), 'The disks that it has given an existing VM.'),
-      reservedBytes: optional(Type.Integer(), 'The quota that it keeps for the former disks.'),
-      acceptedBytes: optional(Type.Integer(), 'How much a user has given up.'),
-    }),
-    'The backup from which a live restore is filling it.',
+  restore: optional(RestoreSourceSchema, 'The backup from which a live restore is filling it.'),
+  restored: optional(
+    Type.Unknown(),
+    'The former `restore`, while the snapshot is being merged into disks on Ceph.',
   ),
   isForClone: optional(Type.Literal(true), 'It exists only while a linked clone is made.'),
   hasMemory: optional(Type.Literal(true), "It has the guest's memory."),

@@ -1,20 +1,17 @@
 // The parts of a disk that a live restore has not filled yet. Reads of them go to the export of the backup on this host, and
 // wait while there is none. See docs/internals/protocols/live-restore.md.
 
-import type { Gap } from '../../model/backup/live-restore.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import { NbdClient } from '../../ports/nbd/client.ts';
 import type { Streams } from '../../ports/streams.ts';
+import { type GapSource } from '../api/local-nbd.ts';
 import type { BlockDevice, ReadDone } from '../block/block-device.ts';
 
 const retryMs = 50;
 const noBytes = new Uint8Array(0);
 
-export interface GapSource {
-  readonly gaps: readonly Gap[];
-  readonly socket: string;
-}
+export type { GapSource };
 
 /** The backup's export answers with an error only for damage. */
 const errorOf = (what: string, errno: number | null): HoldfastError =>

@@ -10,7 +10,8 @@ import type { Component } from '../../model/record.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
 import { keptName, keptSpare } from '../../model/storage/kept-spares.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
-import { diskName, type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
+import { type RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { diskName, type ObjectDisk, objectDisks, rbdDisks, specOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -284,10 +285,13 @@ export class DiskOpener {
 }
 
 /** The disk of which this object is a layer, if it is one. */
-export function baseOfLayer(record: NamespaceRecord, name: string): ObjectDisk | undefined {
-  const disks = objectDisks(specOf(record).disks ?? []);
-  const layer = disks.find((one) => one.name === name && one.media === 'layer');
-  return layer && disks.find((one) => one.name === layer.of);
+export function baseOfLayer(
+  record: NamespaceRecord,
+  name: string,
+): ObjectDisk | RbdDisk | undefined {
+  const { disks = [] } = specOf(record);
+  const layer = objectDisks(disks).find((one) => one.name === name && one.media === 'layer');
+  return layer && [...objectDisks(disks), ...rbdDisks(disks)].find((one) => one.name === layer.of);
 }
 
 function exportOf(name: string, path: string, readOnly: boolean): ExportOptions {

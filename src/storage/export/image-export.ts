@@ -1,9 +1,14 @@
-// Serves an open RBD image over NBD, for import, export and `disk serve`. Guests open their images themselves.
+// Serves an open RBD image over NBD, for import, export, `disk serve` and live restores. Guests open their images themselves.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { type ImageExport, type OpenImage, unallocatedBytes } from '../../ports/disk-provider.ts';
+import { type Clock } from '../../ports/clock.ts';
+import { type ImageExport, unallocatedBytes } from '../../ports/disk-provider.ts';
+import { type ExportAddress } from '../api/export-copy.ts';
+import { type BaseServer, type ServedImage } from '../api/local-nbd.ts';
 import { type BlockDevice, type Done, type ZeroOptions } from '../block/block-device.ts';
+import { DiskGaps } from './disk-gaps.ts';
 import { type NbdServer, type NbdServerOptions, serveNbd } from './nbd/server.ts';
+import { ParkedDevice } from './parked-device.ts';
 
 type ImageExportOptions = ImageExport & Omit<NbdServerOptions, 'device'>;
 
@@ -22,17 +27,44 @@ export async function serveImage(
   };
 }
 
+/** For the image of a live restore, whose requests wait instead of failing. */
+export async function serveBase(
+  { clock, streams, log }: Pick<NbdServerOptions, 'streams' | 'log'> & { readonly clock: Clock },
+  { socket: path, exportName }: ExportAddress,
+  image: ServedImage,
+): Promise<BaseServer> {
+  const gaps = new DiskGaps(clock, streams);
+  const device = new ParkedDevice(image.sizeBytes, true);
+  const server = await serveNbd({ streams, log, path, exportName, device, gaps });
+  let isAttached = false;
+  return {
+    attach(source) {
+      const left = source.gaps.length === 0 ? undefined : source;
+      if (isAttached) return gaps.set(left);
+      isAttached = true;
+      device.attach(gaps.over(new ImageDevice({ image, onError() {} }), left));
+    },
+    settled: () => new Promise((resolve) => device.settled(resolve)),
+    activity: () => ({ requests: server.requests, inFlight: server.inFlight }),
+    close: () => server.close(),
+  };
+}
+
 class ImageDevice implements BlockDevice {
   readonly canUnmap = true;
   readonly sizeBytes: number;
-  readonly #image: OpenImage;
+  readonly #image: ServedImage;
   readonly #onError: (error: HoldfastError) => void;
   readonly #isForGuest: boolean;
   readonly #changes = new Set<Promise<void>>();
   /** A write that timed out may still land, after a later one. */
   #failure: HoldfastError | null = null;
 
-  constructor({ image, onError, isForGuest = false }: ImageExport) {
+  constructor({
+    image,
+    onError,
+    isForGuest = false,
+  }: Pick<ImageExport, 'onError' | 'isForGuest'> & { readonly image: ServedImage }) {
     this.#isForGuest = isForGuest;
     this.sizeBytes = image.sizeBytes;
     this.#image = image;

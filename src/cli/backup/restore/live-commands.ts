@@ -57,9 +57,9 @@ export function addLiveCommands(backup: Command, session: Session): void {
     .examples('holdfast backup live cancel db')
     .action(async (vm, options) => {
       const { id, name, liveRestore } = await session.call('GET /v1/vms/:vm', { vm });
-      const discardWrites =
-        options.discardWrites ??
-        (await accepts(session, liveRestore && cancelLossText(name, liveRestore)));
+      const loss =
+        liveRestore && !liveRestore.isCopied ? cancelLossText(name, liveRestore) : undefined;
+      const discardWrites = options.discardWrites ?? (await accepts(session, loss));
       await session.call('POST /v1/vms/:vm/live-restore/cancel', {
         vm: id,
         body: { discardWrites },
@@ -130,14 +130,18 @@ export async function untilRestored(session: Session, vm: string): Promise<VmRep
         throw new HoldfastError('unknown-vm', text, { hint: '', cause });
       });
       const { name, spec, objects, liveRestore: restore } = found;
+      const stores = [
+        ...objects.map((one) => ({ name: one.name, id: one.object })),
+        ...spec.disks.flatMap((one) => ('image' in one ? { name: one.name, id: one.image } : [])),
+      ];
       if (restore === undefined) {
-        // The end of a restore leaves the VM the objects that were filled.
-        if (filled === undefined || objects.some(({ object }) => object === filled)) return found;
+        // The end of a restore leaves the VM the objects and images that were filled.
+        if (filled === undefined || stores.some(({ id }) => id === filled)) return found;
         const text = `The restore was cancelled, and VM ${name} has its former disks`;
         throw new HoldfastError('stopped', text, { hint: '' });
       }
       const { disks = {}, acceptedBytes: accepted = 0 } = spec.snapshots?.[0]?.restore ?? {};
-      if (restore.keepsFormerDisks) filled = objects.find((one) => one.name in disks)?.object;
+      if (restore.keepsFormerDisks) filled = stores.find((one) => one.name in disks)?.id;
       if (restore.state === 'damaged' && accepted < restore.missingBytes) {
         const text = `VM ${name} is restored except for ${roundSize(restore.missingBytes)}, for which it gets I/O errors. The backup is damaged in ${restore.damage}`;
         const back = restore.keepsFormerDisks

@@ -75,7 +75,7 @@ export function createRestoreInPlace(context: ManagerContext) {
     check({ name, spec }, { replacement, isLive }, isRunning) {
       assertRestored(spec);
       const replaced = withReplacedDisks(spec, replacement); // throws before there is a task
-      if (isLive) assertMayReplaceLive(replaced, replacement);
+      if (isLive) assertMayReplaceLive(context, replaced, replacement);
       if (!isRunning) return;
       const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: name })}.`;
       throw new HoldfastError(
@@ -118,8 +118,8 @@ export function createRestoreInPlace(context: ManagerContext) {
   };
 }
 
-function assertMayReplaceLive(spec: VmSpec, { disks }: Replacement): void {
-  assertMayRestoreLive({ ...spec, disks });
+function assertMayReplaceLive(context: ManagerContext, spec: VmSpec, { disks }: Replacement): void {
+  assertMayRestoreLive(context, { ...spec, disks });
   const file = coveredDisks(spec).find(isPathDisk);
   if (file === undefined && hardDisks(disks).length > 0) return;
   const why = file

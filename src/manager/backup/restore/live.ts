@@ -34,18 +34,15 @@ import { type RestoreOrder, restoreVm } from './restore-job.ts';
 /** For the work of a simultaneous cancellation to show in the directory. */
 const rivalMs = 1000;
 
-export function assertMayRestoreLive({
-  name,
-  template,
-  disks,
-}: Pick<VmSpec, 'name' | 'template' | 'disks'>): void {
-  const refusal = (why: string, hint: string): HoldfastError =>
-    new HoldfastError('bad-request', `VM ${name} cannot be restored live: ${why}`, { hint });
-  if (template === true) throw refusal('it is a template', 'Leave out --live.');
-  const [image] = rbdDisks(disks);
-  if (image === undefined) return;
-  const hint = 'Give `--storage builtin` and move its disks afterwards, or leave out --live.';
-  throw refusal(`its ${image.name} would be on the Ceph storage ${image.storage}`, hint);
+export function assertMayRestoreLive(
+  { upgrade }: Pick<ManagerContext, 'upgrade'>,
+  { name, template, disks }: Pick<VmSpec, 'name' | 'template' | 'disks'>,
+): void {
+  if (template === true) {
+    const text = `VM ${name} cannot be restored live: it is a template`;
+    throw new HoldfastError('bad-request', text, { hint: 'Leave out --live.' });
+  }
+  if (rbdDisks(disks).length > 0) upgrade.require('liveRestoreOnCeph');
 }
 
 /** Keeps prunes from the backup. Returns the notes for the user. */
@@ -95,10 +92,9 @@ export async function createLiveVm(
   const source = { at, backup: backup.id };
   async function beforeReady(epoch: Epoch): Promise<void> {
     const { spec } = views.find(vm);
-    assertMayRestoreLive(spec);
-    const disks = objectDisks(spec.disks).filter(
-      ({ name, scratch }) => later.includes(name) && !scratch,
-    );
+    assertMayRestoreLive(context, spec);
+    const kept = objectDisks(spec.disks).filter(({ scratch }) => !scratch);
+    const disks = [...kept, ...rbdDisks(spec.disks)].filter(({ name }) => later.includes(name));
     const sizes = Object.fromEntries(disks.map(({ name, sizeBytes }) => [name, sizeBytes]));
     await runner.liveRestores.begin(vm, epoch, { ...source, disks: sizes });
   }
@@ -142,6 +138,10 @@ export function createLiveRestoreControl(context: ManagerContext) {
 
   function restoring(nameOrId: string): VmInfo & { readonly liveRestore: LiveRestoreReply } {
     const { liveRestore, ...info } = views.again(views.find(nameOrId).vm);
+    if (liveRestore?.isCopied) {
+      const text = `All of VM ${info.name} is copied, and its restore ends when the guest's writes are merged into Ceph`;
+      throw new HoldfastError('conflict', text, { hint: '' });
+    }
     if (liveRestore !== undefined) return { ...info, liveRestore };
     throw new HoldfastError('conflict', `VM ${info.name} is not being restored`, { hint: '' });
   }

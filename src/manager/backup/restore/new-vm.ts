@@ -194,7 +194,7 @@ export class NewVmRestores {
       if (asHoldfastError(cause).details?.kind !== 'missing-bridge') throw cause;
       throw withHint(cause, 'Create the bridge on the hosts, or give another with --bridge.');
     });
-    if (isLive) assertMayRestoreLive(spec);
+    if (isLive) assertMayRestoreLive(this.#context, spec);
     storage.trialPlacement()(spec, { ...request, ...copyPlacement });
     try {
       await assertFitsOtherRules(this.#context, { ...spec, vm: name as VmId });

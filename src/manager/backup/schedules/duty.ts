@@ -2,7 +2,7 @@
 // the record that makes a run happen once.
 
 import type { HostId } from '../../../model/ids.ts';
-import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
+import { unfinishedRestoreOf } from '../../../model/vm/snapshot.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 import { backupAges, readStatuses } from '../../records/backup-status.ts';
@@ -50,7 +50,7 @@ export function obstacleOf(context: ScheduleContext, view: VmView): string | nul
   const { vm, accessible, lifecycle } = view;
   if (lifecycle !== 'ready') return 'the VM is being created or removed';
   if (!accessible.accessible) return accessible.text;
-  if (liveRestoreOf(view.spec) !== null) return 'the VM is still being restored';
+  if (unfinishedRestoreOf(view.spec) !== null) return 'the VM is still being restored';
   if (ha.migrations.active().some((it) => it.vm === vm)) return 'the VM is migrating';
   const task = tasks.activeOn(vm);
   if (task !== null) return `task ${task.id} is running: ${task.title}`;

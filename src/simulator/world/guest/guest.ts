@@ -156,8 +156,7 @@ export class VirtualGuest implements DiskWriter {
     this.os = new VirtualOs(surroundings.time, (event) => this.#tell(event));
     this.#program = this.#newProgram();
     const inside = { ...surroundings, guest: this, process: this.#process, program: this.#program };
-    this.layers = new VirtualLayers(inside);
-    this.layers.open(launch.layers);
+    this.layers = new VirtualLayers(inside, launch.layers);
     this.bitmaps = new VirtualBitmaps(inside, () => this.#exitAfterPowerOff());
     this.filters = new VirtualFilters(inside, this.bitmaps);
     this.diskSizes = new VirtualDiskSizes(inside);
@@ -277,6 +276,7 @@ export class VirtualGuest implements DiskWriter {
   }
 
   bypassesStore(number: number): boolean {
+    if (this.topLayer(number) !== undefined) return false;
     const isDirect = this.#disks.some((one) => one.number === number && !('socket' in one.disk));
     return (
       this.blockCopy.isRelayed(number) ?? (isDirect || this.hotplug.isRelayed(`disk${number}`))

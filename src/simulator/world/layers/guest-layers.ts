@@ -33,9 +33,12 @@ export class VirtualLayers {
   #pass: Pass = { error: 0 };
   #isHeld = false;
   #startedAtMs = 0;
+  readonly #atLaunch: readonly string[];
 
-  constructor(inside: GuestInside) {
+  constructor(inside: GuestInside, layers: GuestLaunch['layers'] = {}) {
     this.#with = inside;
+    this.#atLaunch = Object.keys(layers);
+    this.open(layers);
   }
 
   open(layers: GuestLaunch['layers'] = {}): void {
@@ -81,6 +84,7 @@ export class VirtualLayers {
     };
     const state = () => ({ unsettled: this.#work, wasChanged: this.#wasChanged });
     return {
+      atLaunch: this.#atLaunch,
       get unsettled() {
         return state().unsettled;
       },

@@ -7,6 +7,7 @@ import {
   cancelLossText,
   cancelledText,
   mayBeLost,
+  mergingText,
   restoredPercent,
 } from '../../../../src/model/text/live-restore-text.ts';
 import type { LiveRestoreReply } from '../../../../src/schema/vm/live-restore.ts';
@@ -62,7 +63,7 @@ function askToCancel({ vm, restore }: Props, onRemoved: () => void): void {
 
 export function LiveRestoreCard(props: Props) {
   const { route } = useLocation();
-  const { backup, repository, remedy, missingBytes, problem, damage } = props.restore;
+  const { backup, repository, remedy, missingBytes, problem, damage, isCopied } = props.restore;
   const percent = restoredPercent(props.restore);
   const actions = (
     <>
@@ -80,12 +81,13 @@ export function LiveRestoreCard(props: Props) {
     </>
   );
   return (
-    <Card title="Live restore" actions={actions}>
+    <Card title="Live restore" actions={isCopied ? undefined : actions}>
       <div class="stack">
         <Progress label="Restored" fraction={percent / 100} text={`${percent}%`} />
         <p class="muted">
-          {roundSize(missingBytes)} still come from backup {backup} in {repository}. What the guest
-          writes is kept.
+          {isCopied
+            ? `${mergingText}.`
+            : `${roundSize(missingBytes)} still come from backup ${backup} in ${repository}. What the guest writes is kept.`}
           {props.restore.keepsFormerDisks && ' The former disks are deleted when all is restored.'}
         </p>
         {problem !== null && (

@@ -1,0 +1,169 @@
+// An RBD image below the layer of a live restore. The daemon serves it over NBD like an object of the store, to the guest, the
+// copy and the merge, so the image has one writer. See docs/internals/protocols/live-restore.md.
+
+import { gapsOf, sourceSocketName } from '../../model/backup/live-restore.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
+import type { CephClient } from '../../model/storage/clients.ts';
+import { problemText, stallsGuests } from '../../model/storage-problem.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { liveRestoreOf } from '../../model/vm/snapshot.ts';
+import { imagesOf } from '../../model/vm/vm.ts';
+import { settlesWithin } from '../../ports/clock.ts';
+import type { OpenImage } from '../../ports/disk-provider.ts';
+import type { DiskActivity, ServedDisk } from '../../ports/guests.ts';
+import type { BaseServer, ServedImage } from '../../storage/api/local-nbd.ts';
+import { ImageFence } from '../ceph/image-fence.ts';
+import { ImageWriters, type LockedVm } from '../ceph/image-writers.ts';
+import type { RunnerContext } from '../context.ts';
+import { type ServedBase } from '../local-vms.ts';
+import { PatientClient } from './patient-client.ts';
+import { progressOf } from './progress.ts';
+
+/** A silent Ceph must not delay a stop. A writer that is not closed by then stays listed, and is fenced. */
+const closeTimeoutMs = 3000;
+
+export class ImageBase implements ServedBase {
+  readonly served: ServedDisk;
+  readonly #context: RunnerContext;
+  readonly #writers: ImageWriters;
+  readonly #vm: VmId;
+  readonly #disk: RbdDisk;
+  /** It needs neither a fence nor space in the pool. */
+  readonly #reader: PatientClient;
+  readonly #writer: PatientClient;
+  readonly #locked = new Deferred<LockedVm>();
+  #server: BaseServer | null = null;
+  #hasWritten = false;
+
+  private constructor(context: RunnerContext, vm: VmId, disk: RbdDisk) {
+    const { clock, log, socketPath } = context;
+    this.served = { name: disk.name, socket: socketPath(vm, disk.name) };
+    this.#context = context;
+    this.#writers = new ImageWriters(context);
+    this.#vm = vm;
+    this.#disk = disk;
+    const onFailure = ({ message }: HoldfastError): void =>
+      log.warn(`the requests to image ${disk.image} wait: ${message}`, { vm });
+    this.#reader = new PatientClient(clock, {
+      open: () => this.#open(true),
+      close: (image) => image.close().catch(() => undefined),
+      onFailure,
+    });
+    this.#writer = new PatientClient(clock, {
+      open: () => this.#openWriter(),
+      close: (image, isAnswered) => this.#closeWriter(image, isAnswered),
+      onFailure,
+    });
+  }
+
+  /** Requests wait until `attach`. */
+  static async serve(context: RunnerContext, vm: VmId, disk: RbdDisk): Promise<ImageBase> {
+    const base = new ImageBase(context, vm, disk);
+    const { name: exportName, socket } = base.served;
+    base.#server = await context.serveBase({ socket, exportName }, base.#image());
+    return base;
+  }
+
+  /** Call it when this host holds the lock, and whenever the record has other gaps. */
+  attach({ vm, name, epoch }: LockedVm): void {
+    const { storage, socketPath } = this.#context;
+    const disk = this.#disk.name;
+    const source = liveRestoreOf(storage.vm(vm)?.spec);
+    const gaps = source === null ? [] : gapsOf(source, progressOf(storage, vm), disk);
+    this.#locked.resolve({ vm, name, epoch });
+    this.#server?.attach({ gaps, socket: socketPath(vm, sourceSocketName(disk)) });
+  }
+
+  /** Spares a guest's first read the time to connect. */
+  connect(): void {
+    this.#reader.run(async () => {}).catch(() => undefined);
+  }
+
+  /** Resolves when no write that was begun before can still land, whichever host has sent it. */
+  async settle(): Promise<void> {
+    await this.#server?.settled();
+    await this.#writer.run((image) => image.flush());
+  }
+
+  /** Why its writes wait; null if they do not. */
+  get failure(): HoldfastError | null {
+    return this.#writer.failure;
+  }
+
+  activity(): DiskActivity {
+    return this.#server?.activity() ?? { requests: 0, inFlight: 0 };
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    // The server is the first, so that no client sees a request fail.
+    const closing = [this.#server?.close(), this.#reader.close(), this.#writer.close()];
+    await settlesWithin(this.#context.clock, closeTimeoutMs, Promise.allSettled(closing));
+  }
+
+  #image(): ServedImage {
+    const change = (request: (image: OpenImage) => Promise<void>): Promise<void> => {
+      this.#hasWritten = true;
+      return this.#writer.run(request);
+    };
+    return {
+      sizeBytes: this.#disk.sizeBytes,
+      read: (...range) => this.#reader.run((image) => image.read(...range)),
+      allocated: (...range) => this.#reader.run((image) => image.allocated(...range)),
+      write: (...request) => change((image) => image.write(...request)),
+      zero: (...range) => change((image) => image.zero(...range)),
+      // No client has a cache, so the writes that a former one has completed need no flush.
+      flush: async () => (this.#hasWritten ? change((image) => image.flush()) : undefined),
+    };
+  }
+
+  async #open(readOnly: boolean): Promise<OpenImage> {
+    const { storage, image } = this.#disk;
+    return await this.#context.cephPools.provider(storage).open(image, { readOnly });
+  }
+
+  async #openWriter(): Promise<OpenImage> {
+    const { self, cephPools, clock } = this.#context;
+    const disk = this.#disk;
+    const locked = await this.#locked.promise;
+    // Each writer that times out costs an entry in the blocklist.
+    const outage = imageOutage(this.#context, disk);
+    if (outage !== null) throw outage;
+    // The target of a migration lists its guest under the epoch of this host.
+    const isFormer = ({ storage, image, epoch, host, use }: CephClient): boolean =>
+      storage === disk.storage &&
+      image === disk.image &&
+      (epoch < locked.epoch || (epoch === locked.epoch && host === self && use !== 'snapshot'));
+    const former = this.#writers.listed(locked.vm).filter(isFormer);
+    await new ImageFence(cephPools, clock).fence(former);
+    const image = await this.#open(false);
+    try {
+      await this.#writers.list(locked, [{ ...disk, address: image.client, use: 'base' }], former);
+      return image;
+    } catch (error) {
+      void this.#closeWriter(image, true);
+      throw error;
+    }
+  }
+
+  async #closeWriter(image: OpenImage, isAnswered: boolean): Promise<void> {
+    const isClosed = await image.close().then(
+      () => true,
+      () => false,
+    );
+    if (isClosed && isAnswered) await this.#writers.closed(this.#vm, [image.client]);
+  }
+}
+
+/** What this host's probes have found that makes writes to the image wait; null if nothing. */
+export function imageOutage(
+  { cephPools }: Pick<RunnerContext, 'cephPools'>,
+  disk: RbdDisk,
+): HoldfastError | null {
+  const problem = cephPools.problemOf(imagesOf([disk]))?.problem;
+  if (problem === undefined || !stallsGuests(problem)) return null;
+  const text = `storage ${disk.storage}: ${problemText(problem)}`;
+  return new HoldfastError('storage-unavailable', text);
+}

@@ -1,0 +1,89 @@
+// A Ceph client whose requests wait instead of failing, as those of QEMU's own do. The daemon's clients time out, so after a
+// failure this one opens the image again, and repeats the request.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { OpenImage } from '../../ports/disk-provider.ts';
+
+const retryMs = 1000;
+
+export interface ClientSource {
+  open(): Promise<OpenImage>;
+  /** `isAnswered`: every request of the client has succeeded. Never rejects. */
+  close(image: OpenImage, isAnswered: boolean): Promise<void>;
+  onFailure(error: HoldfastError): void;
+}
+
+interface Client {
+  readonly image: OpenImage;
+  unanswered: number;
+}
+
+export class PatientClient {
+  /** Null once a request has succeeded. */
+  failure: HoldfastError | null = null;
+  readonly #clock: Clock;
+  readonly #source: ClientSource;
+  /** Each rejects a request that waits. */
+  readonly #waiting = new Set<(error: HoldfastError) => void>();
+  #opening: Promise<Client> | null = null;
+  #isClosed = false;
+
+  constructor(clock: Clock, source: ClientSource) {
+    this.#clock = clock;
+    this.#source = source;
+  }
+
+  /** `request` may be repeated. Rejects only after `close`. */
+  run<Result>(request: (image: OpenImage) => Promise<Result>): Promise<Result> {
+    const { promise, resolve, reject } = new Deferred<Result>();
+    this.#waiting.add(reject);
+    void this.#repeat(request)
+      .then(resolve, reject)
+      .finally(() => this.#waiting.delete(reject));
+    return promise;
+  }
+
+  /** Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const reject of this.#waiting) reject(closedError());
+    const opening = this.#opening;
+    this.#opening = null;
+    const client = await opening?.catch(() => undefined);
+    if (client !== undefined) await this.#source.close(client.image, client.unanswered === 0);
+  }
+
+  async #repeat<Result>(request: (image: OpenImage) => Promise<Result>): Promise<Result> {
+    while (!this.#isClosed) {
+      this.#opening ??= this.#source.open().then((image) => ({ image, unanswered: 0 }));
+      const opening = this.#opening;
+      let client: Client | undefined;
+      try {
+        client = await opening;
+        if (this.#opening !== opening) continue;
+        client.unanswered += 1;
+        const result = await request(client.image);
+        client.unanswered -= 1;
+        this.failure = null;
+        return result;
+      } catch (error) {
+        if (this.#opening === opening) this.#giveUp(client, asHoldfastError(error));
+      }
+      await pause(this.#clock, retryMs);
+    }
+    throw closedError();
+  }
+
+  #giveUp(client: Client | undefined, error: HoldfastError): void {
+    this.#opening = null;
+    if (this.failure === null) this.#source.onFailure(error);
+    this.failure = error;
+    if (client !== undefined) void this.#source.close(client.image, false);
+  }
+}
+
+function closedError(): HoldfastError {
+  return new HoldfastError('stopped', 'The image was closed');
+}
