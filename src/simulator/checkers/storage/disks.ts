@@ -9,7 +9,7 @@ import {
   mergeablePair,
 } from '../../../model/record.ts';
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
-import { specOf } from '../../../model/vm/vm.ts';
+import { rbdDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import { blockBytes, type Stamp } from '../../world/guest/disk-truth.ts';
 import type { Ledger } from '../ledger.ts';
@@ -23,6 +23,7 @@ interface Writer {
   readonly name: string;
   readonly epoch: Epoch;
   topLayer?(disk: number): string | undefined;
+  hadLayers?(disk: number): boolean;
 }
 
 export class Disks {
@@ -117,6 +118,10 @@ export class Disks {
     // A stalled guest may learn of its write only after a later holder of the lock has merged the layer.
     if (layer !== undefined && record === null && guest.epoch < (namespace?.lock.epoch ?? 0))
       return;
+    // After a live restore onto Ceph, the guest writes to the image at the socket that its layer was on.
+    const images = rbdDisks((namespace && specOf(namespace).disks) ?? []);
+    const isImage = images.some(({ name }) => name === `disk${stamp.disk}`);
+    if (layer === undefined && isImage && guest.hadLayers?.(stamp.disk)) return;
     const what = () =>
       `${guest.name} disk${stamp.disk} block ${stamp.block}: write ${stamp.serial} (epoch ${guest.epoch}) was acknowledged`;
     if (record === null) {

@@ -1,5 +1,6 @@
 // Draws a live restore. Early in the plan a VM is backed up, and then restored under its name or over its disks, so that the
-// plan's later steps and faults meet the restore. Some hosts or all lose the repository for a while.
+// plan's later steps and faults meet the restore. Some hosts or all lose the repository for a while. If `withCeph` puts the VM on
+// Ceph, the restore goes there.
 
 import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
@@ -27,7 +28,7 @@ export function withLiveRestore(random: SeededRandom, plan: Plan): Plan {
 export function withLiveReplacement(random: SeededRandom, plan: Plan): Plan {
   const { cluster, durationMs, steps: others } = plan.scenario;
   const vms = plan.scenario.vms.filter(({ storage }) => storage === 'object');
-  if (!random.chance(0.1) || vms.length === 0 || cluster.backend === 'ceph') return plan;
+  if (!random.chance(0.1) || vms.length === 0) return plan;
   if (others.some(({ kind }) => kind === 'restoreLive')) return plan;
   const vm = random.pick(vms).name;
   const via = (): string | null => drawVia(random, cluster.hosts);

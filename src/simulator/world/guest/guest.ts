@@ -287,6 +287,10 @@ export class VirtualGuest implements DiskWriter {
     return this.layers.names[`disk${number}`]?.at(-1);
   }
 
+  hadLayers(number: number): boolean {
+    return this.layers.atLaunch.includes(`disk${number}`);
+  }
+
   /** Whether it has the image open with a Ceph client of its own. */
   opensImage(image: string): boolean {
     return this.#disks.some(({ disk }) => 'image' in disk && disk.image === image);

@@ -39,6 +39,7 @@ export interface DiskWriter {
   bypassesStore(number: number): boolean;
   /** The layer that gets its writes to that disk; undefined if the disk has none. */
   topLayer?(number: number): string | undefined;
+  hadLayers?(number: number): boolean;
 }
 
 export type DisksOfVm = Pick<GuestLaunch, 'vm' | 'name' | 'disks'>;

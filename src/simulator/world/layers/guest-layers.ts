@@ -33,11 +33,11 @@ export class VirtualLayers {
   #pass: Pass = { error: 0 };
   #isHeld = false;
   #startedAtMs = 0;
-  readonly #atLaunch: readonly string[];
+  readonly atLaunch: readonly string[];
 
   constructor(inside: GuestInside, layers: GuestLaunch['layers'] = {}) {
     this.#with = inside;
-    this.#atLaunch = Object.keys(layers);
+    this.atLaunch = Object.keys(layers);
     this.open(layers);
   }
 
@@ -84,7 +84,7 @@ export class VirtualLayers {
     };
     const state = () => ({ unsettled: this.#work, wasChanged: this.#wasChanged });
     return {
-      atLaunch: this.#atLaunch,
+      atLaunch: this.atLaunch,
       get unsettled() {
         return state().unsettled;
       },

@@ -154,19 +154,18 @@ it("needs no more of a project's quota than an ordinary restore", async () => {
   expect(web.kept.pins.size).toBe(0);
 });
 
-it('starts a whole cluster by priority and order, but no template, and nothing on Ceph', async () => {
+it('starts a whole cluster by priority and order, also on Ceph, but no template', async () => {
   const web = new RestoredWeb(await QuietCluster.started({ hosts: 3, ceph: true }));
   const { cluster, manager, kept } = web;
   await cluster.addCeph();
   await web.addBackupOf('base', { template: true });
   await web.addBackupOf('big', { disks: [onCeph] });
   await expect(web.begin({}, 'base')).rejects.toThrow('it is a template');
-  await expect(web.begin({}, 'big')).rejects.toThrow('Ceph');
   await expect(web.begin({ salvage: true }, 'big')).rejects.toThrow('salvage');
   await web.addBackupOf('cache', { priority: 'low' });
   await web.addBackupOf('db', { priority: 'lowest' });
   await web.addBackupOf('shop', { priority: 'highest', after: ['db'] });
-  const request = { repository: kept.path, live: true, storage: 'builtin' };
+  const request = { repository: kept.path, live: true };
   const { error } = await ended(cluster, manager, manager.restores.all(request, checks, null));
   expect(cluster.vmsOf('backup.restoring')).toEqual(['db', 'shop', 'big', 'cache']);
   expect([error, manager.vm('base').power]).toEqual([null, 'off']);

@@ -17,6 +17,7 @@ export class RestoredWeb {
     const web = new RestoredWeb(cluster);
     for (const machine of cluster.world.machines)
       machine.capabilities = { ...machine.capabilities, hasTpm: true, firmwares: ['uefi'] };
+    if (options.ceph) await cluster.addCeph();
     await cluster.run(1000);
     // A simulated guest would write to a CD-ROM.
     Object.assign(cluster.workload, { blocks, intervalMs: 10, usesFirstOnly: 'cdrom' in request });

@@ -1,0 +1,192 @@
+// Live restores onto Ceph. The guest checks all that it reads, and the simulator that no former writer reaches an image.
+
+import { expect, it } from 'vitest';
+import { formatLevelFile } from '../../../../src/model/feature-level.ts';
+import { hostId } from '../../../../src/model/ids.ts';
+import { cephClientsKey, readClients } from '../../../../src/model/storage/clients.ts';
+import { runnerService } from '../../../../src/model/vm/vm.ts';
+import { onCeph, storage } from '../ceph/web-on-ceph.ts';
+import { MiB, QuietCluster } from '../maintenance/fixture.ts';
+import { ended } from '../tasks/support.ts';
+import { outdated } from './outdated-web.ts';
+import { blocks, RestoredWeb } from './restored-web.ts';
+
+const mixed = [onCeph, { sizeBytes: MiB, storage: 'builtin' }];
+
+async function restoring(disks = [onCeph]) {
+  const timings = { guestSilentAfterMs: 3000, guestHungAfterMs: 6000 };
+  const web = await RestoredWeb.backedUp({ disks }, { ceph: true, timings });
+  const { cluster, kept } = web;
+  const { ceph } = cluster.world;
+  ceph.createsWithLock = true;
+  kept.blockMs = 2000;
+  await web.restore();
+  await web.writes();
+  await web.until(() => kept.copiedBlocks > 2);
+  return { web, cluster, kept, ceph, rados: ceph.rados };
+}
+
+const listed = ({ cluster, vm }: RestoredWeb) =>
+  readClients(cluster.ledger.namespace(vm.id)?.metadata[runnerService]?.[cephClientsKey]);
+const writer = (web: RestoredWeb) => listed(web).find(({ use }) => use === 'base')!;
+
+async function migrate(web: RestoredWeb): Promise<void> {
+  const to = hostId(web.others[0].name);
+  await web.cluster.wait(web.manager.migrations.start('web', { to }));
+  await web.cluster.untilOn('web', to, 20_000);
+  await web.reads();
+}
+
+it('fences the writer of a dead daemon and of a dead host, and goes on', async () => {
+  const { web, cluster, kept, ceph, rados } = await restoring(mixed);
+  const { home } = web;
+  const first = writer(web);
+  home.killDaemon();
+  await home.boot();
+  await web.until(() => ![first.address, undefined].includes(writer(web)?.address));
+  await web.reads();
+  expect([cluster.boots('web'), rados.isBlocklisted(first.address)]).toEqual([2, true]);
+  const second = writer(web);
+  home.crash();
+  await web.until(() => cluster.boots('web') === 3);
+  await web.writes();
+  expect(rados.isBlocklisted(second.address)).toBe(true);
+  await home.boot();
+  await web.ends();
+  const [image] = ceph.images.values();
+  expect([ceph.images.size, image.snapshots.size, kept.pins.size]).toEqual([1, 0, 0]);
+  expect(web.home.guest('web').opensImage(image.name)).toBe(true);
+});
+
+it('migrates during the restore and after it, and serves the image to the same guest meanwhile', async () => {
+  const { web, cluster, ceph, rados } = await restoring();
+  const first = writer(web);
+  await migrate(web);
+  await web.merged();
+  expect(rados.isBlocklisted(first.address)).toBe(false);
+  web.outage();
+  const { home } = web;
+  home.killDaemon();
+  await home.boot();
+  await web.reads();
+  const begun = web.manager.snapshots.create('web', { name: 'one' }, null);
+  expect((await ended(cluster, web.manager, begun)).error).toBeNull();
+  await migrate(web);
+  expect(web.home.guest('web').opensImage([...ceph.images.keys()][0])).toBe(true);
+  expect([cluster.boots('web'), writer(web)]).toEqual([2, undefined]);
+});
+
+it('stalls in a full pool, where the guest goes on, and gives nothing up for that', async () => {
+  const { web, cluster, rados } = await restoring();
+  rados.setFull(true);
+  await web.is('stalled');
+  await cluster.run(130_000);
+  await web.reads();
+  expect(web.vm.liveRestore?.problem).toContain('full');
+  expect(web.manager.status().warnings.map(({ code }) => code)).toContain('restore-stalled');
+  await expect(web.accept()).rejects.toThrow('Nothing has to be given up');
+  rados.setFull(false);
+  await web.merged();
+  expect(cluster.boots('web')).toBe(2);
+  await web.ends();
+});
+
+it.each(['copy', 'merge', 'end'])('lets the guest wait for a silent pool at the %s', async (at) => {
+  const { web, cluster, kept, rados } = await restoring();
+  if (at !== 'copy') kept.blockMs = 10;
+  if (at === 'merge')
+    await cluster.until(() => cluster.points.some((it) => it.at === 'snapshot.merging'), 20_000, 1);
+  if (at === 'end') await web.merged();
+  rados.freezeOsds(0, 1, 2);
+  web.home.guest('web').reread();
+  await cluster.run(150_000);
+  expect(web.vm.liveRestore?.state).toBe(at === 'end' ? undefined : 'stalled');
+  rados.thawOsds(0, 1, 2);
+  await web.merged();
+  await web.reads();
+  expect(cluster.boots('web')).toBe(2);
+  await web.ends();
+});
+
+it('refuses a snapshot and a cancellation until the writes are merged, also while the VM is off', async () => {
+  const { web, cluster, kept, rados } = await restoring();
+  const first = writer(web);
+  await web.stop();
+  kept.blockMs = 10;
+  await cluster.until(() => web.vm.liveRestore?.state === 'merging', 20_000, 1);
+  const { manager } = web;
+  rados.setFull(true);
+  const begun = manager.snapshots.create('web', { name: 'one' }, null);
+  const snapshot = ended(cluster, manager, begun).then(({ error }) => Promise.reject(error));
+  await expect(snapshot).rejects.toMatchObject({ message: expect.stringContaining('restored') });
+  await expect(cluster.wait(manager.restores.live.cancel('web', true))).rejects.toThrow('copied');
+  rados.setFull(false);
+  await web.merged();
+  expect(rados.isBlocklisted(first.address)).toBe(false);
+  await web.start();
+  await web.reads();
+  expect(kept.copiedBlocks).toBeLessThanOrEqual(blocks + 2);
+});
+
+it('leaves no image after a cancellation', async () => {
+  const { web, cluster, ceph } = await restoring(mixed);
+  await cluster.wait(web.manager.restores.live.cancel('web', true));
+  await web.until(() => ceph.images.size + cluster.ledger.disks().length === 0);
+  expect(web.manager.status().warnings).toEqual([]);
+});
+
+it('stops a guest in the middle of its merge while the pool is silent', async () => {
+  const { web, cluster, kept, rados } = await restoring();
+  kept.blockMs = 10;
+  await cluster.until(() => cluster.points.some((it) => it.at === 'snapshot.merging'), 20_000, 1);
+  rados.freezeOsds(0, 1, 2);
+  await web.is('stalled');
+  await web.stop();
+  rados.thawOsds(0, 1, 2);
+  await web.merged();
+  await web.start();
+  await expect(web.reads()).resolves.toBeUndefined();
+});
+
+it('replaces the disks of a mixed VM, gives them back, and replaces them through a failover', async () => {
+  const { web, cluster, kept, done, replace, cancel, stored } = await outdated(
+    { disks: mixed },
+    { ceph: true },
+  );
+  await done(web.manager.addDisk('web', onCeph, null));
+  const [{ disks }, former] = [web.vm.spec, stored()];
+  kept.blockMs = 2000;
+  await replace();
+  await web.until(() => kept.copiedBlocks > 2);
+  await cluster.wait(cancel());
+  await web.until(() => stored().join() === former.join());
+  expect(web.vm.spec.disks).toEqual(disks);
+  await web.start();
+  await web.writes();
+  await web.stop();
+  await replace();
+  await migrate(web);
+  const { home } = web;
+  home.crash();
+  await cluster.run(15_000);
+  await home.boot();
+  await web.writes();
+  await web.ends();
+  await web.until(() => stored().length === former.length);
+  expect(stored().filter((one) => former.includes(one))).toHaveLength(1);
+  expect(web.vm.spec.disks[0]).toMatchObject({ storage });
+});
+
+it('is refused until all hosts know it', async () => {
+  const cluster = new QuietCluster({ hosts: 3, ceph: true });
+  for (const machine of cluster.world.machines) {
+    machine.build = { ...machine.build, supportedLevel: 6 };
+    machine.config.levelFile = formatLevelFile({ floor: 6, level: 6 });
+  }
+  await cluster.start();
+  await cluster.addCeph();
+  const web = new RestoredWeb(cluster);
+  await web.addBackupOf('web', { disks: [onCeph] });
+  await expect(web.begin()).rejects.toThrow('onto Ceph needs feature level 7');
+  await web.restore({ storage: 'builtin' });
+});
