@@ -13,7 +13,8 @@ import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
 import { liveRestoreOf, type RestoreSource } from '../../../model/vm/snapshot.ts';
 import {
   imagesOf,
-  objectDisks,
+  isPathDisk,
+  isScratch,
   rbdDisks,
   runnerService,
   type VmSpec,
@@ -93,8 +94,9 @@ export async function createLiveVm(
   async function beforeReady(epoch: Epoch): Promise<void> {
     const { spec } = views.find(vm);
     assertMayRestoreLive(context, spec);
-    const kept = objectDisks(spec.disks).filter(({ scratch }) => !scratch);
-    const disks = [...kept, ...rbdDisks(spec.disks)].filter(({ name }) => later.includes(name));
+    const disks = spec.disks.flatMap((disk) =>
+      isPathDisk(disk) || isScratch(disk) || !later.includes(disk.name) ? [] : [disk],
+    );
     const sizes = Object.fromEntries(disks.map(({ name, sizeBytes }) => [name, sizeBytes]));
     await runner.liveRestores.begin(vm, epoch, { ...source, disks: sizes });
   }
