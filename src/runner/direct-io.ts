@@ -1,6 +1,7 @@
 // The counters of a guest's I/O on Ceph and at paths. That I/O bypasses the daemon, so the guest's process is asked.
 
 import type { DiskIo } from '../model/monitoring/disk-io.ts';
+import { layeredImages, layersOf } from '../model/snapshots/chain.ts';
 import { pathDisks, rbdDisks } from '../model/vm/vm.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm } from './local-vms.ts';
@@ -19,4 +20,11 @@ export async function directIo(
   if (names.length === 0) return [];
   const all = await entry?.guest?.diskIo?.().catch(() => null);
   return all?.filter(({ disk }) => names.includes(disk)) ?? null;
+}
+
+/** The counters of the daemon's exports. The guest's process counts what goes to the layer of an image. */
+export function servedIo({ storage }: RunnerContext, entry: LocalVm | undefined): DiskIo[] {
+  const spec = entry && storage.vm(entry.vm)?.spec;
+  const counted = spec ? layeredImages(spec).flatMap(({ name }) => layersOf(spec, name)) : [];
+  return entry?.disks?.io().filter(({ disk }) => !counted.some(({ name }) => name === disk)) ?? [];
 }

@@ -136,17 +136,17 @@ export class GuestDisks {
       const presence = await hotplug.presence(name);
       if (presence !== 'absent' || mustWait()) return presence === 'attached';
     }
+    const chainNow = () => chainOf({ disks: this.#recorded(entry) }, name);
+    const names = chainNow();
     if (!isObjectDisk(disk)) {
       if (hotplug === undefined) return false;
-      const names = chainOf({ disks: this.#recorded(entry) }, name).slice(1);
-      const layers = await openAll(disks, names);
-      if (layers.length < names.length) return false;
+      const layers = names.length === 1 ? [] : await openAll(disks, names.slice(1));
+      if (layers.length < names.length - 1 || mustWait() || chainNow().join() !== names.join())
+        return false;
       const plug = async () => hotplug.plug(disk, await this.#relay(entry, disk), layers);
       await changeHardware(entry, plug());
       return true;
     }
-    const chainNow = () => chainOf({ disks: this.#recorded(entry) }, name);
-    const names = chainNow();
     const [opened, ...layers] = await openAll(disks, names);
     if (opened === undefined || mustWait() || guest.state !== 'running') return false;
     // An operation may have come and gone meanwhile.

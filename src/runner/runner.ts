@@ -33,7 +33,7 @@ import { ImageWriters } from './ceph/image-writers.ts';
 import { watchPools } from './ceph/pool-watch.ts';
 import { ChangeTracker } from './changes/tracker.ts';
 import type { RunnerContext } from './context.ts';
-import { directIo } from './direct-io.ts';
+import { directIo, servedIo } from './direct-io.ts';
 import { DiskChanges } from './disk-changes/disk-changes.ts';
 import { DiskSets } from './disk-changes/disk-set.ts';
 import { changeFirmware } from './disk-changes/firmware-objects.ts';
@@ -256,7 +256,7 @@ export function createRunner(context: RunnerContext): Runner {
     isHere: (vm) => vms.has(vm),
     guest: (vm) => vms.get(vm)?.guest ?? null,
     usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
-    diskIo: (vm) => vms.get(vm)?.disks?.io() ?? [],
+    diskIo: (vm) => servedIo(context, vms.get(vm)),
     directIo: (vm) => directIo(context, vms.get(vm)),
     offer: parts.offer,
     capacity: () => guests.capacity(),

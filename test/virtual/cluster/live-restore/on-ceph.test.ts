@@ -5,7 +5,7 @@ import { formatLevelFile } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { cephClientsKey, readClients } from '../../../../src/model/storage/clients.ts';
 import { runnerService } from '../../../../src/model/vm/vm.ts';
-import { onCeph, storage } from '../ceph/web-on-ceph.ts';
+import { onCeph, storage, WebOnCeph } from '../ceph/web-on-ceph.ts';
 import { MiB, QuietCluster } from '../maintenance/fixture.ts';
 import { ended } from '../tasks/support.ts';
 import { outdated } from './outdated-web.ts';
@@ -146,6 +146,32 @@ it('stops a guest in the middle of its merge while the pool is silent', async ()
   await web.merged();
   await web.start();
   await expect(web.reads()).resolves.toBeUndefined();
+});
+
+it('gives an image back with its layer to a guest that has let go of it', async () => {
+  const { web, cluster } = await restoring([onCeph, onCeph]);
+  const guest = web.home.guest('web');
+  guest.hotplug.eject('disk1');
+  await cluster.until(() => !guest.diskNames.includes('disk1'), 5000);
+  await cluster.until(() => guest.diskNames.includes('disk1'), 10_000);
+  expect(guest.topLayer(1)).toMatch(/^disk1-s/);
+  await web.reads();
+  await web.ends();
+});
+
+it('lets another cluster recover its incomplete image only with consent', async () => {
+  const { ceph } = await restoring();
+  const other = await WebOnCeph.empty();
+  for (const [name, { sizeBytes, metadata }] of ceph.images) {
+    const copy = other.ceph.addImage(name, sizeBytes);
+    for (const entry of metadata) copy.metadata.set(...entry);
+  }
+  const recover = async (request: object) =>
+    (await other.cluster.wait(other.manager.recoverFromStorage(storage, request, () => null))).vms;
+  expect(await recover({})).toMatchObject([{ refusal: expect.stringContaining('had not ended') }]);
+  expect(await recover({ acceptDataLoss: true, start: true })).toMatchObject([
+    { outcome: 'recovered', started: false },
+  ]);
 });
 
 it('replaces the disks of a mixed VM, gives them back, and replaces them through a failover', async () => {
