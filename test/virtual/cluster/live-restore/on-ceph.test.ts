@@ -18,7 +18,6 @@ async function restoring(disks = [onCeph]) {
   const web = await RestoredWeb.backedUp({ disks }, { ceph: true, timings });
   const { cluster, kept } = web;
   const { ceph } = cluster.world;
-  ceph.createsWithLock = true;
   kept.blockMs = 2000;
   await web.restore();
   await web.writes();
@@ -149,13 +148,22 @@ it('stops a guest in the middle of its merge while the pool is silent', async ()
 });
 
 it('gives an image back with its layer to a guest that has let go of it', async () => {
-  const { web, cluster } = await restoring([onCeph, onCeph]);
+  const web = await RestoredWeb.backedUp({ disks: [onCeph, onCeph] }, { ceph: true });
+  const { cluster, kept, backup } = web;
+  // No disk is plugged in during the copy. The guest never reads this block.
+  backup.damaged.add('disk0/20');
+  backup.blocks.get('disk0')!.set(20, new Uint8Array(4096));
+  kept.blockMs = 10;
+  await web.restore();
+  await web.is('damaged');
+  await web.writes();
   const guest = web.home.guest('web');
   guest.hotplug.eject('disk1');
   await cluster.until(() => !guest.diskNames.includes('disk1'), 5000);
   await cluster.until(() => guest.diskNames.includes('disk1'), 10_000);
   expect(guest.topLayer(1)).toMatch(/^disk1-s/);
   await web.reads();
+  await web.accept();
   await web.ends();
 });
 
