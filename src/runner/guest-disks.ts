@@ -19,9 +19,9 @@ import { knownValue } from '../storage/api/metadata.ts';
 import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { BackendOf } from './backends/backend.ts';
+import { serveToGuest } from './backends/guest-bases.ts';
 import type { RunnerContext } from './context.ts';
 import { killUnable } from './kills.ts';
-import { serveToGuest } from './live-restore/guest-bases.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
 

@@ -13,11 +13,11 @@ import type { SpecEditor } from '../../storage/api/catalog.ts';
 import { type GrowableDisk } from '../../storage/api/disk-sizes.ts';
 import type { ObjectIo } from '../../storage/api/disks.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
+import { baseOfGuest, serveToGuest } from '../backends/guest-bases.ts';
+import { ImageBase, imageOutage } from '../backends/image-base.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { abandonmentOf } from '../disk-changes/fill.ts';
-import { baseOfGuest, serveToGuest } from '../live-restore/guest-bases.ts';
-import { ImageBase, imageOutage } from '../live-restore/image-base.ts';
 import { type ServedBase } from '../local-vms.ts';
 import type { Operation } from '../operations/held.ts';
 

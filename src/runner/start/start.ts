@@ -20,6 +20,7 @@ import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.t
 import { recordAbsentDisks } from '../absent-disks.ts';
 import type { StartOptions } from '../api.ts';
 import { assertMayRun, assertNoEntry } from '../assertions.ts';
+import { serveToGuest } from '../backends/guest-bases.ts';
 import {
   assertNoForeignClients,
   foreignClients,
@@ -29,7 +30,6 @@ import { type Watchers } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { renewScratchDisks } from '../disk-changes/scratch.ts';
-import { serveToGuest } from '../live-restore/guest-bases.ts';
 import type { LocalVm } from '../local-vms.ts';
 import { discardLostSavedMemory } from '../saved-memory/record.ts';
 import { Resume } from '../saved-memory/resume.ts';

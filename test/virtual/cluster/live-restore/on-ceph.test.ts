@@ -116,8 +116,8 @@ it('refuses a snapshot and a cancellation until the writes are merged, also whil
   const { manager } = web;
   rados.setFull(true);
   const begun = manager.snapshots.create('web', { name: 'one' }, null);
-  const snapshot = ended(cluster, manager, begun).then(({ error }) => Promise.reject(error));
-  await expect(snapshot).rejects.toMatchObject({ message: expect.stringContaining('restored') });
+  const { error } = await ended(cluster, manager, begun).catch((cause) => ({ error: cause }));
+  expect(error?.message).toContain('still being restored');
   await expect(cluster.wait(manager.restores.live.cancel('web', true))).rejects.toThrow('copied');
   rados.setFull(false);
   await web.merged();

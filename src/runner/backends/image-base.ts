@@ -1,7 +1,8 @@
 // An RBD image below the layer of a live restore. The daemon serves it over NBD like an object of the store, to the guest, the
 // copy and the merge, so the image has one writer. See docs/internals/protocols/live-restore.md.
 
-import { gapsOf, sourceSocketName } from '../../model/backup/live-restore.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
+import { gapsOf, sourceSocketName, readRestoreProgress, restoreProgressKey } from '../../model/backup/live-restore.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
@@ -9,7 +10,7 @@ import type { CephClient } from '../../model/storage/clients.ts';
 import { problemText, stallsGuests } from '../../model/storage-problem.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
-import { imagesOf } from '../../model/vm/vm.ts';
+import { imagesOf, runnerService } from '../../model/vm/vm.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
 import type { DiskActivity, ServedDisk } from '../../ports/guests.ts';
@@ -19,7 +20,6 @@ import { ImageWriters, type LockedVm } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import { type ServedBase } from '../local-vms.ts';
 import { PatientClient } from './patient-client.ts';
-import { progressOf } from './progress.ts';
 
 /** A silent Ceph must not delay a stop. A writer that is not closed by then stays listed, and is fenced. */
 const closeTimeoutMs = 3000;
@@ -71,7 +71,8 @@ export class ImageBase implements ServedBase {
     const { storage, socketPath } = this.#context;
     const disk = this.#disk.name;
     const source = liveRestoreOf(storage.vm(vm)?.spec);
-    const gaps = source === null ? [] : gapsOf(source, progressOf(storage, vm), disk);
+    const progress = knownValue(storage, runnerService, restoreProgressKey, vm);
+    const gaps = source === null ? [] : gapsOf(source, readRestoreProgress(progress), disk);
     this.#locked.resolve({ vm, name, epoch });
     this.#server?.attach({ gaps, socket: socketPath(vm, sourceSocketName(disk)) });
   }
@@ -99,7 +100,7 @@ export class ImageBase implements ServedBase {
   /** Never rejects. */
   async close(): Promise<void> {
     // The server is the first, so that no client sees a request fail.
-    const closing = [this.#server?.close(), this.#reader.close(), this.#writer.close()];
+    const closing = [this.#server, this.#reader, this.#writer].map(async (one) => one?.close());
     await settlesWithin(this.#context.clock, closeTimeoutMs, Promise.allSettled(closing));
   }
 
