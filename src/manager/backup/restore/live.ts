@@ -6,7 +6,7 @@ import { asHoldfastError, type ErrorCode, HoldfastError, isError } from '../../.
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts';
-import { noAccessText } from '../../../model/storage-problem.ts';
+import { imageProblem, noAccessText } from '../../../model/storage-problem.ts';
 import { acceptLossText, cancelLossText } from '../../../model/text/live-restore-text.ts';
 import { efivarsName, tpmName } from '../../../model/vm/firmware.ts';
 import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
@@ -131,7 +131,11 @@ function assertFormerDisksAccessible({ storage, ha }: ManagerContext, { id, name
     throw refusal('inaccessible', access?.text ?? `no reachable host has ${disk.name}`);
   }
   const hosts = ha.hosts().filter((host) => isOnline(host) && host.memoryBytes > 0);
-  const noAccess = noAccessText(imagesOf(former?.disks ?? []), hosts);
+  const images = imagesOf(former?.disks ?? []);
+  // The restore may be what has filled the pool, and its cancellation frees that space.
+  if (hosts.some(({ offer }) => imageProblem(images, offer?.storages)?.problem.kind === 'full'))
+    return;
+  const noAccess = noAccessText(images, hosts);
   if (noAccess !== null) throw refusal('storage-unavailable', noAccess);
 }
 

@@ -127,11 +127,13 @@ it('refuses a snapshot and a cancellation until the writes are merged, also whil
   expect(kept.copiedBlocks).toBeLessThanOrEqual(blocks + 2);
 });
 
-it('leaves no image after a cancellation', async () => {
-  const { web, cluster, ceph } = await restoring(mixed);
+it('leaves no image after a cancellation, also in a full pool', async () => {
+  const { web, cluster, ceph, rados } = await restoring(mixed);
+  rados.setFull(true);
+  await web.is('stalled');
   await cluster.wait(web.manager.restores.live.cancel('web', true));
   await web.until(() => ceph.images.size + cluster.ledger.disks().length === 0);
-  expect(web.manager.status().warnings).toEqual([]);
+  expect(web.manager.vms()).toEqual([]);
 });
 
 it('stops a guest in the middle of its merge while the pool is silent', async () => {
@@ -182,7 +184,7 @@ it('lets another cluster recover its incomplete image only with consent', async 
   ]);
 });
 
-it('replaces the disks of a mixed VM, gives them back, and replaces them through a failover', async () => {
+it('replaces the disks of a mixed VM, gives them back in a full pool, and replaces them through a failover', async () => {
   const { web, cluster, kept, done, replace, cancel, stored } = await outdated(
     { disks: mixed },
     { ceph: true },
@@ -192,8 +194,12 @@ it('replaces the disks of a mixed VM, gives them back, and replaces them through
   kept.blockMs = 2000;
   await replace();
   await web.until(() => kept.copiedBlocks > 2);
+  cluster.world.ceph.rados.setFull(true);
+  await web.is('stalled');
   await cluster.wait(cancel());
   await web.until(() => stored().join() === former.join());
+  cluster.world.ceph.rados.setFull(false);
+  await cluster.run(3000);
   expect(web.vm.spec.disks).toEqual(disks);
   await web.start();
   await web.writes();
