@@ -123,7 +123,7 @@ export function operationsPage(): string {
     'The migration of a guest that is [cut off from its network](../operating/networking.md#a-vm-that-is-busy) also ends a backup or clone, and goes before all that wait.',
     'Where a device change is refused, `vm set` still records more vCPUs, more memory, cards, USB devices and limits, and the guest gets them afterwards. cloud-init settings can change during every operation.',
     '## During a live restore',
-    'Until a [live restore](../operating/live-restore.md) has copied everything, whether the VM runs or not:',
+    'Until a [live restore](../operating/live-restore.md) has copied everything, and has merged the writes to its disks on Ceph, whether the VM runs or not:',
     table(
       ['request', 'outcome'],
       [

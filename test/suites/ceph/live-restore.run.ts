@@ -11,7 +11,7 @@ import { holdfast, run } from '../../../src/lab/program.ts';
 import { cephLab, eventually } from '../../e2e/support/ceph-lab.ts';
 
 const lab = cephLab('qemu');
-const data = randomBytes(48 * 2 ** 20);
+const data = randomBytes(96 * 2 ** 20);
 const slowly = { timeout: 900_000 };
 let folder = '';
 let backup = '';
@@ -107,7 +107,7 @@ it(
     [backup = ''] = await readdir(join(share, 'backups'));
     await cli('vm remove db');
 
-    await cli('backup repository set share --bandwidth 128KiB');
+    await cli('backup repository set share --bandwidth 256KiB');
     await cli(`backup restore ${backup} --from share --live --no-wait`);
     ({ id } = await show());
     await expectBootedWith(saved);
@@ -147,7 +147,7 @@ it('gives the former images back, and replaces them through a silent pool', slow
   const images = async () => (await provider.list()).sort();
   const [former, last] = [await images(), await counter()];
   await cli('vm stop db --force');
-  await cli('backup repository set share --bandwidth 128KiB');
+  await cli('backup repository set share --bandwidth 256KiB');
   await cli(replace);
   await writerOfData();
   await cli('backup live cancel db --discard-writes');
@@ -158,6 +158,10 @@ it('gives the former images back, and replaces them through a silent pool', slow
   await cli('vm stop db --force');
   await cli(replace);
   await writerOfData();
+  // The reports of the former guest have greater numbers.
+  await eventually(async () =>
+    expect(await lab().lastWrote(id, (await show()).host!)).toBeLessThan(last),
+  );
   expect(await expectBootedWith(0)).toBeLessThan(last);
   const before = await guest();
   ceph.freezeOsds(0, 1, 2);
