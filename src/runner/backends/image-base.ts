@@ -1,8 +1,12 @@
 // An RBD image below the layer of a live restore. The daemon serves it over NBD like an object of the store, to the guest, the
 // copy and the merge, so the image has one writer. See docs/internals/protocols/live-restore.md.
 
-import { knownValue } from '../../storage/api/metadata.ts';
-import { gapsOf, sourceSocketName, readRestoreProgress, restoreProgressKey } from '../../model/backup/live-restore.ts';
+import {
+  gapsOf,
+  readRestoreProgress,
+  restoreProgressKey,
+  sourceSocketName,
+} from '../../model/backup/live-restore.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
@@ -15,6 +19,7 @@ import { settlesWithin } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
 import type { DiskActivity, ServedDisk } from '../../ports/guests.ts';
 import type { BaseServer, ServedImage } from '../../storage/api/local-nbd.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import { ImageWriters, type LockedVm } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
@@ -122,14 +127,14 @@ export class ImageBase implements ServedBase {
 
   async #open(readOnly: boolean): Promise<OpenImage> {
     const { storage, image } = this.#disk;
-    return await this.#context.cephPools.provider(storage).open(image, { readOnly });
+    return await this.#context.cephPools.provider(storage).open(image, { readOnly, waits: true });
   }
 
   async #openWriter(): Promise<OpenImage> {
     const { self, cephPools, clock } = this.#context;
     const disk = this.#disk;
     const locked = await this.#locked.promise;
-    // Each writer that times out costs an entry in the blocklist.
+    // A writer that is listed but cannot be closed costs an entry in the blocklist.
     const outage = imageOutage(this.#context, disk);
     if (outage !== null) throw outage;
     // The target of a migration lists its guest under the epoch of this host.

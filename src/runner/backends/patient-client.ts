@@ -1,7 +1,7 @@
-// A Ceph client whose requests wait instead of failing, as those of QEMU's own do. The daemon's clients time out, so after a
-// failure this one opens the image again, and repeats the request.
+// A Ceph client whose requests wait instead of failing, and which connects on first use. After a failure, such as the
+// end of its worker, it opens the image again and repeats the request.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
@@ -10,7 +10,7 @@ const retryMs = 1000;
 
 export interface ClientSource {
   open(): Promise<OpenImage>;
-  /** `isAnswered`: every request of the client has succeeded. Never rejects. */
+  /** `isAnswered`: every request of the client has succeeded or was refused. Never rejects. */
   close(image: OpenImage, isAnswered: boolean): Promise<void>;
   onFailure(error: HoldfastError): void;
 }
@@ -69,17 +69,26 @@ export class PatientClient {
         this.failure = null;
         return result;
       } catch (error) {
-        if (this.#opening === opening) this.#giveUp(client, asHoldfastError(error));
+        // A request that a full pool has refused cannot arrive late, so its client stays.
+        const refused = isError(error, 'disk-full') ? client : undefined;
+        if (refused !== undefined) refused.unanswered -= 1;
+        if (this.#opening === opening) {
+          this.#report(asHoldfastError(error));
+          if (refused === undefined) this.#giveUp(client);
+        }
       }
       await pause(this.#clock, retryMs);
     }
     throw closedError();
   }
 
-  #giveUp(client: Client | undefined, error: HoldfastError): void {
-    this.#opening = null;
+  #report(error: HoldfastError): void {
     if (this.failure === null) this.#source.onFailure(error);
     this.failure = error;
+  }
+
+  #giveUp(client: Client | undefined): void {
+    this.#opening = null;
     if (client !== undefined) void this.#source.close(client.image, false);
   }
 }

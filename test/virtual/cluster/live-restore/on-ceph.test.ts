@@ -77,6 +77,7 @@ it('migrates during the restore and after it, and serves the image to the same g
 
 it('stalls in a full pool, where the guest goes on, and gives nothing up for that', async () => {
   const { web, cluster, rados } = await restoring();
+  const first = writer(web);
   rados.setFull(true);
   await web.is('stalled');
   await cluster.run(130_000);
@@ -86,8 +87,17 @@ it('stalls in a full pool, where the guest goes on, and gives nothing up for tha
   await expect(web.accept()).rejects.toThrow('Nothing has to be given up');
   rados.setFull(false);
   await web.merged();
-  expect(cluster.boots('web')).toBe(2);
+  expect([cluster.boots('web'), rados.isBlocklisted(first.address)]).toEqual([2, false]);
   await web.ends();
+});
+
+it('replaces a writer that somebody has blocklisted', async () => {
+  const { web, cluster, rados } = await restoring();
+  const first = writer(web);
+  rados.blocklist([first.address], 365 * 24 * 3_600_000);
+  await web.merged();
+  await web.reads();
+  expect([cluster.boots('web'), writer(web).address === first.address]).toEqual([2, false]);
 });
 
 it.each(['copy', 'merge', 'end'])('lets the guest wait for a silent pool at the %s', async (at) => {
