@@ -164,6 +164,10 @@ export const features = {
   liveRestoreOnCeph: { level: 7, subject: 'A live restore onto Ceph' },
   retiredPartials: { level: 7, subject: 'Keeping a partial replica until its disk is verified' },
   objectMaps: { level: 7, subject: 'Giving a new RBD image an object map' },
+  imageStamps: {
+    level: 7,
+    subject: 'Remembering the changed blocks of an RBD image while its VM is off',
+  },
 } as const;
 
 export type Feature = keyof typeof features;

@@ -174,9 +174,7 @@ export class GuestEvents {
         this.#onFailedWrite(entry, event.disk, event.detail);
         return;
       case 'poweredOff':
-        void this.#parts.tracker
-          .storeAtEnd(guest, entry.epoch)
-          .then(() => guest.bitmaps?.endLingering());
+        void this.#parts.tracker.storeAtEnd(guest, entry).then(() => guest.bitmaps?.endLingering());
         return;
       case 'exited':
         entry.exit ??= event.clean ? 'clean' : 'killed';

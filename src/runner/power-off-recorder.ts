@@ -50,7 +50,8 @@ export class PowerOffRecorder {
     entry.isPoweredOff = true;
     this.#vms.changed(entry);
     await closeDisks(entry);
-    this.#teardown.noteClientsEnded(entry);
+    const stamping = this.#teardown.noteClientsEnded(entry);
+    if (stamping !== null) await stamping;
     this.#onPoweredOff(entry.vm, entry.epoch);
     try {
       await storage.unlock(entry.vm, entry.epoch, { ...this.#unprotected(entry) });

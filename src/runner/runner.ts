@@ -84,7 +84,8 @@ function createSharedParts(context: RunnerContext) {
   repositoryProbes.onChange = () => vms.notify();
   const operations = new Operations(context, vms, offer);
   const writers = new ImageWriters(context);
-  const teardown = new Teardown(context, vms, writers);
+  const tracker = new ChangeTracker(context);
+  const teardown = new Teardown(context, vms, writers, tracker);
   const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
   const fencing = new Fencing(context, vms, teardown);
   const backendOf = createBackendOf(context, writers);
@@ -92,7 +93,6 @@ function createSharedParts(context: RunnerContext) {
   const garbage = new MoveGarbage(context, vms, backendOf);
   garbage.onSwept = (entry) => disks.followRecord(entry);
   const diskSets = new DiskSets(context, garbage, backendOf);
-  const tracker = new ChangeTracker(context);
   const guestEvents = new GuestEvents(context, {
     vms,
     teardown,

@@ -4,6 +4,7 @@
 import { asHoldfastError } from '../model/errors.ts';
 import type { Epoch } from '../model/ids.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
+import type { ChangeTracker } from './changes/tracker.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 
@@ -47,8 +48,15 @@ export class Teardown {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #writers: ImageWriters;
+  readonly #tracker: ChangeTracker;
 
-  constructor(context: RunnerContext, vms: LocalVms, writers: ImageWriters) {
+  constructor(
+    context: RunnerContext,
+    vms: LocalVms,
+    writers: ImageWriters,
+    tracker: ChangeTracker,
+  ) {
+    this.#tracker = tracker;
     this.#context = context;
     this.#vms = vms;
     this.#writers = writers;
@@ -57,15 +65,19 @@ export class Teardown {
   /** `locked`: the epoch of the lock to release; null if none was taken. */
   async run(entry: LocalVm, locked: Epoch | null): Promise<void> {
     await killAndCloseDisks(entry);
-    this.noteClientsEnded(entry);
+    const stamping = this.noteClientsEnded(entry);
+    if (stamping !== null) await stamping;
     if (locked !== null) await this.releaseLock(entry, locked);
     this.#vms.remove(entry);
   }
 
-  /** Call it when the guest's process is gone. Nothing waits for the note. */
-  noteClientsEnded({ vm, epoch, exit }: LocalVm): void {
+  /** Call it when the guest's process is gone. Nothing waits for the note. The result is the stamping of the guest's images,
+   * if there is one, which needs the VM's lock. */
+  noteClientsEnded(entry: LocalVm): Promise<unknown> | null {
+    const { vm, epoch, exit } = entry;
     const state = exit === 'clean' ? 'idle' : 'killed';
     void this.#writers.ended(vm, (client) => client.epoch === epoch, state);
+    return this.#tracker.stampImages(entry);
   }
 
   /** Does not reject: the store retries in the background. */

@@ -17,8 +17,17 @@ export type ChangesFile = { readonly host: HostId; readonly epoch: Epoch; readon
 /** The id of the file that a guest leaves when it stops. Every other id is that of a migration's attempt. */
 export const endFileId = 'end';
 
-/** `object` is null for a disk outside the built-in store. */
-export type TrackedDisk = { readonly object: ObjectId | null; readonly sizeBytes: number };
+export type TrackedDisk = {
+  /** Null for a disk outside the built-in store. */
+  readonly object: ObjectId | null;
+  readonly sizeBytes: number;
+  /** Only an RBD image has it: its stamp when the VM was last known to be its only writer, or null if there is none. */
+  readonly stamp?: string | null;
+};
+
+/** Whether a write to the disk would be noticed while its VM is off. That is not so for a file. */
+export const outlastsGuest = (_name: string, { object, stamp }: TrackedDisk): boolean =>
+  object !== null || stamp !== undefined;
 
 /** The changes since one backup are those in `file`, and those in the running guest's bitmap. */
 export type Track = {

@@ -115,3 +115,9 @@ export function partName(of: string, snapshot: number): string {
 export function rbdSnapshotName(vm: string, snapshot: number): string {
   return `holdfast-${vm}-s${snapshot}`;
 }
+
+/** The id of the VM's snapshot that an RBD snapshot of this name belongs to; null if it is not the VM's. */
+export function rbdSnapshotId(vm: string, name: string): number | null {
+  const id = Number(/-s(\d{1,15})$/.exec(name)?.[1]);
+  return name === rbdSnapshotName(vm, id) && !Number.isNaN(id) ? id : null;
+}

@@ -19,6 +19,7 @@ import {
 } from '../../model/storage/image-metadata.ts';
 import { baseSnapshot } from '../../model/storage/links.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { rbdSnapshotId } from '../../model/vm/snapshot.ts';
 import type { ImageProvider } from '../../ports/disk-provider.ts';
 
 export async function identityOf(provider: ImageProvider, name: string): Promise<ImageIdentity> {
@@ -98,6 +99,24 @@ export async function otherOwner(
   return isOwnedByOther(metadata, vm) ? ownerText(metadata) : null;
 }
 
+/** A guest that owns an image's exclusive lock creates its RBD snapshots, and may do so after the VM's record has given one up.
+ * `isStray` must be true only for ids that the record will never list again. */
+export async function removeStraySnapshots(
+  provider: ImageProvider,
+  image: string,
+  vm: VmId,
+  isStray: (id: number) => boolean,
+): Promise<void> {
+  const names = await provider.snapshots(image).catch((error: unknown) => {
+    if (isError(error, 'unknown-object')) return [];
+    throw error;
+  });
+  for (const name of names) {
+    const id = rbdSnapshotId(vm, name);
+    if (id !== null && isStray(id)) await provider.removeSnapshot(image, name);
+  }
+}
+
 /** Removes the image of a VM that is being removed. One that was adopted, or has another owner by now, loses only the
  * VM's metadata. `snapshots` are the VM's own RBD snapshots; any other keeps the image from being removed. */
 export async function releaseImage(
@@ -113,7 +132,10 @@ export async function releaseImage(
   const isOurs = !isOwnedByOther(metadata, vm);
   const own = isBase === true ? [baseSnapshot] : snapshots;
   for (const name of isOurs ? own : []) await provider.removeSnapshot(image, name);
-  if (adopted !== true && isOurs) return provider.remove(image);
+  if (adopted !== true && isOurs) {
+    await removeStraySnapshots(provider, image, vm, () => true);
+    return provider.remove(image);
+  }
   const changes = releaseOf(metadata, vm);
   if (Object.keys(changes).length > 0) await provider.setMetadata(image, changes);
 }

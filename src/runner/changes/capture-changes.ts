@@ -7,6 +7,7 @@ import {
   acceptancesKey,
   bitmapOf,
   endFileId,
+  outlastsGuest,
   type Track,
   type TrackedDisk,
   tracksWhileOff,
@@ -15,12 +16,13 @@ import {
 } from '../../model/capture/tracks.ts';
 import { isError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { type DiskSpec, hardDisks, isObjectDisk } from '../../model/vm/vm.ts';
+import { type DiskSpec, hardDisks, isObjectDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import { captureBitmap, type DirtyBitmaps } from '../../ports/capture/dirty-bitmaps.ts';
 import type { Guest } from '../../ports/guests.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import { earlierChanges } from './bitmap-reader.ts';
 import type { DiskChanges } from './changes-format.ts';
+import { stampOf } from './image-stamps.ts';
 import type { ChangeTracker } from './tracker.ts';
 
 interface Subject {
@@ -56,13 +58,19 @@ export class CaptureChanges {
     const objects = isObjectDisk(disk) ? this.#tracker.context.storage.objects(vm) : [];
     const object = objects.find((one) => one.kind === 'disk' && one.name === name)?.object ?? null;
     const sizeBytes = (await guest?.diskSizes?.sizeOf(name)) ?? readerBytes;
-    this.#disks[name] = { object, sizeBytes };
+    const { context } = this.#tracker;
+    const isStamped = isRbdDisk(disk) && context.hasLevel('imageStamps');
+    const stamp = isStamped && guest === null ? await stampOf(context, vm, name) : null;
+    this.#disks[name] = { object, sizeBytes, ...(isStamped && { stamp }) };
 
     const track = this.#tracks().find(({ consumer }) => consumer === this.#subject.consumer);
     const before = track?.disks[name];
     if (object === null && before === undefined) return 'outside-store';
     if (track === undefined) return this.#wasOpenToWriter() ? 'other-writer' : 'untracked';
     if (before?.object !== object) return 'replaced';
+    const isUnwritten =
+      object !== null || guest !== null || (stamp !== null && stamp === before.stamp);
+    if (!isUnwritten) return 'outside-store';
     if (before.sizeBytes !== sizeBytes) return 'resized';
     const earlier = await (this.#earlier ??= this.#loadEarlier(track));
     if (typeof earlier === 'string') return earlier;
@@ -80,8 +88,7 @@ export class CaptureChanges {
     try {
       if (guest?.bitmaps !== undefined) await this.#keepIn(guest.bitmaps, track);
       else if (guest === null && this.#tracker.context.hasLevel('storedChanges')) {
-        const inStore = withDisks(track, (_, { object }) => object !== null);
-        const tracks = withTrack(this.#tracks(), inStore);
+        const tracks = withTrack(this.#tracks(), withDisks(track, outlastsGuest));
         await this.#tracker.saveIdleTracks(vm, epoch, { epoch, tracks });
       }
     } catch (error) {

@@ -7,6 +7,7 @@ import {
   endFileId,
   type IdleTracks,
   idleTracksKey,
+  outlastsGuest,
   type Track,
   tracksForGuest,
   withDisks,
@@ -18,14 +19,25 @@ import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { RunnerContext } from '../context.ts';
+import type { LocalVm } from '../local-vms.ts';
 import { BitmapReader } from './bitmap-reader.ts';
 import { ChangeFiles } from './change-files.ts';
+import { hasImages, stamped, unwritten } from './image-stamps.ts';
 
 const leasePollMs = 100;
+/** An image is stamped at most this long after its guest's last write. Until then nobody else is assumed to write to it. */
+const stampWithinMs = 10_000;
+
+type Ending = Pick<LocalVm, 'vm' | 'name' | 'epoch'>;
 
 export class ChangeTracker {
   readonly context: RunnerContext;
   readonly files: ChangeFiles;
+  /** The idle tracks of guests that have ended, whose images are not stamped yet. */
+  readonly #unstamped = new WeakMap<
+    Ending,
+    { readonly tracks: Track[]; readonly untilMs: number }
+  >();
   #sockets = 0;
 
   constructor(context: RunnerContext) {
@@ -56,7 +68,15 @@ export class ChangeTracker {
   /** The tracks that a guest which starts under this lock can continue. */
   forStart(vm: VmId, epoch: Epoch): readonly Track[] {
     if (this.context.guests.layerFormat === undefined) return [];
-    return inStore(tracksForGuest(this.idleTracks(vm), epoch));
+    return lasting(tracksForGuest(this.idleTracks(vm), epoch));
+  }
+
+  /** Continues the tracks of `forStart`. Never rejects. */
+  async continueAtStart(guest: Guest, tracks: readonly Track[]): Promise<void> {
+    const valid = hasImages(tracks)
+      ? lasting(await unwritten(this.context, guest.vm, tracks))
+      : tracks;
+    await this.continueIn(guest, valid);
   }
 
   /** For a guest whose processors have never run. Never rejects. */
@@ -85,7 +105,8 @@ export class ChangeTracker {
   }
 
   /** For a guest that will never write again, while its lock is held. Never rejects. */
-  async storeAtEnd(guest: Guest, epoch: Epoch): Promise<void> {
+  async storeAtEnd(guest: Guest, entry: Ending): Promise<void> {
+    const { epoch } = entry;
     const { self: host, clock, storage } = this.context;
     const { vm, bitmaps } = guest;
     const tracks = this.#storable(bitmaps?.tracks ?? []);
@@ -100,9 +121,27 @@ export class ChangeTracker {
       await this.files.save(vm, file, await reader.readTracks(this.files, vm, tracks));
       const stored = tracks.map((track) => ({ ...track, file }));
       await this.saveIdleTracks(vm, epoch, { epoch, tracks: stored });
+      if (hasImages(stored))
+        this.#unstamped.set(entry, { tracks: stored, untilMs: clock.now() + stampWithinMs });
     };
     const stored = store().catch((error: unknown) => this.warn(guest, error));
     if (!(await settlesWithin(clock, lingerMs, stored))) reader.cancel();
+  }
+
+  /** For a guest whose process is gone, before its lock is released. Only then has it given up its images' exclusive locks.
+   * Null if there is nothing to do. Never rejects. */
+  stampImages(entry: Ending): Promise<unknown> | null {
+    const { clock } = this.context;
+    const { vm, epoch } = entry;
+    const pending = this.#unstamped.get(entry);
+    if (pending === undefined) return null;
+    this.#unstamped.delete(entry);
+    const save = async (): Promise<void> => {
+      const tracks = await stamped(this.context, vm, pending.tracks);
+      if (clock.now() < pending.untilMs) await this.saveIdleTracks(vm, epoch, { epoch, tracks });
+    };
+    const saved = save().catch((error: unknown) => this.warn(entry, error));
+    return settlesWithin(clock, stampWithinMs, saved);
   }
 
   warn({ vm, name }: Pick<Guest, 'vm' | 'name'>, error: unknown): void {
@@ -111,14 +150,13 @@ export class ChangeTracker {
   }
 
   #storable(tracks: readonly Track[]): Track[] {
-    return this.context.hasLevel('storedChanges') ? inStore(tracks) : [];
+    return this.context.hasLevel('storedChanges') ? lasting(tracks) : [];
   }
 }
 
-/** Others can write to files and RBD images while no guest has them. */
-function inStore(tracks: readonly Track[]): Track[] {
+function lasting(tracks: readonly Track[]): Track[] {
   return tracks
-    .map((track) => withDisks(track, (_, { object }) => object !== null))
+    .map((track) => withDisks(track, outlastsGuest))
     .filter(({ disks }) => Object.keys(disks).length > 0);
 }
 

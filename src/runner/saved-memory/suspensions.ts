@@ -124,7 +124,7 @@ export class Suspensions implements Suspender {
       attempt.guest.bitmaps?.tracks.length &&
       isSuspendedByUser(this.#context.storage.vm(entry.vm)?.spec ?? {})
     ) {
-      await this.#parts.tracker.storeAtEnd(attempt.guest, entry.epoch);
+      await this.#parts.tracker.storeAtEnd(attempt.guest, entry);
     }
     await this.#endGuest(entry);
   }

@@ -16,6 +16,7 @@ import { imagesOf, isRbdDisk, rbdDisks, type VmSnapshot } from '../../model/vm/v
 import { inTime, type Timer } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
+import { removeStraySnapshots } from '../ceph/image-ownership.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
@@ -98,10 +99,14 @@ export class ImageSnapshots implements SnapshotParticipant {
       .filter(({ name }) => sizeAt(spec, snapshot, name) !== null);
     if (disks.length === 0) return;
     await this.#fence(held, held.running === null ? 'all' : 'snapshot');
+    // Only earlier ids: a host that has lost the lock does not know the later snapshots.
+    const isStray = (other: number): boolean =>
+      other < id && spec.snapshots?.every((one) => one.id !== other) === true;
     for (const disk of disks) {
-      await this.#context.cephPools
-        .provider(disk.storage)
+      const pool = this.#context.cephPools.provider(disk.storage);
+      await pool
         .removeSnapshot(disk.image, rbdSnapshotName(held.vm, id))
+        .then(() => removeStraySnapshots(pool, disk.image, held.vm, isStray))
         .catch(failed('remove the snapshot of', held, disk));
     }
   }

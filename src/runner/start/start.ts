@@ -229,7 +229,7 @@ export class Starter {
     entry.guest = guest; // from here on a lapse pauses it, and the teardown of a failed start kills it
     await guest.resume(deadlineMs);
     const tracks = this.#parts.tracker.forStart(view.vm, epoch);
-    if (tracks.length > 0) await this.#parts.tracker.continueIn(guest, tracks);
+    if (tracks.length > 0) await this.#parts.tracker.continueAtStart(guest, tracks);
     start.cancellation.assertMay('run');
     await guest.begin?.();
     return guest;
@@ -289,7 +289,7 @@ export class Starter {
       return guest;
     };
     const guest = await (usesCeph ? this.#launchOnCeph(start, epoch, spec, launch) : launch());
-    if (tracks.length > 0) await this.#parts.tracker.continueIn(guest, tracks);
+    if (tracks.length > 0) await this.#parts.tracker.continueAtStart(guest, tracks);
     cancellation.assertMay('run');
     const isHeld = tracks.length + directImages(spec).length > 0;
     if (isHeld && !start.resume) await guest.begin?.();

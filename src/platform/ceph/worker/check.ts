@@ -5,7 +5,8 @@ import type { StorageCheck } from '../../../ports/disk-provider.ts';
 import type { Connection } from './connection.ts';
 import { isDenied } from './errors.ts';
 import { blocklist } from './fence.ts';
-import { createImage, listImages, removeImage } from './images.ts';
+import { createImage, listImages } from './images.ts';
+import { removeImage } from './object-map.ts';
 import { PoolMap } from './pool-map.ts';
 
 /** The connection blocklists itself for a second, so it is of no use afterwards. */

@@ -73,11 +73,6 @@ export async function createImage(
   must(await libraries().rbd.create(io, name, sizeBytes, bits, [0]), `create image ${name}`);
 }
 
-export async function removeImage({ io }: Connection, name: string): Promise<void> {
-  const result = await libraries().rbd.remove(io, name);
-  if (result !== -errno.ENOENT) must(result, `remove image ${name}`);
-}
-
 export async function sizeOf(image: Handle): Promise<number> {
   const bytes = [0];
   must(await libraries().rbd.size(image, bytes), 'read the size of an image');

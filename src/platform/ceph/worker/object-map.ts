@@ -13,27 +13,42 @@ const rollBackKey = `${metadataPrefix}rollback`;
 
 /**
  * librbd first replaces the object map by the snapshot's, and then skips each object that neither map has. After an
- * interruption it would therefore skip the objects that were created since the snapshot, and their data would stay. So the
- * map is rebuilt from the objects before a second attempt.
+ * interruption the map therefore lacks the objects that were created since the snapshot. A second attempt would leave their
+ * data in the image, and a removal would leave it in the pool.
  */
+async function isMapIncomplete(image: Handle): Promise<boolean> {
+  const isInterrupted = rollBackKey in (await metadataOf(image, rollBackKey));
+  return isInterrupted && (await hasFeature(image, features.objectMap));
+}
+
+async function rebuildMap(image: Handle): Promise<void> {
+  const result = await withProgress(
+    () => 0,
+    (ignore) => libraries().rbd.rebuildObjectMap(image, ignore, null),
+  );
+  must(result, 'rebuild the object map of an image');
+}
+
 export async function rollBack(
   connection: Connection,
   name: string,
   image: Handle,
   snapshot: string,
 ): Promise<void> {
-  const { rbd } = libraries();
-  const hasMap = await hasFeature(image, features.objectMap);
-  if (hasMap && rollBackKey in (await metadataOf(image, rollBackKey))) {
-    const result = await withProgress(
-      () => 0,
-      (ignore) => rbd.rebuildObjectMap(image, ignore, null),
-    );
-    must(result, `rebuild the object map of image ${name}`);
+  if (await isMapIncomplete(image)) await rebuildMap(image);
+  await setMetadata(connection, name, { [rollBackKey]: snapshot });
+  const result = await libraries().rbd.rollBack(image, snapshot);
+  must(result, `restore snapshot ${snapshot} of image ${name}`);
+  await setMetadata(connection, name, { [rollBackKey]: null });
+}
+
+export async function removeImage(connection: Connection, name: string): Promise<void> {
+  // What an interrupted creation or removal has left cannot be opened, and is removed all the same.
+  if (await withImage(connection, name, 'read', isMapIncomplete).catch(() => false)) {
+    await withImage(connection, name, 'write', rebuildMap);
   }
-  if (hasMap) await setMetadata(connection, name, { [rollBackKey]: snapshot });
-  must(await rbd.rollBack(image, snapshot), `restore snapshot ${snapshot} of image ${name}`);
-  if (hasMap) await setMetadata(connection, name, { [rollBackKey]: null });
+  const result = await libraries().rbd.remove(connection.io, name);
+  if (result !== -errno.ENOENT) must(result, `remove image ${name}`);
 }
 
 /** A client must own the exclusive lock to write, and locks the object map when it takes that. This gives the map's RADOS

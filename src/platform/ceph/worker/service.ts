@@ -16,12 +16,11 @@ import {
   imageIdOf,
   listImages,
   metadataOf,
-  removeImage,
   watchersOf,
   withImage,
 } from './images.ts';
 import { type Handle } from './library.ts';
-import { stampOf } from './object-map.ts';
+import { removeImage, stampOf } from './object-map.ts';
 import { removeSnapshot, snapshotNames } from './snapshots.ts';
 import { usageOf } from './usage.ts';
 

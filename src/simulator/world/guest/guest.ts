@@ -437,8 +437,13 @@ export class VirtualGuest implements DiskWriter {
 
   #exitAfterPowerOff(): void {
     if (this.#state === 'exited') return;
+    const exit = (): void => {
+      if (this.#state !== 'exited') this.exit(!this.restarts, 'the guest powered itself off');
+    };
+    if (this.#images.size === 0) return exit();
     for (const { session } of this.#images.values()) session.close();
-    this.exit(!this.restarts, 'the guest powered itself off');
+    // A Ceph that answers has released the images' locks by then.
+    this.#with.time.after(10, exit);
   }
 
   /** Its daemon cannot end it. Its guard still pauses it at the deadline. */

@@ -21,16 +21,19 @@ export class ChangingWeb {
   readonly random: SeededRandom;
   #snapshots = 0;
 
-  private constructor(seed: number) {
-    this.cluster = new Cluster({ hosts: 3, seed, writeIntervalMs: 900 });
+  private constructor(seed: number, ceph: boolean) {
+    this.cluster = new Cluster({ hosts: 3, seed, ceph, writeIntervalMs: 900 });
     this.cluster.workload.blocks = 8;
     this.random = new SeededRandom(seed);
   }
 
-  static async running(seed: number): Promise<ChangingWeb> {
-    const web = new ChangingWeb(seed);
+  /** With `storage`, the first disk is on Ceph. */
+  static async running(seed: number, storage?: string): Promise<ChangingWeb> {
+    const web = new ChangingWeb(seed, storage !== undefined);
     await web.cluster.start();
-    await web.cluster.runWeb({ disks: [{ sizeBytes: MiB }, { sizeBytes: MiB }] });
+    if (storage !== undefined) await web.cluster.addCeph();
+    const first = { sizeBytes: MiB, ...(storage && { storage }) };
+    await web.cluster.runWeb({ disks: [first, { sizeBytes: MiB }] });
     return web;
   }
 

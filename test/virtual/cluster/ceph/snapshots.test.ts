@@ -50,6 +50,24 @@ it('creates, reverts and removes snapshots of a VM with disks of both kinds', as
   await web.writes();
 });
 
+it('removes an RBD snapshot that the guest took after the record had given it up', async () => {
+  const { web, manager, ended, image, create } = helpersOf(await WebOnCeph.running());
+  const { id } = manager.vm('web');
+  const takenLate = (name: string) => image().snapshots.set(name, image().data.copy());
+  for (const name of ['a', 'b', 'c']) await create(name);
+  const [first, second] = [...image().snapshots.keys()];
+  await ended(manager.snapshots.remove('web', 'a', null));
+  const others = ['by-hand', 'holdfast-other-s1', `holdfast-${id}-s99`];
+  for (const name of [first!, ...others]) takenLate(name);
+  await ended(manager.snapshots.remove('web', 'c', null));
+  expect([...image().snapshots.keys()]).toEqual([second, ...others]);
+
+  for (const name of others.slice(0, 2)) image().snapshots.delete(name);
+  await web.cluster.wait(manager.stopVm('web', { force: true }));
+  await web.cluster.wait(manager.removeVm('web'));
+  expect(web.ceph.images.size).toBe(0);
+});
+
 it('reverts images that were added, grown and removed, and deletes those that nothing has', async () => {
   const { web, ceph, manager, ended, image } = helpersOf(await WebOnCeph.running([onCeph, onCeph]));
   const done = async (task: Promise<Task>) => expect((await ended(task)).error).toBeNull();

@@ -1,0 +1,167 @@
+// Images with an object map on a real Ceph: the map is right after a fence and after an interrupted revert, a full pool can
+// be freed beside a guest that owns the lock, and a backup after a stop reads only the changes.
+
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { readReports } from '../../../src/cli/demo/guest-reports.ts';
+import { readStat, signal } from '../../../src/lab/infra/processes.ts';
+import { holdfast, run } from '../../../src/lab/program.ts';
+import { cephLab, eventually } from '../../e2e/support/ceph-lab.ts';
+
+const lab = cephLab('qemu');
+const objectBytes = 2 ** 22;
+
+const cli = (...args: string[]): Promise<string> =>
+  run([process.execPath, holdfast, '--socket', lab().cluster.host('h3').socket, ...args]);
+const rbdJson = async (...args: string[]) =>
+  JSON.parse(await lab().ceph.rbd(...args, '--format', 'json'));
+
+/** `rbd object-map check` compares the map with the objects, and flags one that differs. */
+async function expectRightMap(image: string): Promise<void> {
+  await lab().ceph.rbd('object-map', 'check', image);
+  const { features, flags } = await rbdJson('info', image);
+  expect(features).toContain('object-map');
+  expect(flags).toEqual([]);
+}
+
+async function folder(): Promise<string> {
+  const made = await mkdtemp(join(tmpdir(), 'ceph-object-map-'));
+  onTestFinished(() => rm(made, { recursive: true, force: true }));
+  return made;
+}
+
+it('reads only the changes after a stop, unless another program has written', async () => {
+  const { ceph, startVm, writes } = lab();
+  const id = await startVm('web', 'h1');
+  const image = `holdfast-${id}-disk0`;
+  const repository = join(await folder(), 'repository');
+  const backUp = async () =>
+    JSON.parse(await cli('backup', 'create', 'web', '--to', repository, '-o', 'json'));
+  const reasons = async () => ((await backUp()).fullReads ?? []).map(({ reason }) => reason);
+  expect(await reasons()).toEqual(['first']);
+  await writes(id);
+  await cli('vm', 'stop', 'web');
+  expect(await reasons()).toEqual([]);
+  await cli('vm', 'start', 'web', '--on', 'h2');
+  await writes(id);
+  await cli('vm', 'stop', 'web');
+  await cli('vm', 'start', 'web', '--on', 'h1');
+  await writes(id);
+  expect(await reasons()).toEqual([]);
+
+  await cli('vm', 'stop', 'web');
+  expect(await reasons()).toEqual([]);
+  const listed = JSON.parse(await cli('backup', 'list', '--from', repository, '-o', 'json'));
+  await cli('backup', 'restore', listed.at(-1).id, '--from', repository, '--as', 'copy');
+  const copy = `holdfast-${(await lab().cluster.client.vm('copy')).id}-disk0`;
+  const files = [image, copy].map((name) => join(repository, '..', name));
+  await ceph.rbd('export', image, files[0]!);
+  await ceph.rbd('export', copy, files[1]!);
+  await run(['cmp', ...files]);
+
+  await ceph.rbd('bench', image, '--io-type', 'write', '--io-total', '4K');
+  expect(await reasons()).toEqual(['outside-store']);
+  for (const name of ['web', 'copy']) await cli('vm', 'remove', name);
+});
+
+it('reverts an image whose first revert was interrupted', async () => {
+  const { ceph, provider } = lab();
+  const sizeBytes = 300 * objectBytes;
+  await provider.create('reverted', sizeBytes);
+  await ceph.rbd('config', 'image', 'set', 'reverted', 'rbd_concurrent_management_ops', '1');
+  const first = await provider.open('reverted', { readOnly: false });
+  await first.createSnapshot('empty');
+  for (let at = 0; at < sizeBytes; at += objectBytes) await first.write(at, Uint8Array.of(1));
+  const reader = await provider.open('reverted', { readOnly: true });
+  const interrupted = first.rollBack('empty').catch(() => undefined);
+  // librbd replaces the map first, and then goes through the objects one by one.
+  while ((await reader.allocated(0, sizeBytes)).length > 0);
+  await provider.fence({ disks: ['reverted'], clients: [first.client], forMs: 60_000 });
+  await interrupted;
+  await first.close().catch(() => undefined);
+
+  const second = await provider.open('reverted', { readOnly: false });
+  await second.rollBack('empty');
+  await second.close();
+  // A client without the lock reads the objects themselves.
+  expect([...(await reader.read(sizeBytes - objectBytes, 1))]).toEqual([0]);
+  await reader.close();
+  await expectRightMap('reverted');
+  expect(await provider.getMetadata('reverted', 'holdfast.')).toEqual({});
+});
+
+it('frees a snapshot in a full pool beside the owner of the lock, and keeps what a clone needs', async () => {
+  const { ceph, provider, startVm, writes } = lab();
+  const id = await startVm('full', 'h1', { disks: [{ sizeBytes: 2 ** 24, storage: 'ceph' }] });
+  const image = `holdfast-${id}-disk0`;
+  for (const name of ['cloned', 'plain']) await cli('snapshot', 'create', 'full', name);
+  const [cloned] = await provider.snapshots(image);
+  await provider.clone(image, cloned!, 'child');
+  const files = [join(await folder(), 'before'), join(await folder(), 'after')] as const;
+  await ceph.rbd('export', 'child', files[0]);
+  await writes(id);
+  const quota = (bytes: number) =>
+    ceph.ceph('osd', 'pool', 'set-quota', ceph.pool, 'max_bytes', String(bytes));
+  await quota(4096);
+  await eventually(async () => {
+    const { warnings } = await lab().cluster.client.cluster();
+    expect(warnings.map(({ code }) => code)).toContain('storage-unavailable');
+  });
+  const [, plain] = await rbdJson('snap', 'ls', image);
+  for (const name of ['cloned', 'plain']) await cli('snapshot', 'remove', 'full', name);
+  expect(await provider.snapshots(image)).toEqual([]);
+  await eventually(async () => {
+    const said = await ceph.ceph('osd', 'pool', 'ls', 'detail');
+    expect(said).toMatch(new RegExp(`removed_snaps_queue \\[.*\\b${plain.id.toString(16)}~`));
+  });
+
+  await quota(0);
+  await writes(id);
+  await cli('snapshot', 'create', 'full', 'later');
+  await cli('snapshot', 'remove', 'full', 'later');
+  expect(await rbdJson('snap', 'ls', '--all', image)).toHaveLength(1);
+  await ceph.rbd('export', 'child', files[1]);
+  await run(['cmp', ...files]);
+  await cli('vm', 'stop', 'full');
+  await expectRightMap(image);
+  await cli('vm', 'remove', 'full');
+  await provider.remove('child');
+  expect(await rbdJson('trash', 'ls', '--all')).toEqual([]);
+});
+
+it('fences a frozen writer of a linked clone, and leaves its object map right', async () => {
+  const { cluster, ceph, startVm, writes, lastWrote } = lab();
+  await startVm('parent', 'h3');
+  await cli('vm', 'stop', 'parent');
+  await cli('vm', 'clone', 'parent', 'linked');
+  await cli('vm', 'start', 'linked', '--on', 'h1');
+  const { id } = await cluster.client.vm('linked');
+  const image = `holdfast-${id}-disk0`;
+  expect(await rbdJson('info', image)).toHaveProperty('parent');
+  await writes(id);
+  await eventually(async () =>
+    expect((await cluster.client.vm(id)).protection.status).toBe('protected'),
+  );
+  const [{ address: frozen }] = await rbdJson('lock', 'ls', image);
+  const h1 = cluster.host('h1');
+  const pid = h1.guestOf(id)!;
+  signal(readStat(pid)!.parent, 'SIGSTOP');
+  signal(pid, 'SIGSTOP');
+  h1.stopDaemon();
+  const next = cluster.host(await writes(id, 'h1'));
+  const before = await lastWrote(id, 'h1');
+
+  signal(pid, 'SIGCONT');
+  for (let round = 0; round < 10; round++) await writes(id, 'h1');
+  // A write that Ceph had taken before the freeze may still be reported.
+  expect(await lastWrote(id, 'h1')).toBeLessThanOrEqual(before + 1);
+  expect(await ceph.ceph('osd', 'blocklist', 'ls')).toContain(frozen);
+  expect(await rbdJson('lock', 'ls', image)).not.toMatchObject([{ address: frozen }]);
+  const { reads, damage } = await readReports([next.runDir], id);
+  expect(damage).toEqual([]);
+  expect(reads.at(-1)).toBeGreaterThanOrEqual(before);
+  await cli('vm', 'stop', 'linked');
+  await expectRightMap(image);
+});
