@@ -113,6 +113,11 @@ export class LocalCeph {
     return this.rbdIn(this.pool, ...args);
   }
 
+  /** Runs `rados` as the administrator, in the pool. */
+  rados(...args: readonly string[]): Promise<string> {
+    return this.#run('rados', ['-p', this.pool, ...args]);
+  }
+
   rbdIn(pool: string, ...args: readonly string[]): Promise<string> {
     return this.#run('rbd', ['-p', pool, ...args]);
   }

@@ -137,7 +137,8 @@ export class ImageWriters {
   ): Promise<readonly string[]> {
     const after = await this.watchers(locked.name, before.images);
     const opened = after.images.flatMap(({ storage, image, addresses }, index) => {
-      const added = addresses.filter((one) => !before.images[index]?.addresses.includes(one));
+      const all = addresses.filter((one) => !before.images[index]?.addresses.includes(one));
+      const added = all.length > 1 ? all.filter((one) => !this.#isOfOtherVm(locked.vm, one)) : all;
       if (added.length === 0 || after.atMs - before.atMs > maxOpenMs) {
         throw unavailable(
           aboutVm(locked.name, `Ceph does not show its guest as a client of ${image}`),
@@ -255,6 +256,12 @@ export class ImageWriters {
       disks.some((disk) => disk.storage === client.storage && disk.image === client.image);
     const addresses = own.map(({ address }) => address);
     if (own.some(isOfMigration)) await this.migrated(locked, addresses);
+  }
+
+  /** The guest of a linked clone opens the parent image for a moment, at the end of a flatten. A fence would kill it. */
+  #isOfOtherVm(own: VmId, address: string): boolean {
+    const lists = (vm: VmId): boolean => this.listed(vm).some((one) => one.address === address);
+    return this.#context.storage.vms().some(({ vm }) => vm !== own && lists(vm));
   }
 
   #value(vm: VmId, key = cephClientsKey): JsonValue {

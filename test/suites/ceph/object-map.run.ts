@@ -109,13 +109,16 @@ it('frees a snapshot in a full pool beside the owner of the lock, and keeps what
     const { warnings } = await lab().cluster.client.cluster();
     expect(warnings.map(({ code }) => code)).toContain('storage-unavailable');
   });
-  const [, plain] = await rbdJson('snap', 'ls', image);
+  const [kept, plain] = await rbdJson('snap', 'ls', image);
+  const { block_name_prefix: prefix } = await rbdJson('info', image);
+  const withData = async () => {
+    const said = await ceph.rados('listsnaps', `${prefix}.${'0'.repeat(16)}`, '--format', 'json');
+    return JSON.parse(said).clones.flatMap(({ snapshots }) => snapshots.map(({ id }) => id));
+  };
+  expect(await withData()).toEqual([kept.id, plain.id]);
   for (const name of ['cloned', 'plain']) await cli('snapshot', 'remove', 'full', name);
   expect(await provider.snapshots(image)).toEqual([]);
-  await eventually(async () => {
-    const said = await ceph.ceph('osd', 'pool', 'ls', 'detail');
-    expect(said).toMatch(new RegExp(`removed_snaps_queue \\[.*\\b${plain.id.toString(16)}~`));
-  });
+  await eventually(async () => expect(await withData()).toEqual([kept.id]));
 
   await quota(0);
   await writes(id);

@@ -2,7 +2,7 @@ import { expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { ImageSession } from '../../../../src/simulator/world/ceph/session.ts';
-import { WebOnCeph } from './web-on-ceph.ts';
+import { onCeph, WebOnCeph } from './web-on-ceph.ts';
 
 const imageOf = ({ ceph }: WebOnCeph): string => [...ceph.images.keys()][0] ?? '';
 
@@ -38,6 +38,25 @@ it('starts beside the other client with force, and does not fence it', async () 
   await web.cluster.wait(web.manager.rebootVm('web'));
   expect(web.events('vm.imageShared')).toEqual(Array(2).fill(expect.stringContaining(address)));
   expect(web.ceph.rados.isBlocklisted(address)).toBe(false);
+});
+
+it("does not take another VM's guest for its own, if that opens the image during the launch", async () => {
+  const web = await stopped();
+  const { cluster, ceph, manager } = web;
+  const image = ceph.image(imageOf(web));
+  await cluster.runWeb({ name: 'child', disks: [onCeph] });
+  const [child] = ceph.watchers([...ceph.images.values()][1]!);
+  cluster.world.observe({
+    reached(_, { at }) {
+      if (at === 'guest.starting')
+        image.watches.set(child!, { heardMs: Infinity, writesInFlight: 0 });
+    },
+  });
+  await start(web);
+  image.evict(child!);
+  await cluster.wait(manager.stopVm('web', { force: true }));
+  await cluster.wait(manager.removeVm('web'));
+  expect(ceph.rados.isBlocklisted(child!.address)).toBe(false);
 });
 
 it('does not let another client block a failover', async () => {
