@@ -26,6 +26,7 @@ export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
   'vm.diskAttached',
   'vm.diskAdded',
   'vm.diskRemoved',
+  'vm.diskFlattened',
   'vm.diskResized',
   'storage.copyAdded',
   'storage.copyLost',
