@@ -105,10 +105,8 @@ it('frees a snapshot in a full pool beside the owner of the lock, and keeps what
   const quota = (bytes: number) =>
     ceph.ceph('osd', 'pool', 'set-quota', ceph.pool, 'max_bytes', String(bytes));
   await quota(4096);
-  await eventually(async () => {
-    const { warnings } = await lab().cluster.client.cluster();
-    expect(warnings.map(({ code }) => code)).toContain('storage-unavailable');
-  });
+  const codes = async () => (await lab().cluster.client.cluster()).warnings.map(({ code }) => code);
+  await eventually(async () => expect(await codes()).toContain('storage-unavailable'));
   const [kept, plain] = await rbdJson('snap', 'ls', image);
   const { block_name_prefix: prefix } = await rbdJson('info', image);
   const withData = async () => {
@@ -121,6 +119,7 @@ it('frees a snapshot in a full pool beside the owner of the lock, and keeps what
   await eventually(async () => expect(await withData()).toEqual([kept.id]));
 
   await quota(0);
+  await eventually(async () => expect(await codes()).not.toContain('storage-unavailable'));
   await writes(id);
   await cli('snapshot', 'create', 'full', 'later');
   await cli('snapshot', 'remove', 'full', 'later');

@@ -44,7 +44,8 @@ it("does not take another VM's guest for its own, if that opens the image during
   const web = await stopped();
   const { cluster, ceph, manager } = web;
   const image = ceph.image(imageOf(web));
-  await cluster.runWeb({ name: 'child', disks: [onCeph] });
+  await cluster.makeWeb({ name: 'child', disks: [onCeph] });
+  await cluster.wait(manager.startVm('child', {}));
   const [child] = ceph.watchers([...ceph.images.values()][1]!);
   cluster.world.observe({
     reached(_, { at }) {
