@@ -6,6 +6,7 @@ import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
+import { textHash } from '../../model/primitives/text-hash.ts';
 import type { DiskRecord, NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 
 export interface DirectoryEntry {
@@ -62,10 +63,10 @@ export function createDirectory(): Directory {
   let digest = 0;
   let excluded: Excluded | null = null;
 
-  const bucketOf = (object: ObjectId) => (mix(object) >>> 0) % bucketCount;
+  const bucketOf = (object: ObjectId) => (textHash(object) >>> 0) % bucketCount;
 
   function fold({ record, ballot }: DirectoryEntry, bucket: number): void {
-    const value = mix(`${record.id} ${formatBallot(ballot)}`);
+    const value = textHash(`${record.id} ${formatBallot(ballot)}`);
     digest ^= value;
     digests[bucket] = (digests[bucket] as number) ^ value;
   }
@@ -155,16 +156,4 @@ export function requireVm(directory: Directory, vm: VmId, self: HostId): Namespa
   const record = directory.namespace(vm);
   if (record === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on ${self}`);
   return record;
-}
-
-/** FNV-1a with the final mixing of murmur3. The hash must not be linear, as CRC is. Otherwise, if the ballots of two
- * objects moved by the same amount in opposite directions, the sum of their checksums would stay as it was. */
-function mix(text: string): number {
-  let value = 0x811c9dc5;
-  for (let index = 0; index < text.length; index += 1) {
-    value = Math.imul(value ^ text.charCodeAt(index), 0x01000193);
-  }
-  value = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
-  value = Math.imul(value ^ (value >>> 13), 0xc2b2ae35);
-  return value ^ (value >>> 16);
 }

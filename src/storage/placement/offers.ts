@@ -71,6 +71,8 @@ export interface ReplicaShape extends Pick<StoragePolicy, 'stripes' | 'deviceCla
   readonly isCopy?: boolean;
   /** What the replica holds already, and so needs of the free space. */
   readonly dataBytes?: number;
+  /** In a large cluster, this id chooses among the hosts that are about equally loaded. */
+  readonly scatterBy?: string;
 }
 
 /** The policy of an existing disk, for placing more replicas. Only a disk that is marked as overcommitted may be
@@ -140,7 +142,8 @@ export function withReplicasBuilt(host: PlacementHost): PlacementHost {
 }
 
 export function lessAwaited<Space extends DeviceSpace>(space: Space): Space {
-  return { ...space, freeBytes: space.freeBytes - (space.awaitedBytes ?? 0) };
+  const { freeBytes, awaitedBytes = 0 } = space;
+  return awaitedBytes === 0 ? space : { ...space, freeBytes: freeBytes - awaitedBytes };
 }
 
 /** Offers the first group of devices that has space. An overcommitted replica goes to devices on which it could be

@@ -256,3 +256,36 @@ describe('placement', () => {
     );
   });
 });
+
+describe('among many hosts', () => {
+  const totalBytes = 1e12;
+  const policy = { failuresToTolerate: 1, stripes: 1 };
+  const ids = Array.from({ length: 320 }, (_, at) => `vm ${at}`);
+  /** No two are quite alike. */
+  const many = (count: number) =>
+    Array.from({ length: count }, (_, at) => ({
+      ...host(at, totalBytes - at * 1e6),
+      totalBytes,
+      placedBytes: at * 1e6,
+      votes: at % 5,
+    }));
+  const mostOnOne = (all: readonly { host: string }[]) =>
+    Math.max(...all.map((one) => all.filter((other) => other.host === one.host).length));
+
+  it('scatters replicas, votes and rebuilds that are placed from the same view', () => {
+    const hosts = many(32);
+    const placed = ids.map((scatterBy) => placeObject({ ...policy, scatterBy }, 1e9, hosts));
+    const another = (bytes: number | null) =>
+      ids.map((scatterBy) => placeAnother(hosts, new Set(), bytes, { scatterBy }));
+    const witnesses = placed.flatMap(({ voters }) => voters.slice(2));
+    const replicas = placed.flatMap(({ dataHosts }) => dataHosts);
+    for (const all of [replicas, witnesses, another(1e9), another(null)])
+      expect(mostOnOne(all)).toBeLessThan((2.5 * all.length) / hosts.length);
+  });
+
+  it('still prefers a host that is clearly emptier', () => {
+    const hosts = many(32).map((one, at) => (at === 7 ? one : { ...one, placedBytes: 2e10 }));
+    const first = (scatterBy: string) => placeObject({ ...policy, scatterBy }, 1e9, hosts);
+    expect(new Set(ids.map((id) => first(id).dataHosts[0]?.host))).toEqual(new Set(['host-7']));
+  });
+});

@@ -8,6 +8,8 @@
 // are still at different ones, and the prevailing site gets the odd vote. Each choice thus has the lowest `siteCost`.
 // Among equal hosts, replicas go where the smallest share of the capacity is provisioned, and votes to the host that has
 // the fewest. The devices for a replica are chosen after the host: see offers.ts.
+// Hosts that place at the same time see the same loads, and would all make the same choice. So among many hosts, small
+// differences of load do not count, and the id of the VM or disk decides.
 // A policy with `replicas` gives some or all of the witnesses a replica too. An absent host gets a vote that no other host
 // can take, or that belongs at its site, as long as a majority of the voters is present.
 
@@ -15,6 +17,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { componentId, type HostId, type ObjectId, type StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/policy.ts';
+import { textHash } from '../../model/primitives/text-hash.ts';
 import { type Blueprint, joinedAtCreation, majority, type Voter } from '../../model/record.ts';
 import { type Offer, offerOf, type PlacementHost, type ReplicaShape } from './offers.ts';
 import { tooFewHosts, tooLittleSpace } from './shortage.ts';
@@ -31,7 +34,7 @@ export interface Placed {
 /** Places an object, on `preferred` hosts if possible. Throws `policy-unsatisfiable` or `no-capacity`; the message
  * calls the object `name`. */
 export function placeObject(
-  policy: StoragePolicy,
+  policy: StoragePolicy & ReplicaShape,
   sizeBytes: number,
   hosts: readonly PlacementHost[],
   preferred: readonly HostId[] = [],
@@ -55,12 +58,13 @@ export function placeObject(
     const index = preferred.indexOf(host.host);
     return index < 0 ? preferred.length : index;
   };
-  const measures = [...drawbacks, rank, lacksSite, ...bySpace(sizeBytes)];
+  const load = loadMeasures(hosts, policy.scatterBy);
+  const measures = [...drawbacks, rank, lacksSite, ...load.bySpace(sizeBytes)];
   const data = roundRobin(replicas, able, [], replicaRole(policy), measures);
   const voters: PlacementHost[] = [...data];
   const addVoters = (total: number, from: readonly PlacementHost[]) => {
     const others = from.filter(({ host }) => !voters.some((one) => one.host === host));
-    const byVotes = [rank, fullness, withoutSite, avoidedVoter, voteCount, lessFree];
+    const byVotes = [rank, fullness, withoutSite, avoidedVoter, ...load.byVotes];
     voters.push(...roundRobin(total - voters.length, others, voters, 'votes', byVotes));
   };
   const count = voterCount(hostsNeeded(policy), hosts.length, absent.length);
@@ -99,6 +103,7 @@ export function placeAnother(
 ): AnotherPlace {
   const others = hosts.filter(({ host }) => !taken.has(host));
   const present = hosts.filter(({ host }) => taken.has(host));
+  const load = loadMeasures(hosts, wanted.scatterBy);
   if (replicaBytes === null) {
     const notPreferred = ({ host }: PlacementHost) => Number(!preferred.has(host));
     const [best] = roundRobin(1, others, present, 'votes', [
@@ -106,8 +111,7 @@ export function placeAnother(
       withoutSite,
       notPreferred,
       avoidedVoter,
-      voteCount,
-      lessFree,
+      ...load.byVotes,
     ]);
     if (best !== undefined) return { host: best.host, store: best.store, stores: [] };
     throw new HoldfastError('no-capacity', 'no other host is reachable that could be a voter');
@@ -118,7 +122,7 @@ export function placeAnother(
   const [best] = roundRobin(1, able, present, role, [
     ...drawbacks,
     lacksSite,
-    ...bySpace(replicaBytes),
+    ...load.bySpace(replicaBytes),
   ]);
   if (best === undefined) throw tooLittleSpace('a new replica', replicaBytes, 1, others, shape);
   const stores = best.stores ?? [];
@@ -236,12 +240,34 @@ const drawbacks: readonly Measure<Offer>[] = [
 ];
 const secondChoice: Measure<Offer> = ({ isSecondChoice }) => (isSecondChoice ? 1 : 0);
 const lessFree: Measure<PlacementHost> = ({ freeBytes }) => -freeBytes;
-const bySpace = (sizeBytes: number): Measure<Offer>[] => [
-  secondChoice,
-  provisioned(sizeBytes),
-  componentCount,
-  lessFree,
-];
+
+/** Up to so many hosts, too few place at the same time to skew the loads, and the choice stays predictable. */
+const fewHosts = 8;
+/** Among more hosts, loads count in these steps: a share of the capacity, and a number of votes. */
+const loadSteps = { share: 0.01, votes: 32 };
+
+function loadMeasures(hosts: readonly PlacementHost[], id: string | undefined) {
+  if (id === undefined || hosts.length <= fewHosts) {
+    return {
+      bySpace: (bytes: number) => [secondChoice, provisioned(bytes), componentCount, lessFree],
+      byVotes: [voteCount, lessFree],
+    };
+  }
+  const inSteps =
+    (measure: Measure<PlacementHost>, step: number): Measure<PlacementHost> =>
+    (host) =>
+      Math.floor(measure(host) / step);
+  const ranks = new Map(hosts.map(({ host }) => [host, textHash(`${id} ${host}`)]));
+  const scattered: Measure<PlacementHost> = ({ host }) => ranks.get(host) ?? 0;
+  return {
+    bySpace: (bytes: number) => [
+      secondChoice,
+      inSteps(provisioned(bytes), loadSteps.share),
+      scattered,
+    ],
+    byVotes: [inSteps(voteCount, loadSteps.votes), scattered],
+  };
+}
 
 /** The placement on hosts that are already chosen: `data` hold the replicas, the others only vote. */
 export function placedOn(data: readonly Offer[], witnesses: readonly PlacementHost[]): Placed {
