@@ -55,7 +55,7 @@ export function storeReadability(heartbeats: Heartbeats): StoreReachable {
 export class HostViews {
   readonly #heartbeats: Heartbeats;
   readonly #usage: Usage;
-  readonly #members: () => readonly StoreMember[];
+  readonly #members: (only?: HostId) => readonly StoreMember[];
   readonly #isDrained: (store: StoreId) => boolean;
   readonly #exclusions: Exclusions;
   readonly #sites: Sites;
@@ -63,7 +63,7 @@ export class HostViews {
   constructor(
     heartbeats: Heartbeats,
     usage: Usage,
-    members: () => readonly StoreMember[],
+    members: (only?: HostId) => readonly StoreMember[],
     isDrained: (store: StoreId) => boolean,
     exclusions: Exclusions,
     sites: Sites,
@@ -88,18 +88,19 @@ export class HostViews {
     });
   }
 
-  /** Hosts on which objects could be placed now. */
-  placementHosts(): PlacementHost[] {
-    return this.reportedHosts().filter(({ host }) => this.#heartbeats.isReachable(host));
+  /** Hosts on which objects could be placed now. A caller that runs for each disk names the `only` host that it needs,
+   * because a large cluster has hundreds of devices. */
+  placementHosts(only?: HostId): PlacementHost[] {
+    return this.reportedHosts(only).filter(({ host }) => this.#heartbeats.isReachable(host));
   }
 
   /** Also those that are unreachable, as they last reported. */
-  reportedHosts(): PlacementHost[] {
+  reportedHosts(only?: HostId): PlacementHost[] {
     const exclusions = this.#exclusions;
     const isLeftOut = (store: StoreId, device: DeviceReport) =>
       exclusions.bars(device) || this.#isDrained(store);
     const sites = this.#sites.map();
-    return this.#members()
+    return this.#members(only)
       .filter(({ host }) => !exclusions.bars(this.#heartbeats.lastFrom(host)?.store))
       .flatMap((member) => this.#placementHost(member, sites, isLeftOut) ?? []);
   }
@@ -191,21 +192,12 @@ export class HostViews {
     const store = this.#heartbeats.lastFrom(host)?.store;
     if (store === undefined || store.id === null || store.problem !== null) return null;
     const { fullAtPercent } = store.thresholds ?? defaultThresholds;
-    const devices = devicesOf(store).flatMap((device): PlacementDevice[] => {
+    const devices: PlacementDevice[] = [];
+    for (const device of devicesOf(store)) {
       const { id, problem } = device;
-      if (id === null || problem !== null || isLeftOut(id, device)) return [];
-      const what = { store: id, name: nameOf(device), class: classOf(device), fullAtPercent };
-      const avoided = device.slow === undefined ? {} : { isAvoided: true, isSlow: true };
-      return [
-        {
-          ...what,
-          ...avoided,
-          ...this.#usage.of(id),
-          ...spaceOn(device),
-          ...overcommitOn(device, store),
-        },
-      ];
-    });
+      if (id !== null && problem === null && !isLeftOut(id, device))
+        devices.push(this.#placementDevice(id, device, store));
+    }
     const site = sites.of(host);
     const what = {
       host,
@@ -218,7 +210,26 @@ export class HostViews {
       hasDataDevices: devicesOf(store).length > 1,
       ...(maintenance === undefined ? {} : { maintenance }),
     };
-    return { ...what, ...this.#usage.of(store.id), ...spaceOn(store), devices };
+    return Object.assign(what, this.#usage.of(store.id), spaceOn(store), { devices });
+  }
+
+  /** One literal, because spreading several objects into one takes ten times as long. */
+  #placementDevice(id: StoreId, device: DeviceReport, report: StoreReport): PlacementDevice {
+    const { placedBytes, components } = this.#usage.of(id);
+    const { freeBytes, totalBytes, awaitedBytes = 0 } = device;
+    const plain = {
+      store: id,
+      name: nameOf(device),
+      class: classOf(device),
+      fullAtPercent: (report.thresholds ?? defaultThresholds).fullAtPercent,
+      placedBytes,
+      components,
+      awaitedBytes,
+      freeBytes,
+      totalBytes,
+    };
+    const avoided = device.slow === undefined ? null : { isAvoided: true, isSlow: true };
+    return Object.assign(plain, avoided, overcommitOn(device, report));
   }
 }
 

@@ -27,6 +27,7 @@ export class DeviceBackoff {
 
   /** Returns the host with the devices that may take something, and says which of them are to be avoided. */
   apply(host: PlacementHost): PlacementHost {
+    if (this.#leftOutUntilMs.size === 0 && host.devices !== undefined) return host;
     const nowMs = this.#clock.now();
     const devices = devicesAt(host).flatMap((device) => {
       const untilMs = this.#leftOutUntilMs.get(device.store);

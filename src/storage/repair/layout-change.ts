@@ -87,17 +87,19 @@ export interface LayoutChange {
   /** Creates a component and puts it in the place of one that is out of sync. Null if the disk is not open here,
    * or if this call has only prepared the next. */
   replaceReplica(record: DiskRecord, old: Component, choose: ChooseTarget): Promise<Target | null>;
-  /** See `ReplicaSpace.poll`. */
-  watchSpace(open: readonly DiskRecord[]): void;
+  /** See `ReplicaSpace.releaseServed`. */
+  releaseReservations(): void;
+  /** See `ReplicaSpace.watch`. */
+  watchSpace(open: DiskRecord): void;
   /** Probes the disk's replicas, so that unresponsive ones leave the in-sync set even if nobody writes. */
   probeReplicas(record: DiskRecord): void;
 }
 
 interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView, ReplicaSpaceOptions {
-  readonly placementHosts: () => PlacementHost[];
+  readonly placementHosts: (only?: HostId) => PlacementHost[];
   readonly relocations: Relocations;
   /** Without regard to what replicas that are out of sync may still take. */
-  readonly hostsAsTheyAre: () => PlacementHost[];
+  readonly hostsAsTheyAre: (only?: HostId) => PlacementHost[];
   readonly records: Records;
   readonly mayAddTwins: () => boolean;
   readonly mayRetire: () => boolean;
@@ -364,8 +366,12 @@ class LayoutChanger implements LayoutChange {
     return true;
   }
 
-  watchSpace(open: readonly DiskRecord[]): void {
-    this.space.poll(open);
+  releaseReservations(): void {
+    this.space.releaseServed();
+  }
+
+  watchSpace(open: DiskRecord): void {
+    this.space.watch(open);
   }
 
   /** Tells hosts to remove components that the record has dropped. A host that is unreachable now will see only this
@@ -380,8 +386,8 @@ class LayoutChanger implements LayoutChange {
     }
   }
 
-  private isOnFullDevice({ store }: Component): boolean {
-    const devices = this.options.hostsAsTheyAre().flatMap(devicesAt);
+  private isOnFullDevice({ host, store }: Component): boolean {
+    const devices = this.options.hostsAsTheyAre(host).flatMap(devicesAt);
     return devices.some((one) => one.store === store && availableBytesOn(one) <= 0);
   }
 

@@ -49,8 +49,8 @@ export type RepairStep =
 export interface PlanView extends ClusterView {
   readonly self: HostId;
   readonly timings: Timings;
-  /** The disks that this host has open. */
-  readonly openDisks: () => readonly ObjectId[];
+  /** Whether this host has the disk open. */
+  readonly isOpen: (disk: DiskRecord) => boolean;
   readonly layoutChange: Pick<LayoutChange, 'step' | 'wasRefused' | 'isCrowdedOut'>;
   readonly refits: Pick<Refits, 'isWanted'>;
   readonly policyChange: Pick<PolicyChange, 'isFollowing' | 'isAsTolerant'>;
@@ -141,7 +141,11 @@ export function keepsFailing(view: PlanView, record: DiskRecord, one: Component)
 /** Whether the step may create thick components, which takes long because all their space is written. */
 export function isLongStep(record: ObjectRecord, { kind }: RepairStep): boolean {
   const mayCreate = kind === 'rebuild' || kind === 'changeLayout' || kind === 'followDisks';
-  return mayCreate && (isThick(record) || record.policy.thick === true);
+  return mayCreate && mayHaveLongSteps(record);
+}
+
+export function mayHaveLongSteps(record: ObjectRecord): boolean {
+  return isThick(record) || record.policy.thick === true;
 }
 
 export function hasReachableQuorum(view: ClusterView, record: ObjectRecord): boolean {
@@ -149,7 +153,7 @@ export function hasReachableQuorum(view: ClusterView, record: ObjectRecord): boo
 }
 
 function isOpenHere(view: PlanView, disk: DiskRecord, vm: NamespaceRecord): boolean {
-  return vm.lock.holder === view.self && view.openDisks().includes(disk.id);
+  return vm.lock.holder === view.self && view.isOpen(disk);
 }
 
 /** The steps that move data. Only the host that has the disk open can run them. */
@@ -196,7 +200,7 @@ function hasSuccessor(...args: Parameters<typeof voterTarget>): boolean {
 /** Whether a lost replica is about to be rebuilt on another host, which should then get the vote too. */
 function isRebuildFirst(view: PlanView, record: RepairableRecord, vm: NamespaceRecord): boolean {
   if (record.kind !== 'disk' || vm.lock.holder === null || isThick(record)) return false;
-  if (!view.openDisks().includes(record.id)) return false;
+  if (!view.isOpen(record)) return false;
   const hasLost = components(record.blueprint).some(({ host, store }) =>
     view.absence.isGone(host, store),
   );

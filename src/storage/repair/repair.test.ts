@@ -41,6 +41,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
     jobs,
     ...none,
     openDisks: () => [],
+    isOpen: () => false,
     refits: { isWanted: () => false },
     failingReplicas: new FailingReplicas(clock),
     self: h1,
@@ -71,7 +72,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
     },
     obstacles: { note() {}, tell() {} },
     voterChange: {} as never,
-    layoutChange: { step: () => null, watchSpace() {} } as never,
+    layoutChange: { step: () => null, releaseReservations() {} } as never,
     policyChange: createPolicyChange({
       reportedHosts: () => [],
       directory,

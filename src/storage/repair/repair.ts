@@ -30,6 +30,7 @@ import {
   isLongStep,
   isSpreadable,
   keepsFailing,
+  mayHaveLongSteps,
   type PlanView,
   planRepair,
   type RepairStatus,
@@ -50,6 +51,7 @@ type RepairOptions = PlanView &
     readonly clock: Clock;
     readonly jobs: Jobs;
     readonly holder: LeaseHolder;
+    readonly openDisks: () => readonly ObjectId[];
     readonly obstacles: Pick<RepairObstacles, 'note' | 'tell'>;
   };
 
@@ -115,14 +117,14 @@ export class Repair implements RepairStatus {
   start(): void {
     const { jobs, timings } = this.options;
     const pace = { intervalMs: timings.repairIntervalMs, atTick: true };
-    jobs.start('repair-checks', { ...pace, run: (job) => this.check(job) }, 'now');
+    jobs.start('repair-checks', { ...pace, run: (job) => job.inSlices(this.check(job)) }, 'now');
     jobs.start('repair', { ...pace, run: (job) => job.inSlices(this.round(job)) }, 'now');
   }
 
-  private check(job: Job): void {
+  private *check(job: Job): Work<void> {
     this.options.sites.refresh();
-    this.checkHosts();
-    this.checkOpenDisks(job);
+    yield* this.checkHosts();
+    yield* this.checkOpenDisks(job);
     this.options.obstacles.tell();
   }
 
@@ -187,23 +189,29 @@ export class Repair implements RepairStatus {
   }
 
   /** When the cluster grows, the namespace objects that were lowered get their voters back. */
-  private checkHosts(): void {
+  private *checkHosts(): Work<void> {
     const { relocations, directory } = this.options;
     const before = this.stayingHosts;
     this.stayingHosts = relocations.stayingHosts();
     if (this.stayingHosts <= before) return;
-    for (const vm of directory.namespaces()) if (vm.lowered) this.onRecord(vm, null);
+    yield* forEachOf(directory.vmIds(), (id) => {
+      const vm = directory.namespace(id);
+      if (vm?.lowered) this.onRecord(vm, null);
+    });
   }
 
-  private checkOpenDisks(job: Job): void {
-    const { options } = this;
-    const open = options.openDisks().flatMap((object) => options.directory.disk(object) ?? []);
-    options.layoutChange.watchSpace(open);
-    for (const record of open) job.contain(record.vm, () => this.checkOpenDisk(record));
+  private *checkOpenDisks(job: Job): Work<void> {
+    const { directory, layoutChange, openDisks } = this.options;
+    layoutChange.releaseReservations();
+    yield* forEachOf(openDisks(), (object) => {
+      const record = directory.disk(object);
+      if (record !== null) job.contain(record.vm, () => this.checkOpenDisk(record));
+    });
   }
 
   private checkOpenDisk(record: DiskRecord): void {
     const { options } = this;
+    options.layoutChange.watchSpace(record);
     const all = components(record.blueprint);
     const isLost = (one: Component) =>
       keepsFailing(options, record, one) || options.layoutChange.isCrowdedOut(record, one);
@@ -240,11 +248,13 @@ export class Repair implements RepairStatus {
   /** Starts the object's next step if this host is responsible and has a free slot. */
   private consider(record: RepairableRecord, job: Job): void {
     const { options, running } = this;
-    if (running.has(record.id) || (this.isFull(true) && this.isFull(false))) return;
+    if (running.has(record.id)) return;
     const vm = record.kind === 'namespace' ? record : options.directory.namespace(record.vm);
     if (vm === null || vm.lifecycle !== 'ready' || !this.isResponsible(vm)) return;
     const { failures = 0, notBeforeMs = 0 } = this.backoffs.get(record.id) ?? {};
     if (options.clock.now() < notBeforeMs) return;
+    // A plan may look at all devices of the cluster, so none is made for a step that could not start.
+    if (this.isFull(false) && (!mayHaveLongSteps(record) || this.isFull(true))) return;
     const steps = planRepair(options, this, record, vm);
     // The steps are tried in turn, so that one that fails does not block one that would succeed.
     const step = steps[failures % Math.max(1, steps.length)];

@@ -1,7 +1,7 @@
 // The space for new replicas of overcommitted disks. Placement goes by a disk's size, which says nothing about whether
 // the data of such a disk fits. See docs/internals/protocols/space.md.
 
-import type { ComponentId } from '../../model/ids.ts';
+import type { ComponentId, HostId } from '../../model/ids.ts';
 import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { allComponents, type Component, type DiskRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -21,7 +21,7 @@ export interface ReplicaSpaceOptions {
   readonly directory: Directory;
   readonly space: StorageSpace;
   readonly failingReplicas: FailingReplicas;
-  readonly placementHosts: () => PlacementHost[];
+  readonly placementHosts: (only?: HostId) => PlacementHost[];
   readonly openDisk: (record: DiskRecord) => OpenDisk | null;
 }
 
@@ -131,15 +131,18 @@ export class ReplicaSpace {
     return { objects: [], newComponents };
   }
 
-  /** Ends the reservations that have served. It also watches copies that another writer has begun, and keeps stopped
-   * ones from starting again. */
-  poll(open: readonly DiskRecord[]): void {
+  /** Ends the reservations that have served. */
+  releaseServed(): void {
     for (const reservation of this.#reservations) {
       if (this.#isFilling(reservation)) continue;
       reservation.release();
       this.#reservations.delete(reservation);
     }
-    for (const record of open) this.#stopAtLimit(record, false);
+  }
+
+  /** Also watches copies that another writer has begun, and keeps stopped ones from starting again. */
+  watch(open: DiskRecord): void {
+    this.#stopAtLimit(open, false);
   }
 
   #isFilling({ disk, added }: Reservation): boolean {
@@ -182,8 +185,8 @@ export class ReplicaSpace {
 
   /** An upper bound, for replicas that do not report their holes. */
   #usedOnSources({ blueprint, inSync }: DiskRecord): number {
-    const devices = this.#options.placementHosts().flatMap(devicesAt);
-    const usedOn = ({ id, store }: Component): number => {
+    const usedOn = ({ id, host, store }: Component): number => {
+      const devices = this.#options.placementHosts(host).flatMap(devicesAt);
       const device = devices.find((one) => one.store === store);
       const isKnown = inSync.includes(id) && device?.totalBytes !== undefined;
       return isKnown ? device.totalBytes - device.freeBytes : Number.POSITIVE_INFINITY;

@@ -50,7 +50,7 @@ export interface ClusterView {
   readonly exclusions: Exclusions;
   readonly relocations: Relocations;
   readonly failingReplicas: FailingReplicas;
-  readonly placementHosts: () => PlacementHost[];
+  readonly placementHosts: (only?: HostId) => PlacementHost[];
   readonly absentVoters: () => PlacementHost[];
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
 }
@@ -117,7 +117,7 @@ function targetWith(
   const homes = new Set(hostsOf(siblings.length > 0 || !canStay ? siblings : [lost]));
   type Test = (device: PlacementDevice, host: PlacementHost) => boolean;
   const on = (home: HostId, isEligible: Test) => () => {
-    const hosts = view.placementHosts().flatMap((one) => {
+    const hosts = view.placementHosts(home).flatMap((one) => {
       const devices = devicesAt(one).filter((device) => isEligible(device, one));
       return one.host === home ? [{ ...one, devices }] : [];
     });
@@ -135,7 +135,7 @@ function targetWith(
     ...[...homes].map((home) => on(home, isGood)),
     () => {
       const target = otherHostFor(needs, view, record, lost, others);
-      const host = view.placementHosts().find((one) => one.host === target.host);
+      const host = view.placementHosts(target.host).find((one) => one.host === target.host);
       return host !== undefined && takesReplica(host, needs, record) ? target : null;
     },
     ...[...homes].map((home) => on(home, isHealthy)),
@@ -216,7 +216,7 @@ export function voterTarget(
   const preferred = votersOfSiblings(view, record, vm);
   const data = record.kind === 'disk' ? components(record.blueprint) : [];
   const used = new Set(hostsOf([...data, ...record.voters]));
-  return placeAnother(view.placementHosts(), used, null, {}, preferred);
+  return placeAnother(view.placementHosts(), used, null, { scatterBy: vm.vm }, preferred);
 }
 
 /** The voters that the object's policy asks for. Throws `no-capacity` if there are too few hosts. */
@@ -282,7 +282,8 @@ export function movedComponent(view: ClusterView, record: RepairableRecord): Com
 
 /** The host as a voter, whichever device holds its replica. Null if its main device is unavailable. */
 export function mainDeviceOf(view: ClusterView, host: HostId | undefined): Target | null {
-  const found = view.placementHosts().find((one) => one.host === host);
+  if (host === undefined) return null;
+  const found = view.placementHosts(host).find((one) => one.host === host);
   return found === undefined || view.absence.isGone(found.host, found.store) ? null : found;
 }
 
@@ -316,6 +317,7 @@ function votersOfSiblings(
 /** A rebuilt component uses the device class of the current layout, not that of the policy: the two may differ, and the
  * policy's class may be full. */
 function requirementsOf({
+  id,
   blueprint: { deviceClass, thick },
   overcommitted,
   policy: { failuresToTolerate, replicas },
@@ -323,6 +325,7 @@ function requirementsOf({
   const mayOvercommit = overcommitted === true && thick !== true;
   return {
     stripes: 1,
+    scatterBy: id,
     mayOvercommit,
     failuresToTolerate,
     ...(replicas === undefined ? {} : { replicas }),

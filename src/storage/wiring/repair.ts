@@ -161,8 +161,8 @@ function wirePartials(
   return new PartialRepair({
     ...parts,
     log: parts.log.child('repair'),
-    placementHosts: () =>
-      parts.hostViews.placementHosts().map((host) => parts.deviceBackoff.apply(host)),
+    placementHosts: (only) =>
+      parts.hostViews.placementHosts(only).map((host) => parts.deviceBackoff.apply(host)),
     isOn: () =>
       hasFeature(level?.() ?? supportedLevel, 'partialReplicas') && hasPartialReplicas(settings),
     isStopping: (host) => isAboutToStop(parts, host),
@@ -217,8 +217,8 @@ function reportOn({ heartbeats }: WithVmObjects, { host, store }: Target) {
 function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
   const { options, clock, directory, absence, sites, hostViews, deviceBackoff, failingReplicas } =
     parts;
-  const placementHosts = () =>
-    hostViews.placementHosts().map((host) => deviceBackoff.apply(withReplicasBuilt(host)));
+  const placementHosts = (only?: HostId) =>
+    hostViews.placementHosts(only).map((host) => deviceBackoff.apply(withReplicasBuilt(host)));
   const { exclusions } = parts;
   const view = {
     directory,
@@ -264,12 +264,13 @@ function wireRepair(
     obstacles: parts.obstacles,
     voterChange: wireVoterChange(parts),
     openDisks: () => disks.openDisks(),
+    isOpen: (record) => disks.openDisk(record) !== null,
     layoutChange: createLayoutChange({
       ...parts,
       relocations,
       refits: view.refits,
       placementHosts,
-      hostsAsTheyAre: () => parts.hostViews.placementHosts(),
+      hostsAsTheyAre: (only) => parts.hostViews.placementHosts(only),
       openDisk: (record) => disks.openDisk(record),
       deviceOf: (device) => reportOn(parts, device),
       isAway: ({ host, store }) => !isReachable(host, store),

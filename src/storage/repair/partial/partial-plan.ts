@@ -31,7 +31,7 @@ export interface PartialView {
   readonly awayMs: (place: Target) => number | null;
   /** The device does not come back. A silent host may, however long it has been away. */
   readonly isDead: (place: Target) => boolean;
-  readonly placementHosts: () => PlacementHost[];
+  readonly placementHosts: (only?: HostId) => PlacementHost[];
 }
 
 export function stripesOf({ blueprint }: DiskRecord): number[] {
@@ -154,7 +154,7 @@ export function reasonToRemove(
     return 'the last whole replica has moved to its device';
   const awayMs = view.awayMs(partial);
   if (awayMs !== null) return awayMs < view.timings.partialDelayMs ? null : 'it is out of reach';
-  const device = deviceOf(view.placementHosts(), partial.store);
+  const device = deviceOf(view.placementHosts(partial.host), partial.store);
   if (device === undefined) return isReplaceable ? 'its device is to be emptied' : null;
   return availableBytesOn(device) > 0 ? null : 'its device is full';
 }
@@ -188,7 +188,7 @@ export function partialTarget(
   for (const candidates of staying.length > 1 ? [voters, spare] : [voters, spare, beside]) {
     if (candidates.length === 0) continue;
     try {
-      const shape = deviceClass === undefined ? {} : { deviceClass };
+      const shape = { scatterBy: record.id, ...(deviceClass !== undefined && { deviceClass }) };
       return candidates === beside
         ? placeAnother(beside, new Set(), bytes, shape)
         : placeAnother([...candidates, ...beside], taken, bytes, shape);
