@@ -6,6 +6,7 @@ import { privateNetworkLimits } from '../../src/model/network/private-networks.t
 import { poolLimits } from '../../src/model/passthrough/pool.ts';
 import { maxDevicesPerBus } from '../../src/model/passthrough/requests.ts';
 import { formatSize } from '../../src/model/quantities.ts';
+import { recordRoom } from '../../src/model/storage/record-room.ts';
 import { maxTags } from '../../src/model/vm/machine-settings.ts';
 import { maxNics } from '../../src/model/vm/nic.ts';
 import { maxSnapshots } from '../../src/model/vm/snapshot.ts';
@@ -33,6 +34,7 @@ const sizes = {
   'VMs that one VM starts after': limits.maxDependencies,
   'One value of metadata': formatSize(limits.maxMetadataValueBytes),
   'All metadata of a VM': formatSize(limits.maxMetadataBytes),
+  "A VM's definition, snapshots and metadata together": `${formatSize(recordRoom.user)}; a snapshot takes about 600 bytes for each disk`,
   'Characters in a name': limits.maxNameLength,
 };
 

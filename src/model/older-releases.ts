@@ -168,6 +168,10 @@ export const features = {
     level: 7,
     subject: 'Remembering the changed blocks of an RBD image while its VM is off',
   },
+  recordOverdraft: {
+    level: 7,
+    subject: 'Restarting a VM whose record an older release has let fill up',
+  },
 } as const;
 
 export type Feature = keyof typeof features;

@@ -101,6 +101,7 @@ function changeOf(vm: VmId, request: MetadataRequest): MetadataChange {
   }
   const condition: SetCondition = {
     withinBytes: limits.maxMetadataBytes,
+    writer: 'user',
     ...(expected === undefined ? {} : { expected }),
     ...(revision === undefined ? {} : { revision }),
   };

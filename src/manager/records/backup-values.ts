@@ -35,7 +35,10 @@ export async function changeValue(
     const value = edit(expected);
     if (sameJson(value, expected)) return false;
     try {
-      await context.storage.setMetadata(vm, scheduleService, key, value, { expected });
+      await context.storage.setMetadata(vm, scheduleService, key, value, {
+        expected,
+        writer: 'operation',
+      });
       return true;
     } catch (error) {
       if (!isError(error, 'conflict') || attempt === attempts) throw error;

@@ -4,6 +4,7 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import type { RecordWriter } from '../../model/storage/record-room.ts';
 import type { AccessScope } from './access.ts';
 
 /** What must hold of the VM's namespace record for a change to be made. */
@@ -17,6 +18,8 @@ export interface SetCondition {
   readonly specVersion?: number;
   /** Largest size of all metadata of the VM after the change, in bytes. */
   readonly withinBytes?: number;
+  /** Whose room in the VM's record the value may take. Absent: all of it. */
+  readonly writer?: RecordWriter;
 }
 
 export interface MetadataChange {

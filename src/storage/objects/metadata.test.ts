@@ -103,7 +103,7 @@ describe('SET', () => {
           await wait(store(1).setMetadata(vm(0), 'own', key, 'x'.repeat(bound - 2)));
         }
       })(),
-    ).rejects.toThrow(/record of VM vm-1 would be \d+ bytes; the limit is 256 KiB/);
+    ).rejects.toThrow(/record of VM vm-1 would be \d+ bytes; the limit is 272 KiB/);
   });
 
   it('of many is done in parallel, and each has its own result', async () => {

@@ -9,6 +9,7 @@ import { limits } from '../../model/limits.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Metadata, NamespaceRecord } from '../../model/record.ts';
+import { withinRoom } from '../../model/storage/record-room.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type {
   AccessScope,
@@ -60,8 +61,9 @@ export function createMetadata(options: {
     return records.changeNamespace(vm, (current) => {
       assertHolds(current, service, key, condition);
       const metadata = withValue(current.metadata, service, key, value);
-      assertWithin(current.name, service, key, metadata, condition.withinBytes);
-      return { ...current, metadata };
+      if (value !== null) assertWithin(current.name, service, key, metadata, condition.withinBytes);
+      const next = { ...current, metadata };
+      return condition.writer ? withinRoom(condition.writer, current, next) : next;
     });
   }
 

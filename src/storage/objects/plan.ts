@@ -22,6 +22,7 @@ import {
   type NamespaceRecord,
   type Voter,
 } from '../../model/record.ts';
+import { withinRoom } from '../../model/storage/record-room.ts';
 import { isObjectDisk, isScratch, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
@@ -93,7 +94,7 @@ export function planVm(
   const wanted = objectDisks(spec.disks);
   const planner = new Planner(context, vm, wanted, placement, isFilled);
   const disks = wanted.map((disk, index) => planner.disk(disk, mayOvercommit[index] ?? true));
-  return { namespace: planner.namespace(spec, disks), disks };
+  return { namespace: withinRoom('user', null, planner.namespace(spec, disks)), disks };
 }
 
 /** Places the objects of one VM one after another, each in the space that the earlier ones have left. */
@@ -282,7 +283,8 @@ class Planner {
           `Bring back the missing hosts${offersDegraded ? option : ''}.`,
         );
       }
-      const shape = allowDegraded || toleratesOutage ? withinDevices(policy, hosts) : policy;
+      const feasible = allowDegraded || toleratesOutage ? withinDevices(policy, hosts) : policy;
+      const shape = { ...feasible, scatterBy: this.#vm };
       return placeObject(shape, sizeBytes, hosts, this.#preferred, label, isDegraded, absent);
     }
     return placePinned(name, pin, policy, sizeBytes, hosts, members, excluded);
@@ -358,9 +360,14 @@ function withReserved(
   const less = <Space extends Pick<PlacementHost, 'store' | 'freeBytes' | 'placedBytes'>>(
     space: Space,
   ): Space => {
-    const { placedBytes: bytes = 0, usedBytes = 0 } = reserved.get(space.store) ?? {};
+    const taken = reserved.get(space.store);
+    if (taken === undefined) return space;
     const { freeBytes, placedBytes = 0 } = space;
-    return { ...space, freeBytes: freeBytes - usedBytes, placedBytes: placedBytes + bytes };
+    return {
+      ...space,
+      freeBytes: freeBytes - taken.usedBytes,
+      placedBytes: placedBytes + taken.placedBytes,
+    };
   };
   const { devices } = host;
   return { ...less(host), ...(devices === undefined ? {} : { devices: devices.map(less) }) };

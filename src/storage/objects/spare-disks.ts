@@ -3,10 +3,8 @@
 
 import { formerSettingsOf } from '../../model/backup/live-replacement.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { limits } from '../../model/limits.ts';
 import { isQuorum, type NamespaceRecord, votingOf } from '../../model/record.ts';
 import { backingOf, isImageOf } from '../../model/storage/backing.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
@@ -18,6 +16,7 @@ import {
   type SpareDisk,
 } from '../../model/storage/disk-move.ts';
 import { diskResizeKey, readPendingResize } from '../../model/storage/disk-resize.ts';
+import { withinRoom } from '../../model/storage/record-room.ts';
 import { withDiskSettings } from '../../model/vm/disk-settings.ts';
 import { effectiveSettings } from '../../model/vm/effective-limits.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
@@ -49,8 +48,8 @@ import { withOptional } from './optional-disks.ts';
 import type { VmRemover } from './remove.ts';
 import { changedByHolder, changedDisks, changedSpec } from './spec-change.ts';
 
-/** Snapshots leave room in the VM's record for its lock, its metadata and changes of its disks. */
-const maxBytesForSnapshots = limits.maxRecordBytes - 32 * 1024;
+/** A step that adds no more than this is never refused for room, so that a full record can still lose a snapshot or a disk. */
+const minorStepBytes = 1024;
 
 export function createSpareDisks(parts: {
   readonly self: HostId;
@@ -66,7 +65,11 @@ export function createSpareDisks(parts: {
     async add(vm, epoch, target, onNamed, placement = {}) {
       const name = (it: SpareDisk) => {
         onNamed(it);
-        return locks.changeLocked(vm, epoch, (current) => withTarget(current, it));
+        return locks.changeLocked(vm, epoch, (current) => {
+          const next = withTarget(current, it);
+          // A failover may have to replace a scratch disk.
+          return isScratch(it.disk) ? next : withinRoom('user', current, next);
+        });
       };
       if (!isObjectDisk(target.disk)) return name(target);
       const spec = { ...(specOf(requireVm(directory, vm, self)) as VmSpec), disks: [target.disk] };
@@ -81,9 +84,11 @@ export function createSpareDisks(parts: {
         return next;
       }),
     changeDisks: (vm, epoch, id, edit, targets) =>
-      locks.changeLocked(vm, epoch, (current) => withChangedDisks(current, id, edit, targets)),
+      locks.changeLocked(vm, epoch, (current) =>
+        asStep(current, withChangedDisks(current, id, edit, targets)),
+      ),
     editSpec: (vm, epoch, edit) =>
-      locks.changeLocked(vm, epoch, (current) => changedByHolder(current, edit)),
+      locks.changeLocked(vm, epoch, (current) => asStep(current, changedByHolder(current, edit))),
     abandon: async (vm) => stateOf(await records.changeNamespace(vm, abandoned)),
     async removeObject(vm, { object, disk }) {
       if (object === undefined || directory.isDeleted(object.id)) return;
@@ -103,6 +108,14 @@ export function createSpareDisks(parts: {
   };
 }
 
+/** A new snapshot is what a user adds. Any other step belongs to an operation that has begun. */
+function asStep(current: NamespaceRecord, next: NamespaceRecord): NamespaceRecord {
+  const snapshotsOf = (record: NamespaceRecord) => specOf(record).snapshots?.length ?? 0;
+  return snapshotsOf(next) > snapshotsOf(current)
+    ? withinRoom('user', current, next)
+    : withinRoom('operation', current, next, minorStepBytes);
+}
+
 function stateOf({ metadata }: NamespaceRecord): MoveState {
   return readMoveState(metadata[runnerService]?.[diskMovesKey]);
 }
@@ -118,13 +131,6 @@ function withTarget(record: NamespaceRecord, target: SpareDisk): NamespaceRecord
   if (JSON.stringify(same) === JSON.stringify(target)) return record;
   if (same !== undefined || spares.some(({ disk }) => isSameImage(disk, target.disk))) {
     throw new HoldfastError('conflict', 'an earlier change of its disks is not cleaned up yet');
-  }
-  const isForSnapshot = specOf(record).snapshots?.some(({ state }) => state === 'creating');
-  if (isForSnapshot && JSON.stringify(record).length > maxBytesForSnapshots) {
-    const hint = advise`Remove one first; ${action('GET /v1/vms/:vm/snapshots', { vm: record.name })} shows them.`;
-    throw new HoldfastError('conflict', 'a VM with so many disks can have no more snapshots', {
-      hint,
-    });
   }
   const named = withState(record, { spares: [...spares, target] });
   const { needs } = backingOf(target.disk);

@@ -5,7 +5,6 @@
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import {
   groupsOf,
@@ -75,7 +74,7 @@ export class Change {
   /** What `decide` wrote, as a patch of the record that this host remembers from its last success; null if the whole
    * record must be sent. */
   #patch: PatchText | null = null;
-  #maxBytes: number = limits.maxRecordBytes;
+  #maxBytes = Number.POSITIVE_INFINITY;
   /** The outcome to return once nothing is pending any more. Set when a lease refuses the change itself. */
   #settling: Outcome | null = null;
   #writing = false;
@@ -311,13 +310,14 @@ export class Change {
     if (!isVotingStep(current ?? this.#voting, record))
       return `Invalid change of the voters of ${nameOf(this.#target)}`;
     if (fromMemory && current !== null) this.#patch = patchBetween(current, record);
-    const grown = (found.maxBytes ?? limits.maxRecordBytes) + maxGrowth(this.#patch);
+    const limitBytes = this.#context.maxRecordBytes();
+    const grown = (found.maxBytes ?? Number.POSITIVE_INFINITY) + maxGrowth(this.#patch);
     this.#maxBytes =
-      this.#patch !== null && grown <= limits.maxRecordBytes
+      this.#patch !== null && grown <= limitBytes
         ? grown
         : encoder.encode(JSON.stringify(record)).length;
-    if (this.#maxBytes <= limits.maxRecordBytes) return null;
-    return `The record of ${nameOf(this.#target)} would be ${this.#maxBytes} bytes; the limit is ${roundSize(limits.maxRecordBytes)}`;
+    if (this.#maxBytes <= limitBytes) return null;
+    return `The record of ${nameOf(this.#target)} would be ${this.#maxBytes} bytes; the limit is ${roundSize(limitBytes)}`;
   }
 
   /** Proposes `record`: either the found record itself, or its replacement. */
@@ -332,7 +332,7 @@ export class Change {
     const writes = record !== found.record;
     const history: History = writes ? historyAfter(ballot, found.history) : found.history;
     const nextBallot = this.#context.newBallot();
-    const maxBytes = writes ? this.#maxBytes : (found.maxBytes ?? limits.maxRecordBytes);
+    const maxBytes = writes ? this.#maxBytes : (found.maxBytes ?? Number.POSITIVE_INFINITY);
     // The groups of the found record and those of the new one must accept. One of these sets contains the other.
     const voting = record.nextVoters === undefined ? this.#voting : votingOf(record);
     const voters = votersOf(voting);

@@ -1,6 +1,9 @@
 // Wires heartbeats, leases, registers and locks. They refer to each other, so the earlier ones get callbacks.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { supportedLevel } from '../../model/feature-level.ts';
+import { limits } from '../../model/limits.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import { daemonGraceMs } from '../../model/settings/settings.ts';
 import { followTimingProfile } from '../../model/settings/timing-profile.ts';
 import { OperationSpace } from '../devices/operation-space.ts';
@@ -79,6 +82,11 @@ export function addConsensus(parts: Local) {
     journal,
     timings,
     admission: voter,
+    maxRecordBytes: () =>
+      limits.maxRecordBytes +
+      (hasFeature(options.level?.() ?? supportedLevel, 'recordOverdraft')
+        ? limits.recordOverdraftBytes
+        : 0),
     far: farVoters(parts),
     commitMs: (host) =>
       heartbeats.isReachable(host) ? (heartbeats.lastFrom(host)?.store.commitMs ?? 0) : null,

@@ -1,0 +1,40 @@
+// The room in a VM's record. Users cannot take all of it, so operations that have begun can end, and those cannot take the
+// rest, so HA can always write what a failover needs.
+
+import { HoldfastError } from '../errors.ts';
+import { action, advise } from '../facts/action.ts';
+import { limits } from '../limits.ts';
+import { ownerText } from '../names.ts';
+import { roundSize } from '../quantities.ts';
+import type { NamespaceRecord } from '../record.ts';
+
+/** How large a record may grow by what a user adds, and by the steps of operations and backups. */
+export const recordRoom = {
+  user: limits.maxRecordBytes - 32 * 1024,
+  operation: limits.maxRecordBytes - 16 * 1024,
+} as const;
+
+export type RecordWriter = keyof typeof recordRoom;
+
+const encoder = new TextEncoder();
+
+const recordBytes = (record: NamespaceRecord): number =>
+  encoder.encode(JSON.stringify(record)).length;
+
+/** Returns `next`, or throws if it is too large for this writer. A record that is too large already may shrink, or grow
+ * by `minorBytes`. */
+export function withinRoom(
+  writer: RecordWriter,
+  current: NamespaceRecord | null,
+  next: NamespaceRecord,
+  minorBytes = 0,
+): NamespaceRecord {
+  if (next === current) return next;
+  const bytes = recordBytes(next);
+  if (bytes <= recordRoom[writer]) return next;
+  if (current !== null && bytes <= recordBytes(current) + minorBytes) return next;
+  const text = `The record of ${ownerText(next.name)} is full: it would grow to ${bytes} bytes, and the limit is ${roundSize(recordRoom[writer])}`;
+  const snapshots = action('GET /v1/vms/:vm/snapshots', { vm: next.name });
+  const hint = advise`Remove metadata, firewall rules or a snapshot first; ${snapshots} shows the snapshots.`;
+  throw new HoldfastError('conflict', text, current === null ? {} : { hint });
+}

@@ -1,0 +1,75 @@
+// However much users put into a VM's record, HA can restart the VM, and the user can make room again.
+
+import { expect, it } from 'vitest';
+import { thisBuild } from '../../../../src/model/feature-level.ts';
+import { vmId } from '../../../../src/model/ids.ts';
+import type { Storage } from '../../../../src/storage/api/storage.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
+import { install } from '../../../support/upgrades.ts';
+import { webWithSnapshots } from '../snapshots/web-with-snapshots.ts';
+
+const sizes = [16_000, 4000, 1000, 250, 60, 15, 1];
+
+/** Writes ever smaller values until none fits, and returns the last error. */
+async function fill(write: (key: string, value: string) => Promise<unknown>): Promise<string> {
+  let [key, refusal] = [0, null as string | null];
+  for (const bytes of sizes) {
+    const attempt = () => write(`k${++key}`, 'x'.repeat(bytes)).then(() => null, String);
+    do refusal = await attempt();
+    while (refusal === null);
+  }
+  return String(refusal);
+}
+
+/** The store itself, which has no limit for metadata. */
+const storeOf = (cluster: Cluster) => cluster.machine('host-1').host?.catalog as unknown as Storage;
+const idOf = (cluster: Cluster) => vmId(cluster.machine('host-1').manager.vm('web').id);
+
+async function expectFailover(cluster: Cluster): Promise<void> {
+  cluster.machine('host-1').crash();
+  await cluster.until(() => cluster.running('web').length === 1, 30_000);
+}
+
+it('refuses whatever a user would add to a full record, and restarts the VM', async () => {
+  const { cluster, owner, snapshots, done, outcome } = await webWithSnapshots(true);
+  const { manager } = owner;
+  await done(snapshots().create('web', { name: 'old' }, null));
+  const [store, vm] = [storeOf(cluster), idOf(cluster)];
+  const refusal = await fill((key, value) =>
+    cluster.wait(store.setMetadata(vm, 'tool', key, value, { writer: 'user' })),
+  );
+  const full = 'The record of VM web is full';
+  expect(refusal).toContain(full);
+  const tags = ['one-more'];
+  await expect(cluster.wait(manager.changeVm('web', { tags }))).rejects.toThrow(full);
+  expect(await outcome(snapshots().create('web', { name: 'new' }, null))).toContain(full);
+  await done(snapshots().remove('web', 'old', null));
+  await cluster.wait(manager.changeVm('web', { tags }));
+  await fill((key, value) =>
+    cluster.wait(store.setMetadata(vm, 'more', key, value, { writer: 'operation' })),
+  );
+  await expectFailover(cluster);
+});
+
+it('restarts a VM whose record an older release has let fill up, and lets the record shrink', async () => {
+  const cluster = new Cluster({ hosts: 3, isFirstRelease: true });
+  const before = { ...thisBuild, version: '0.7.0', supportedLevel: 6 };
+  for (const { virtual } of cluster.machines) virtual.build = before;
+  await cluster.start();
+  const { manager: first } = cluster.machine('host-1');
+  await cluster.wait(first.upgrade.finish());
+  await cluster.runWeb({ disks: [{ sizeBytes: MiB }] });
+  const [store, vm] = [storeOf(cluster), idOf(cluster)];
+  const write = (key: string, value: string) =>
+    cluster.wait(store.setMetadata(vm, 'tool', key, value));
+  expect(await fill(write)).toContain('the limit is 256 KiB');
+  for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
+  const { manager } = cluster.machine('host-2');
+  await cluster.wait(manager.upgrade.finish());
+  await expectFailover(cluster);
+  const change = (value: string | null) =>
+    cluster.wait(manager.setMetadata([{ vm: 'web', service: 'other', key: 'k', value }]));
+  expect(await change('x')).toMatchObject([{ done: false }]);
+  const removal = { vm: 'web', service: 'tool', key: 'k1', value: null };
+  expect(await cluster.wait(manager.setMetadata([removal]))).toMatchObject([{ done: true }]);
+});
