@@ -51,10 +51,11 @@ export function* findCovered(
   const { storage, clock } = context;
   const now = clock.wallTime();
   const temporary = temporaryMarks(storage, vms);
-  const views = (vms?.flatMap((vm) => storage.vm(vm) ?? []) ?? storage.vms()).filter(
-    ({ vm, name, lifecycle }) => lifecycle === 'ready' && isVmRecord(name) && !temporary.has(vm),
-  );
-  const reachable = new Set(storage.hosts().flatMap((it) => (it.reachable ? it.host : [])));
+  const views = yield* flatMapOf(vms ?? storage.vmIds(), (vm) => {
+    const view = storage.vm(vm);
+    return view?.lifecycle === 'ready' && isVmRecord(view.name) && !temporary.has(vm) ? [view] : [];
+  });
+  const reachable = new Set(storage.reachableHosts());
   const covered: CoveredVms[] = [];
   for (const job of jobs) {
     yield;

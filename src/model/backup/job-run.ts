@@ -30,8 +30,11 @@ export const isRunOpen = ({ plan, isPaused }: Job, now: number): boolean =>
 
 const isWaiting = (job: Job, { nextAt }: Schedule): boolean => nextAt < job.followingAt;
 
+export const hasEndedRun = (job: Job, { schedule }: JobMember): boolean =>
+  !isWaiting(job, schedule) && schedule.unsettledOn === undefined;
+
 export const isRunComplete = (job: Job, members: readonly JobMember[]): boolean =>
-  members.every(({ schedule }) => !isWaiting(job, schedule) && schedule.unsettledOn === undefined);
+  members.every((member) => hasEndedRun(job, member));
 
 /** A run waits for its VMs until the next one is due, or until nothing has happened for an hour. */
 export function isRunOverdue(job: Job, members: readonly JobMember[], now: number): boolean {

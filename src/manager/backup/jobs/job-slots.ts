@@ -45,6 +45,8 @@ export class JobSlots {
   /** As coordinator: the grants, and each host's last refused request for each job. */
   #granted: Noted[] = [];
   #refused: Noted[] = [];
+  /** Keyed by the name of each job for which this host has lately decided: the VMs that may have a claim. */
+  readonly #claimants = new Map<string, { readonly vms: Set<VmId>; readonly atMs: number }>();
 
   constructor(context: ScheduleContext, onGrant: () => void) {
     this.#context = context;
@@ -60,6 +62,19 @@ export class JobSlots {
     if (grant !== undefined) return this.#context.clock.now() - grant.atMs < usableMs;
     if (!this.#asking.has(request.job)) void this.#ask(request);
     return false;
+  }
+
+  /** Whether `has` would neither find a grant nor ask for one. */
+  isBehind(job: string, vm: VmId): boolean {
+    return this.#asking.has(job) && !this.#received.some((it) => it.job === job && it.vm === vm);
+  }
+
+  /** The backups' values of these VMs have changed. */
+  noteChanged(vms: readonly VmId[]): void {
+    for (const [job, claimants] of this.#claimants) {
+      if (this.#context.clock.now() - claimants.atMs >= rememberedMs) this.#claimants.delete(job);
+      else for (const vm of vms) claimants.vms.add(vm);
+    }
   }
 
   claimed(job: string, vm: VmId): void {
@@ -86,12 +101,18 @@ export class JobSlots {
   #decide(request: Request): boolean {
     const job = readJob(this.#context, request.job);
     if (job === null) return false;
-    const values = readValues(this.#context, progressKeyOf(job.name));
+    const isOfJob = (it: Noted): boolean => it.job === job.name;
+    const claimants = this.#claimants.get(job.name)?.vms;
+    const wanted = claimants && [
+      ...claimants,
+      ...this.#granted.filter(isOfJob).map(({ vm }) => vm),
+    ];
+    const values = readValues(this.#context, progressKeyOf(job.name), wanted);
     const progress = new Map(values.map(({ vm, value }) => [vm, value as JobProgress]));
     const claims = [...progress].flatMap(([vm, { running }]) => (running === null ? [] : vm));
+    this.#claimants.set(job.name, { vms: new Set(claims), atMs: this.#context.clock.now() });
     const members = readCovered(this.#context, claims, [job])[0]?.members ?? [];
     const running = members.flatMap(({ vm, isActive }) => (isActive ? vm : []));
-    const isOfJob = (it: Noted): boolean => it.job === job.name;
     const isServed = ({ vm, lastAt }: Noted): boolean => {
       const now = progress.get(vm);
       return now?.jobId === job.id && (now.last?.startedAt ?? null) !== lastAt;

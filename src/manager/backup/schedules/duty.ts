@@ -14,22 +14,28 @@ type Subject = Pick<VmView, 'dataHosts'> & { readonly lock: Pick<VmView['lock'],
 
 type DutyContext = Omit<HostContext, 'repositories'>;
 
+export interface Roster {
+  /** While this stays the same, so does the host of a VM that has not changed. */
+  readonly key: string;
+  readonly hostFor: (view: Subject) => HostId | undefined;
+}
+
 /** Returns a test for many VMs. */
 export function responsibility(context: DutyContext): (view: Subject) => boolean {
-  const hostFor = responsibleHosts(context);
+  const { hostFor } = rosterOf(context);
   return (view) => hostFor(view) === context.self;
 }
 
 /** The host that limits the backups of jobs, and ends their runs. Each side of a partition has one. */
 export function coordinatorOf(context: DutyContext): HostId | undefined {
-  return responsibleHosts(context)({ lock: { holder: null }, dataHosts: [] });
+  return rosterOf(context).hostFor({ lock: { holder: null }, dataHosts: [] });
 }
 
 /** The host on duty is the holder of the lock if that is in reach. Otherwise it is the first host that is in service, and
  * of those one with the VM's data. */
-function responsibleHosts(context: DutyContext): (view: Subject) => HostId | undefined {
+export function rosterOf(context: DutyContext): Roster {
   const { storage, ha, runner, isWitness } = context;
-  if (runner.hasLeft) return () => undefined;
+  if (runner.hasLeft) return { key: '', hostFor: () => undefined };
   const usable = storage
     .hosts()
     .filter(({ host, reachable, store }) => reachable && store !== 'failed' && !isWitness(host))
@@ -38,10 +44,13 @@ function responsibleHosts(context: DutyContext): (view: Subject) => HostId | und
   const draining = ha.hosts().flatMap(({ host, drain }) => (drain === undefined ? [] : host));
   const inService = usable.filter((host) => !draining.includes(host));
   const candidates = inService.length > 0 ? inService : usable;
-  return ({ lock, dataHosts }) =>
-    usable.find((host) => host === lock.holder) ??
-    candidates.find((host) => dataHosts.includes(host)) ??
-    candidates[0];
+  return {
+    key: `${usable.join()} ${candidates.join()}`,
+    hostFor: ({ lock, dataHosts }) =>
+      usable.find((host) => host === lock.holder) ??
+      candidates.find((host) => dataHosts.includes(host)) ??
+      candidates[0],
+  };
 }
 
 /** Completes "... because"; null if there is no obstacle. */

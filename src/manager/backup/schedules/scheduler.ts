@@ -22,19 +22,14 @@ import type { Job } from '../../../ports/jobs.ts';
 import { filterOf, forEachOf, type Work } from '../../../ports/slices.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { compareTexts } from '../../name-order.ts';
-import { findCovered } from '../../records/backup-jobs.ts';
-import {
-  changeSchedule,
-  ownSchedules,
-  type VmSchedule,
-  withJobs,
-} from '../../records/backup-schedules.ts';
+import { changeSchedule, ownSchedules, type VmSchedule } from '../../records/backup-schedules.ts';
 import { JobSlots } from '../jobs/job-slots.ts';
 import type { JobSummaries } from '../jobs/job-summaries.ts';
 import { JobSweeps } from '../jobs/job-sweeps.ts';
+import { Agenda } from './agenda.ts';
 import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
-import { obstacleOf, responsibility } from './duty.ts';
+import { obstacleOf, type Roster, rosterOf } from './duty.ts';
 import { carryOut } from './run.ts';
 import { ScheduledCopies } from './scheduled-copies.ts';
 
@@ -50,6 +45,7 @@ const backupsAtOnce = 2;
 
 export class Scheduler {
   readonly #context: ScheduleContext;
+  readonly #agenda: Agenda;
   readonly #copies: ScheduledCopies;
   readonly #checks: ScheduledChecks;
   readonly #slots: JobSlots;
@@ -67,6 +63,7 @@ export class Scheduler {
 
   constructor(context: ScheduleContext, summaries: JobSummaries) {
     this.#context = context;
+    this.#agenda = new Agenda(context);
     this.#copies = new ScheduledCopies(context);
     this.#checks = new ScheduledChecks(context);
     this.#slots = new JobSlots(context, () => this.#wake());
@@ -81,9 +78,13 @@ export class Scheduler {
 
   start(): void {
     const context = this.#context;
-    context.storage.watchMetadata(scheduleService, () => this.#wake());
+    context.storage.watchMetadata(scheduleService, (vms) => {
+      this.#slots.noteChanged(vms);
+      this.#wake();
+    });
     const hasJobs = (): boolean => context.settings.all('backupJob').size > 0;
     context.settings.onChange(() => {
+      this.#agenda.reset();
       if (hasJobs()) this.#wake();
     });
     if (hasJobs() || ownSchedules(context).length > 0) this.#wake();
@@ -97,33 +98,40 @@ export class Scheduler {
   /** A job may cover thousands of VMs. What has changed meanwhile is safe, because each step is a compare-and-swap. */
   *#review(): Work<unknown> {
     const { clock, upSinceMs, upgrade } = this.#context;
-    const jobs = yield* findCovered(this.#context);
-    const all = withJobs(ownSchedules(this.#context), jobs);
+    const roster = rosterOf(this.#context);
+    const survey = yield* this.#agenda.review(roster);
     const isSettled = upgrade.has('backupSchedule') && clock.now() - upSinceMs() >= settleMs;
-    if (isSettled) this.#sweeps.visit(jobs);
-    if (all.length === 0 && jobs.length === 0) return 'idle';
+    if (!isSettled || survey?.isEmpty) this.#agenda.reset();
+    if (isSettled && survey !== null) this.#sweeps.visit(survey.jobs);
+    if (survey?.isEmpty) return 'idle';
     if (isSettled) {
-      yield* this.#visit(all);
-      this.#summaries.visit(jobs);
+      yield* this.#visit(this.#agenda.schedules(), roster);
+      if (survey !== null) this.#summaries.visit(survey.jobs);
     }
     return undefined;
   }
 
-  *#visit(all: readonly VmSchedule[]): Work<void> {
-    const { storage, clock } = this.#context;
+  *#visit(all: readonly VmSchedule[], { hostFor }: Roster): Work<void> {
+    const { storage, clock, self } = this.#context;
     const now = clock.wallTime();
     const pending = (yield* filterOf(all, ({ schedule }) => needsStep(schedule, now))).sort(inTurn);
     const foreignBefore = this.#foreignSinceMs;
     this.#foreignSinceMs = new Map();
-    if (pending.length === 0) return;
-    const isResponsible = responsibility(this.#context);
     yield* forEachOf(pending, ({ vm, schedule }) => {
+      if (this.#isQueued(vm, schedule, now)) return;
       void this.#job.attempt(vm, () => {
         const view = storage.vm(vm);
-        if (view === null || view.spec.standby !== undefined || !isResponsible(view)) return;
+        if (view === null || view.spec.standby !== undefined || hostFor(view) !== self) return;
         return this.#step(view, schedule, foreignBefore);
       });
     });
+  }
+
+  /** Whether the VM only waits for a slot, for which another VM of its job is asking. */
+  #isQueued(vm: VmId, schedule: Schedule, now: number): boolean {
+    const { job, running, unsettledOn } = schedule;
+    if (job === undefined || running !== null || unsettledOn !== undefined) return false;
+    return !wasPlannedByFastClock(schedule, now) && this.#slots.isBehind(job.name, vm);
   }
 
   async #step(view: VmView, schedule: Schedule, foreign: Map<string, number>): Promise<void> {
