@@ -78,6 +78,7 @@ import { causesOf, clusterStatus, clusterSummary } from './status.ts';
 import { TemporaryVms } from './temporary/temporary-vms.ts';
 import { ClusterUpdate } from './update/cluster-update.ts';
 import type { VmInfo } from './vm/info.ts';
+import { hasLearnedVms } from './vm/unknown-vms.ts';
 
 export type Manager = Readonly<ReturnType<typeof createManager>>;
 
@@ -199,6 +200,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     images: new ImageLibrary(context),
     ...diskRequests(context),
     caughtUp: () => storage.caughtUp(),
+    isStarting: () => storage.isLearning(),
+    hasLearnedVms: () => hasLearnedVms(context),
     policies: context.policies,
     diskBalancing: createDiskBalancing(context),
     storages: new NamedStorages(context),

@@ -6,6 +6,7 @@ import type { HoldRequest, LeaseStanding } from '../model/ha/keeper.ts';
 import { type HostId, type VmId, vmId } from '../model/ids.ts';
 import { withDetours } from '../model/link-health.ts';
 import { isVmRecord } from '../model/names.ts';
+import { withinRoom } from '../model/storage/record-room.ts';
 import { diskName, specOf, type VmSpec } from '../model/vm/vm.ts';
 import type {
   Storage,
@@ -110,6 +111,8 @@ function catalogApi(parts: StoreParts): StorageCatalog {
     wasRemoved: (vm) => directory.isRemoved(vm),
     vmsNamed: (name) => directory.named(name).map((record) => vmViews.vm(record)),
     caughtUp: () => sync.caughtUp(),
+    isLearning: () => parts.firstKnowledge.isLearning(),
+    doubtAbout: (nameOrId) => parts.firstKnowledge.doubtAbout(nameOrId),
     exportEntries(vm) {
       const { id, disks } = requireVm(directory, vm, self);
       return encodeEntries([id, ...disks].flatMap((object) => directory.get(object) ?? []));
@@ -125,7 +128,7 @@ function catalogApi(parts: StoreParts): StorageCatalog {
       await records.changeNamespace(vm, (current) => {
         assertSupported(current);
         check?.(specOf(current) as VmSpec);
-        return changedSpec(current, change);
+        return withinRoom('user', current, changedSpec(current, change));
       });
     },
     removeVm: (vm, check) =>
@@ -271,6 +274,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       parts.registers.start();
       relearning?.start();
       parts.heartbeats.start();
+      parts.firstKnowledge.start();
       parts.link.start();
       parts.tombstones.start();
     },

@@ -27,6 +27,7 @@ import { complete, fillFrom } from '../life-cycle/with-images.ts';
 import { sortedByName } from '../name-order.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import type { VmImport } from '../vm/import.ts';
+import { unlessInDoubt } from '../vm/unknown-vms.ts';
 
 const placement = { ...copyPlacement, offersDegraded: false };
 
@@ -44,7 +45,11 @@ export class ImageLibrary {
   }
 
   show(nameOrId: string): ImageReply {
-    return this.#reply(findImage(this.#context.storage, nameOrId));
+    try {
+      return this.#reply(findImage(this.#context.storage, nameOrId));
+    } catch (error) {
+      throw unlessInDoubt(this.#context, nameOrId, error);
+    }
   }
 
   /** Resolves when the caller can write the image's content. */

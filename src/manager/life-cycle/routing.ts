@@ -6,15 +6,14 @@ import type { VmDetail } from '../replies.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import type { VmCondition } from '../vm/condition.ts';
 import type { VmInfo } from '../vm/info.ts';
+import { unlessInDoubt } from '../vm/unknown-vms.ts';
 
 /** The answer of a proxy says whose view it is. */
-export function routedShow(
-  { self, forwarding }: ManagerContext,
-  local: (vm: string) => Promise<VmDetail>,
-) {
+export function routedShow(context: ManagerContext, local: (vm: string) => Promise<VmDetail>) {
+  const { self, forwarding } = context;
   const { proxies } = forwarding;
   const remote = forwarding.offer('showVm', local);
-  return async (name: string): Promise<VmDetail> => {
+  const show = async (name: string): Promise<VmDetail> => {
     if (!proxies.mayHelp([name])) return local(name);
     const { host, vm } = (await proxies.routes([name]))(name);
     if (host === null) return local(vm);
@@ -22,6 +21,8 @@ export function routedShow(
     const whose = `this is the view of ${host}, because ${self} cannot reach its objects`;
     return { ...detail, note: detail.note === null ? whose : `${detail.note}; ${whose}` };
   };
+  return (name: string) =>
+    show(name).catch((error) => Promise.reject(unlessInDoubt(context, name, error)));
 }
 
 /** The guest of this host can be stopped whatever it reaches, and a proxy would only send the request back. */

@@ -125,6 +125,10 @@ export interface StorageCatalog {
   wasRemoved(vm: VmId): boolean;
   /** Resolves once this host knows every VM and object that any host it can reach knows. */
   caughtUp(): Promise<void>;
+  /** Whether this daemon has just started, and is about to learn of more VMs. */
+  isLearning(): boolean;
+  /** Why a VM that this host does not know may exist nevertheless; null if nothing suggests so. */
+  doubtAbout(nameOrId: string): string | null;
   /** This host's directory entries for a VM's objects. Meant for another host that must act on the VM at once and may
    * not have received the latest changes. */
   exportEntries(vm: VmId): JsonValue;

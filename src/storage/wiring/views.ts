@@ -4,6 +4,7 @@ import { supportedLevel } from '../../model/feature-level.ts';
 import { type HostId } from '../../model/ids.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import { AccessibleVms } from '../directory/accessible-vms.ts';
+import { FirstKnowledge } from '../directory/first-knowledge.ts';
 import { HostViews } from '../objects/host-views.ts';
 import { ObjectViews } from '../objects/object-views.ts';
 import { RepairObstacles } from '../objects/repair-obstacles.ts';
@@ -51,11 +52,14 @@ export function addViews(parts: WithDisks) {
   const hostViews = new HostViews(
     heartbeats,
     usage,
-    () =>
-      options.members().map((member) => {
-        const maintenance = maintenanceOf(options, member.host);
-        return maintenance === null ? member : { ...member, maintenance };
-      }),
+    (only) =>
+      options
+        .members()
+        .filter(({ host }) => host === (only ?? host))
+        .map((member) => {
+          const maintenance = maintenanceOf(options, member.host);
+          return maintenance === null ? member : { ...member, maintenance };
+        }),
     (store) => options.settings?.get('deviceDrain', store) != null,
     exclusions,
     sites,
@@ -84,6 +88,7 @@ export function addViews(parts: WithDisks) {
     ...parts,
     absentVoters: () => absentVoters({ directory, heartbeats, sites, stayingMembers, isVoterGone }),
     accessibleVms,
+    firstKnowledge: new FirstKnowledge(parts),
     resyncReports,
     obstacles: new RepairObstacles(peer, clock, directory),
     sites,

@@ -30,8 +30,9 @@ async function observe({ client }: Context, { id }: Values): Promise<Values | nu
     .catch(nullFor('unknown-vm'));
   const found = all?.find(({ name }) => name === schedule);
   if (found !== undefined) return { ...found, id: `${found.vm}/${found.name}` };
-  // The schedules are in the VM's record.
-  if (all === null || (await client.vm(vm)).accessible) return null;
+  // The schedules are in the VM's record. This request also fails if the host cannot tell whether the VM exists.
+  const shown = await client.vm(vm).catch(nullFor('unknown-vm'));
+  if (shown === null || shown.accessible) return null;
   throw new HoldfastError('inaccessible', 'Its VM is inaccessible');
 }
 
