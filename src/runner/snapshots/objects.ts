@@ -190,8 +190,11 @@ export class VmObjects {
   async overwrite({ name }: ObjectDisk, bytes: Uint8Array): Promise<void> {
     const io = await this.io(name);
     const { sizeBytes } = await this.growable(name);
-    for (const at of offsets(sizeBytes, wipeBytes)) {
-      await this.unlessOver(io.zero(at, Math.min(wipeBytes, sizeBytes - at)));
+    for (let at = 0; at < sizeBytes; ) {
+      const emptyBytes = await this.unlessOver(io.emptyBytes(at, sizeBytes - at));
+      const length = Math.min(wipeBytes, sizeBytes - at);
+      if (emptyBytes < length) await this.unlessOver(io.zero(at, length));
+      at += Math.max(emptyBytes, length);
     }
     await this.#write(io, bytes);
   }

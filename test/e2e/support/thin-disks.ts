@@ -105,6 +105,10 @@ export class ThinDisks {
     await this.#step('clone of a snapshot', 'vm clone db copy --snapshot second');
     await this.#checkCopy();
     await this.#readLayers('2 snapshots');
+    const content = new Map(this.#content);
+    await this.#write([0.8, 9]);
+    await this.#step('revert', 'snapshot revert db second --yes');
+    for (const [offset, byte] of content) this.#content.set(offset, byte);
     await this.#step('snapshot removal', 'snapshot remove db first');
     await this.#ask('snapshot remove db second');
     await this.#check('db/disk0');

@@ -14,6 +14,7 @@ import {
   readChunks,
   type StoredChunk,
 } from './checkpoint.ts';
+import { CheckpointIndex } from './checkpoint-index.ts';
 
 export class EarlierAttempts {
   /** The number of the attempt that begins now. */
@@ -22,7 +23,7 @@ export class EarlierAttempts {
   readonly #repository: Repository;
   readonly #backups: readonly string[];
   /** The newest attempt first. */
-  readonly #checkpoints: readonly Checkpoint[];
+  readonly #checkpoints: CheckpointIndex<Checkpoint>;
   /** Those of the segment that was last asked for. */
   #loaded = new Map<Checkpoint, Promise<StoredChunk[] | null>>();
 
@@ -48,7 +49,7 @@ export class EarlierAttempts {
   private constructor(repository: Repository, backups: string[], checkpoints: Checkpoint[]) {
     this.#repository = repository;
     this.#backups = backups;
-    this.#checkpoints = checkpoints;
+    this.#checkpoints = new CheckpointIndex(checkpoints);
     this.next = (checkpoints[0]?.attempt ?? 0) + 1;
     this.packs = new Map(checkpoints.flatMap(({ packs }) => packs.map((pack) => [pack.id, pack])));
   }
@@ -62,7 +63,7 @@ export class EarlierAttempts {
       before.get(one) ?? unlessDamaged(() => readChunks(this.#repository, one));
     this.#loaded = new Map(
       this.#checkpoints
-        .filter((one) => one.disk === disk && one.first < end && one.last >= start)
+        .overlapping(disk, start, end)
         .map((one) => [one, load(one)]),
     );
     const entries: Entry[] = [];
