@@ -510,7 +510,7 @@ groups:
 
       - alert: HoldfastClusterWarning
         expr: |
-          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|directory-unwritable|out-of-descriptors|optional-work-skipped|boot-untested|store-failed|device-loses-writes|site-link-lost|path-black-hole|host-emulating|host-lacks-cpu|qemu-defect|storage-unavailable|storage-unreachable|vm-hung|vm-panicked|vm-frozen|vm-out-of-space|vm-lacks-device|vm-path-lost|vm-image-missing|vm-watchdog-off|vm-cpu-unlimited|vm-service-failing|vm-service-unknown|vm-not-redundant|vm-breaks-rule|site-empty|vm-duplicate-identity|ca-key|reserve-broken"}) == 1
+          max by (job, code) (holdfast_warning_active{code=~"settings-damaged|directory-unwritable|out-of-descriptors|optional-work-skipped|boot-untested|store-failed|device-loses-writes|site-link-lost|path-black-hole|host-emulating|host-lacks-cpu|qemu-defect|storage-unavailable|storage-unreachable|vm-hung|vm-panicked|vm-frozen|vm-out-of-space|vm-lacks-device|vm-path-lost|vm-image-missing|vm-watchdog-off|vm-cpu-unlimited|vm-service-failing|vm-service-unknown|vm-not-redundant|vm-breaks-rule|site-empty|vm-duplicate-identity|ca-key|reserve-broken|beyond-size"}) == 1
         for: 10m
         labels:
           severity: warning

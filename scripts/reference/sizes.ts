@@ -38,6 +38,12 @@ const sizes = {
   'Characters in a name': limits.maxNameLength,
 };
 
+const clusterSizes = {
+  'Hosts, without witnesses': String(limits.maxHosts),
+  'VMs of a cluster, including templates and standby VMs': limits.maxVms.toLocaleString('en-US'),
+  'VMs that run on one host': String(limits.maxVmsOfHost),
+};
+
 export function sizesPage(): string {
   return page('Sizes', 'src/model/limits.ts', [
     table(
@@ -45,6 +51,10 @@ export function sizesPage(): string {
       Object.entries(sizes).map(([item, limit]) => [item, String(limit)]),
     ),
     'Names of VMs and hosts have letters, digits, hyphens, dots and underscores, with a letter or digit at each end. They are case-sensitive, and two cannot differ in case alone. Names of clusters, sites and policies have lower-case letters, digits and hyphens.',
+    '## Clusters',
+    'Holdfast is designed for these sizes. Beyond them nothing is refused, and HA still restarts every VM, but a daemon may react to a failure so slowly that guests are paused. The status then has the warning `beyond-size`, and `vm create` warns of too many VMs.',
+    table(['Item', 'Size'], Object.entries(clusterSizes)),
+    'They are [measured](../performance.md#what-does-a-larger-cluster-cost) in the simulator, which runs the code of the daemons and charges them its CPU time, with 12 drives in each host. It has no real drives, networks or guests. [Limits](../limits.md#sizes) says which clusters of real daemons were tested.',
     ...apiLimitsSection(),
   ]);
 }

@@ -100,8 +100,11 @@ export const limits = {
   maxMemoryBytes: 8 * 2 ** 40,
   /** Of a VM. More need an IOMMU for their interrupts, and SMBIOS 3, which `pc-q35-7.2` lacks. */
   maxCpus: 254,
-  /** What a cluster is designed for. */
+  /** What a cluster is designed for, like the next two. Beyond them the status warns. */
   maxHosts: 64,
+  maxVms: 8000,
+  /** That run on one host. */
+  maxVmsOfHost: 200,
   maxHostCpus: 512,
   maxDisks: 16,
   /** Path of a disk on storage that all hosts see. */

@@ -96,6 +96,7 @@ export const warningCodes = [
   'ca-key',
   'ca-rotation',
   'reserve-broken',
+  'beyond-size',
 ] as const;
 
 export type WarningCode = (typeof warningCodes)[number];

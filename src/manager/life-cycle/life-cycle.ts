@@ -31,6 +31,7 @@ import { specCheck, type VmCondition } from '../vm/condition.ts';
 import { finishedImport } from '../vm/import.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { warned } from '../vm/info.ts';
+import { tooManyVmsText } from '../warnings/sizes.ts';
 import { IdempotentCreation, keyReused } from './idempotency.ts';
 import { createLiveChanges } from './live-change.ts';
 import { importResumably } from './resumable-import.ts';
@@ -96,8 +97,11 @@ function creationRequests(context: ManagerContext) {
   const { storage, views, forwarding } = context;
   const keys = new IdempotentCreation(storage);
   function again(vm: VmId): VmInfo {
-    const text = sizeWarningOf(storage, vm);
-    return text === null ? views.again(vm) : warned(views.again(vm), text, []);
+    const texts = [sizeWarningOf(storage, vm), tooManyVmsText(storage.vmIds().length)];
+    return texts.reduce(
+      (info, text) => (text === null ? info : warned(info, text, [])),
+      views.again(vm),
+    );
   }
   /** A retry does not follow its VM into another project. */
   function replayed({ project }: VmRequest, vm: VmId): VmId {

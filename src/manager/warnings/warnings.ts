@@ -45,6 +45,7 @@ import { projectWarnings } from './projects.ts';
 import { qemuWarnings } from './qemu.ts';
 import { ruleWarnings } from './rules.ts';
 import { settingWarnings } from './settings.ts';
+import { sizeWarnings } from './sizes.ts';
 import { standbyWarnings, supersededWarnings } from './standbys.ts';
 import { storageWarnings } from './storages.ts';
 import { unreadableWarnings } from './unreadable.ts';
@@ -66,6 +67,7 @@ export function* clusterWarnings(
       vms.filter((vm) => vm.host === host),
       ha.migrations,
     );
+  const hostsForVms = context.members().filter((host) => !context.isWitness(host)).length;
   const isReady = (vm: VmId) => storage.vm(vm)?.lifecycle === 'ready';
   yield;
   return [
@@ -111,6 +113,7 @@ export function* clusterWarnings(
     ...networkChangeWarnings(context),
     ...addressWarnings(context),
     ...standbyWarnings(standbys, followedTags(context)),
+    ...(yield* step(() => sizeWarnings(hostsForVms, vms))),
   ];
 }
 

@@ -261,7 +261,7 @@ export class ImageWriters {
   /** The guest of a linked clone opens the parent image for a moment, at the end of a flatten. A fence would kill it. */
   #isOfOtherVm(own: VmId, address: string): boolean {
     const lists = (vm: VmId): boolean => this.listed(vm).some((one) => one.address === address);
-    return this.#context.storage.vms().some(({ vm }) => vm !== own && lists(vm));
+    return this.#context.storage.vmIds().some((vm) => vm !== own && lists(vm));
   }
 
   #value(vm: VmId, key = cephClientsKey): JsonValue {
