@@ -88,11 +88,12 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   plan = withLiveRestore(random.stream('live restore'), plan);
   plan = withLiveReplacement(random.stream('live replacements'), plan);
   plan = withImport(random.stream('imports'), plan);
+  plan = withLinkedClones(random.stream('linked clones'), plan);
   return withHandoverFirst(random.stream('handover'), plan);
 }
 
 /** The plan on hosts with few drives, without changes of the hosts' networks, second failures, short retreats, a preferred site, rules of sites, the second path, faults of uplinks, encryption, firewalls, device pools,
- * damaged files, faults inside guests, conversions, qualifications, wrong clocks, live restores and imports. */
+ * damaged files, faults inside guests, conversions, qualifications, wrong clocks, live restores, imports and linked clones. */
 export function operatedPlanOf(seed: number, drives: DrawDrives = drawDevices): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed, drives));
@@ -113,7 +114,6 @@ export function roomyPlanOf(seed: number, drives: DrawDrives = drawDevices): Pla
   plan = withDiskChanges(random.stream('disk changes'), plan);
   plan = withSnapshots(random.stream('snapshots'), plan);
   plan = withMixedOperations(random.stream('mixed'), plan);
-  plan = withLinkedClones(random.stream('linked clones'), plan);
   plan = withExtraReplicas(random.stream('copies'), plan);
   plan = withDrains(random.stream('drains'), plan);
   return withLongTimes(random.stream('long times'), plan);

@@ -37,7 +37,7 @@ export function settingsOf({ id, spec }) {
     bootOrder: spec.boot === 'disk' ? bootOrder : [],
     disks: spec.disks
       .filter(({ media }) => media === undefined || media === 'cdrom')
-      .map((disk) => placed(without(disk, 'image', 'adopted')))
+      .map((disk) => placed(without(disk, 'image', 'adopted', 'linkDepth')))
       .sort((a, b) => a.name.localeCompare(b.name)),
     nics: nics.map((card) => ({ ...placed(card), ip: ip(card) })),
     cloudInit: cloudInit && { instanceId: `holdfast-${id}`, ...without(cloudInit, 'ip') },
