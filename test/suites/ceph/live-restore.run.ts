@@ -36,8 +36,13 @@ const guest = async () =>
   lab()
     .cluster.host(await lab().writes(id))
     .guestOf(id);
-const is = (state: string) =>
-  eventually(async () => expect((await show()).liveRestore?.state).toBe(state));
+const waitsForCeph = () =>
+  eventually(async () =>
+    expect((await show()).liveRestore).toMatchObject({
+      state: 'stalled',
+      problem: expect.stringContaining('waits for storage ceph'),
+    }),
+  );
 
 async function expectBootedWith(least: number, notOn: string | null = null): Promise<number> {
   const host = lab().cluster.host(await lab().writes(id, notOn));
@@ -90,7 +95,7 @@ async function expectWhole(): Promise<void> {
 }
 
 it(
-  'restores a mixed VM through a migration, a restart, a failover and a full pool',
+  'restores a mixed VM through a migration, a failover, a restart and a full pool',
   slowly,
   async () => {
     const { cluster, ceph, writes, reboot } = lab();
@@ -113,7 +118,6 @@ it(
     await expectBootedWith(saved);
     await expect(cli('snapshot create db')).rejects.toThrow('still being restored');
     await migrateAwayFromH1();
-    await restartDaemon();
 
     const victim = await writes(id);
     const former = await writerOfData();
@@ -123,10 +127,11 @@ it(
     await expectBootedWith(last, victim);
     expect(await ceph.ceph('osd', 'blocklist', 'ls')).toContain(former);
     await reboot(victim);
+    await restartDaemon();
 
     const before = await guest();
     await ceph.ceph('osd', 'pool', 'set-quota', ceph.pool, 'max_bytes', '4096');
-    await is('stalled');
+    await waitsForCeph();
     await expect(cli('backup live accept db')).rejects.toThrow('Nothing has to be given up');
     await writes(id);
     await ceph.ceph('osd', 'pool', 'set-quota', ceph.pool, 'max_bytes', '0');
@@ -165,7 +170,7 @@ it('gives the former images back, and replaces them through a silent pool', slow
   expect(await expectBootedWith(0)).toBeLessThan(last);
   const before = await guest();
   ceph.freezeOsds(0, 1, 2);
-  await is('stalled').finally(() => ceph.thawOsds(0, 1, 2));
+  await waitsForCeph().finally(() => ceph.thawOsds(0, 1, 2));
   await cli('backup repository set share --bandwidth 0');
   await cli('backup live wait db');
   expect(await guest()).toBe(before);
