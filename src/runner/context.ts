@@ -90,3 +90,9 @@ export function repositoriesOf({ self, repositories }: RunnerContext): BackupRep
   if (repositories !== undefined) return repositories;
   throw new HoldfastError('bad-request', `${self} cannot use backup repositories`);
 }
+
+export function namespaceOf({ storage }: RunnerContext, vm: VmId) {
+  const namespace = storage.objects(vm).find(({ kind }) => kind === 'namespace');
+  if (namespace === undefined) throw new HoldfastError('unknown-vm', 'it was removed');
+  return namespace;
+}

@@ -1,7 +1,5 @@
 // What suspends, resumes and snapshots with memory read and change in a VM's record.
 
-import { HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
 import {
   isSuspendedByUser,
   savedMemoryOf,
@@ -11,12 +9,6 @@ import {
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import type { HeldVm } from '../operations/held.ts';
-
-export function namespaceOf({ storage }: RunnerContext, vm: VmId) {
-  const namespace = storage.objects(vm).find(({ kind }) => kind === 'namespace');
-  if (namespace === undefined) throw new HoldfastError('unknown-vm', 'it was removed');
-  return namespace;
-}
 
 /** Once this has resolved, nobody resumes the saved memory. The VM's own object is garbage then; that of a snapshot stays. */
 export async function consumeSavedMemory(

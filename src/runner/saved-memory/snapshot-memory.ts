@@ -6,10 +6,9 @@ import { withHardwareOf } from '../../model/snapshots/chain.ts';
 import { memoryName, memoryObject, newSavedMemory } from '../../model/snapshots/saved-memory.ts';
 import { partName } from '../../model/vm/snapshot.ts';
 import { hardDisks } from '../../model/vm/vm.ts';
-import type { RunnerContext } from '../context.ts';
+import { namespaceOf, type RunnerContext } from '../context.ts';
 import type { SnapshotParticipant, SnapshotVm } from '../snapshots/participant.ts';
 import { assertMaySaveMemory, MemorySave } from './memory-save.ts';
-import { namespaceOf } from './record.ts';
 
 export function memoryParticipant(context: RunnerContext): SnapshotParticipant {
   const saves = new WeakMap<SnapshotVm, MemorySave>();

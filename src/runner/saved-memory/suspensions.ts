@@ -19,7 +19,7 @@ import { pause } from '../../ports/clock.ts';
 import type { SavedMemoryStep } from '../../ports/probe.ts';
 import type { Suspender } from '../api.ts';
 import type { ChangeTracker } from '../changes/tracker.ts';
-import { type RunnerContext, viewOf } from '../context.ts';
+import { namespaceOf, type RunnerContext, viewOf } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
@@ -28,7 +28,7 @@ import type { Operations } from '../operations/operations.ts';
 import type { PowerOffRecorder } from '../power-off-recorder.ts';
 import { powerOffGuest } from '../teardown.ts';
 import { assertMaySaveMemory, MemorySave } from './memory-save.ts';
-import { consumeSavedMemory, namespaceOf } from './record.ts';
+import { consumeSavedMemory } from './record.ts';
 
 const askAgainMs = 200;
 

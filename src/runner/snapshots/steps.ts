@@ -19,9 +19,8 @@ import {
 } from '../../model/vm/vm.ts';
 import type { LayerFormat, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SnapshotStep } from '../../ports/probe.ts';
-import { type RunnerContext, viewOf } from '../context.ts';
+import { namespaceOf, type RunnerContext, viewOf } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
-import { namespaceOf } from '../saved-memory/record.ts';
 import { revertDisks } from './disk-revert.ts';
 import { whileFrozen } from './freeze.ts';
 import { type GuestChains, layerFormatOf, layersOfGuest } from './guest-chains.ts';
