@@ -33,6 +33,6 @@ export async function serveToGuest(
     throw new HoldfastError('not-running', `VM ${entry.name} has stopped`);
   }
   giveToGuest(entry, base);
-  base.connect();
+  base.connect(entry.epoch);
   return base;
 }

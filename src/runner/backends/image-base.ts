@@ -8,8 +8,9 @@ import {
   sourceSocketName,
 } from '../../model/backup/live-restore.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
+import { type Epoch, type VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
+import { isImageOf } from '../../model/storage/backing.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
 import { problemText, stallsGuests } from '../../model/storage-problem.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
@@ -82,9 +83,13 @@ export class ImageBase implements ServedBase {
     this.#server?.attach({ gaps, socket: socketPath(vm, sourceSocketName(disk)) });
   }
 
-  /** Spares a guest's first read the time to connect. */
-  connect(): void {
-    this.#reader.run(async () => {}).catch(() => undefined);
+  /** Spares a guest's first read the time to connect. Given the lock's `epoch`, it also fences the writer of an earlier daemon,
+   * whose exclusive lock would hold up a snapshot or a migration's target. */
+  connect(epoch?: Epoch): void {
+    const isLeft = (client: CephClient): boolean =>
+      client.use === 'base' && client.epoch === epoch && isImageOf(this.#disk, client);
+    const writers = this.#writers.listed(this.#vm).some(isLeft) ? [this.#writer] : [];
+    for (const one of [this.#reader, ...writers]) one.run(async () => {}).catch(() => undefined);
   }
 
   /** Resolves when no write that was begun before can still land, whichever host has sent it. */

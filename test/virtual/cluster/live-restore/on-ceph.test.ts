@@ -75,6 +75,19 @@ it('migrates during the restore and after it, and serves the image to the same g
   expect([cluster.boots('web'), writer(web)]).toEqual([2, undefined]);
 });
 
+it('fences the writer of a dead daemon also if the guest writes nothing', async () => {
+  const { web, cluster, rados } = await restoring();
+  await web.merged();
+  const { home } = web;
+  const first = writer(web);
+  home.guest('web').isHung = true;
+  await cluster.run(100);
+  home.killDaemon();
+  await home.boot();
+  await web.until(() => rados.isBlocklisted(first.address), 4000);
+  expect(cluster.boots('web')).toBe(2);
+});
+
 it('stalls in a full pool, where the guest goes on, and gives nothing up for that', async () => {
   const { web, cluster, rados } = await restoring();
   const first = writer(web);
