@@ -140,6 +140,13 @@ it('lets a guest whose disk is relayed wait for a full pool', async () => {
   }
   await writes(id);
   expect(host.guestOf(id)).toBe(guest);
+  // The guest writes again before each host's probe has found that the pool has room.
+  await eventually(async () => {
+    for (const { client } of cluster.hosts) {
+      const { hosts } = await client.call('GET /v1/storages/:storage', { storage: 'ceph' });
+      expect(hosts.filter(({ state }) => state !== 'ok')).toEqual([]);
+    }
+  });
 });
 
 it('migrates a guest whose disk is relayed, and moves an image that QEMU has open', async () => {
