@@ -39,7 +39,7 @@ export type RunnerStorage = StorageLocks &
   StorageLimits &
   Pick<
     StorageCatalog,
-    'vm' | 'vms' | 'vmsNamed' | 'changeSpec' | 'exportEntries' | 'importEntries'
+    'vm' | 'vms' | 'vmIds' | 'vmsNamed' | 'changeSpec' | 'exportEntries' | 'importEntries'
   > &
   Pick<StorageRelocation, 'gatherScratchDisks'> &
   Pick<StorageInventory, 'objects' | 'hosts'> &

@@ -154,7 +154,8 @@ class RbdProvider implements ImageProvider {
       createSnapshot: (name) => worker.call('createSnapshot', [name], this.#options.timeoutMs),
       rollBack: (name) => worker.call('rollBack', [name], copyTimeouts * this.#options.timeoutMs),
       flatten: async (onProgress) => {
-        const ask = () => worker.call('flattened', [], timeoutMs).then(onProgress, () => undefined);
+        const ask = (): void =>
+          void worker.call('flattened', [], timeoutMs).then(onProgress, () => undefined);
         const timer = setInterval(ask, progressMs);
         await worker
           .call('flatten', [], copyTimeouts * this.#options.timeoutMs)
