@@ -254,6 +254,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     hosts: () => hostViews.hosts(),
     objects: (vm) => objectViews.ofVm(requireVm(directory, vm, self)),
     storedObjects: (vm) => objectViews.storedOf(requireVm(directory, vm, self)),
+    vmsStoredOn: (hosts, among) => objectViews.vmsStoredOn(hosts, among),
     object: (object) => objectViews.object(object),
     damagedDisks: () => objectViews.damagedDisks(),
     lostVoters: (vm) => parts.remover.lostVoters(vm),

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { drainText } from '../../model/ha/drain.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import { countHosts, type HostCount } from '../../model/storage/shrinking.ts';
 import { atOnce, flatMapOf, inSlices, type Work } from '../../ports/slices.ts';
 import type { StopBlocker } from '../../schema/cluster/maintenance.ts';
@@ -38,32 +38,41 @@ function findBlockers(
   context: HostContext,
   hosts: readonly HostId[],
   isIgnored: (object: ObjectView) => boolean = () => false,
+  among?: readonly VmId[],
 ): Work<StopBlocker[]> {
   const absent = absentHosts(context);
   const members = context.members();
-  return blockers(context, (name, object) => {
+  return blockers(context, context.storage.vmsStoredOn(hosts, among), (name, object) => {
     const removed = object.voters.filter((host) => !members.includes(host));
     const all = new Map([...absent, ...removed.map((host) => [host, 'was removed'] as const)]);
     return isIgnored(object) ? null : stopBlocker(name, object, hosts, all);
   });
 }
 
+const isStored = ({ lifecycle }: VmView): boolean =>
+  lifecycle === 'ready' || lifecycle === 'creating';
+
 /** With library images and the cluster address. */
 export function storedVms({ storage }: HostContext): VmView[] {
-  return storage.vms().filter(({ lifecycle }) => lifecycle === 'ready' || lifecycle === 'creating');
+  return storage.vms().filter(isStored);
 }
 
 function* blockers(
-  context: HostContext,
+  { storage }: HostContext,
+  vms: readonly VmId[],
   check: (name: string, object: ObjectView) => StopBlocker | null,
 ): Work<StopBlocker[]> {
-  const { storage } = context;
-  const all = yield* flatMapOf(storedVms(context), ({ vm, name }) =>
-    (storage.vm(vm) === null ? [] : storage.storedObjects(vm)).flatMap(
-      (object) =>
-        check(object.kind === 'namespace' ? name : `${name}/${object.name}`, object) ?? [],
-    ),
-  );
+  const all = yield* flatMapOf(vms, (vm) => {
+    const view = storage.vm(vm);
+    if (view === null || !isStored(view)) return [];
+    const { name } = view;
+    return storage
+      .storedObjects(vm)
+      .flatMap(
+        (object) =>
+          check(object.kind === 'namespace' ? name : `${name}/${object.name}`, object) ?? [],
+      );
+  });
   return all.sort((a, b) => (a.object < b.object ? -1 : 1));
 }
 

@@ -55,8 +55,9 @@ export function recoveryObstacle(context: HostContext, order: Rollout): Obstacle
   const { self, storage } = context;
   const broken = clusterFault(context, order);
   if (broken !== null) return broken;
+  const stored = storage.vmsStoredOn([self]).flatMap((vm) => storage.vm(vm) ?? []);
   let resync: Obstacle | null = null;
-  for (const { vm, name, lifecycle } of storage.vms()) {
+  for (const { vm, name, lifecycle } of stored) {
     for (const object of lifecycle === 'ready' ? storage.storedObjects(vm) : []) {
       const own = object.components.find((it) => it.host === self && it.state !== 'active');
       if (own === undefined) continue;

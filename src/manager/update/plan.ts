@@ -64,10 +64,14 @@ export function maintenanceRefusals(context: HostContext, turns: readonly HostId
   return away.sort().flatMap((host) => {
     const isThere = ({ votes, components }: ObjectView): boolean =>
       [...votes, ...components].some((it) => it.host === host);
+    const vms = context.storage.vmsStoredOn([host]);
     const needsIt = (name: HostId): boolean =>
-      stopBlockers(context, [name], (object) => dependsOn(object, name) || !isThere(object)).some(
-        ({ isResyncing }) => !isResyncing,
-      );
+      stopBlockers(
+        context,
+        [name],
+        (object) => dependsOn(object, name) || !isThere(object),
+        vms,
+      ).some(({ isResyncing }) => !isResyncing);
     const held = turns.filter((name) => name !== host && needsIt(name));
     if (held.length === 0) return [];
     const end = action('PUT /v1/hosts/:host/maintenance', { host, body: { on: false } });

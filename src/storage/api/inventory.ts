@@ -254,6 +254,9 @@ export interface StorageInventory {
   objects(vm: VmId): ObjectView[];
   /** All that has to be kept: `objects`, and then the VM's kept spares, which it does not need to run. */
   storedObjects(vm: VmId): ObjectView[];
+  /** The owners of stored objects, of all or of those `among`, that may have a vote or a replica on one of the hosts. This takes
+   * far less time than their objects' views. */
+  vmsStoredOn(hosts: readonly HostId[], among?: readonly VmId[]): VmId[];
   object(object: ObjectId): ObjectView | null;
 }
 

@@ -1,7 +1,7 @@
 // Objects with the state of their components and votes, for status output. Each answer is built on request from the
 // directory, the heartbeats and the progress reports of resyncs.
 
-import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
+import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import {
   type Blueprint,
@@ -19,7 +19,13 @@ import {
   votersOf,
 } from '../../model/record.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
-import { keptName, keptSpare, keptSpares, storedName } from '../../model/storage/kept-spares.ts';
+import {
+  keptName,
+  keptSpare,
+  keptSpares,
+  storedDisks,
+  storedName,
+} from '../../model/storage/kept-spares.ts';
 import { hardDisks, isObjectDisk, specOf } from '../../model/vm/vm.ts';
 import type {
   ComponentState,
@@ -87,6 +93,19 @@ export class ObjectViews {
       return this.#missingDisk(namespace, object.id, { ...disk, ...object, name: keptName(spare) });
     });
     return [...this.ofVm(namespace), ...kept];
+  }
+
+  vmsStoredOn(hosts: readonly HostId[], among?: readonly VmId[]): VmId[] {
+    const { directory } = this.#options;
+    const isThere = ({ host }: { readonly host: HostId }): boolean => hosts.includes(host);
+    const mayBeThere = (object: ObjectId): boolean => {
+      const disk = directory.disk(object);
+      return disk === null || votersOf(disk).some(isThere) || namedComponents(disk).some(isThere);
+    };
+    return (among ?? directory.vmIds()).filter((id) => {
+      const vm = directory.namespace(id);
+      return vm !== null && (votersOf(vm).some(isThere) || storedDisks(vm).some(mayBeThere));
+    });
   }
 
   damagedDisks(): DamagedDisk[] {
