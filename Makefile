@@ -174,6 +174,8 @@ bench-drain bench-firewall: packages-bench
 bench-terraform: tofu
 bench-firewall bench-stalls bench-terraform: RUN := scripts/own-network.sh $(RUN)
 bench-sim: NODE_FLAGS := --max-semi-space-size=64
+# One thread, and whole collections only, whose time can be told from that of the daemons.
+bench-size: NODE_FLAGS := --max-semi-space-size=64 --max-old-space-size=11000 --single-threaded-gc --no-incremental-marking
 
 bench-%:
 	$(error SUITE must be one of: $(BENCHMARKS))

@@ -67,6 +67,8 @@ export interface MachineOptions {
   readonly crc32?: (bytes: Uint8Array) => number;
   /** Receives each line of the trace; null: no trace is produced. */
   readonly log: ((line: string) => void) | null;
+  /** Makes the process of each daemon; absent: one in which computing takes no time. */
+  readonly newDaemon?: (machine: Machine, clock: MachineClock) => Process;
   readonly parts?: (machine: Machine, process: Process) => HostParts;
 }
 
@@ -392,9 +394,11 @@ export class Machine {
   /** Starts the daemon, which finds the guests that still run under their guards. */
   startDaemon(): void {
     if (!this.isPowered || this.#process !== null || this.#shutdown !== null) return;
-    const { time } = this.#world;
+    const { time, options } = this.#world;
     const phase = this.#random.stream('turns').next();
-    const process = new Process(time, this.#clock, this.#world.options.turnMs, phase);
+    const process =
+      options.newDaemon?.(this, this.#clock) ??
+      new Process(time, this.#clock, options.turnMs, phase);
     this.#process = process;
     process.onError = (error) => {
       this.#world.notify('daemonFailed', this, error);
