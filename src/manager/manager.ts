@@ -90,6 +90,14 @@ interface HostedParts {
   readonly checkVmRequest: RequestCheck;
 }
 
+function catalogWaits(context: ManagerContext) {
+  return {
+    caughtUp: () => context.storage.caughtUp(),
+    isStarting: () => context.storage.isLearning(),
+    hasLearnedVms: () => hasLearnedVms(context),
+  };
+}
+
 function diskRequests(context: ManagerContext) {
   const { storage, forwarding } = context;
   const { routed } = forwarding;
@@ -148,7 +156,7 @@ function plannedDowntime(context: ManagerContext, capacity: Capacity, downtime: 
 
 /** A new feature adds its line to the result. */
 export function createManager(context: ManagerContext, parts: HostedParts) {
-  const { storage, ha, events, forwarding } = context;
+  const { ha, events, forwarding } = context;
   const capacity = createCapacity(context);
   const backups = createBackups(context);
   const removal = new HostRemoval(context);
@@ -199,9 +207,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...createDriveChanges(context),
     images: new ImageLibrary(context),
     ...diskRequests(context),
-    caughtUp: () => storage.caughtUp(),
-    isStarting: () => storage.isLearning(),
-    hasLearnedVms: () => hasLearnedVms(context),
+    ...catalogWaits(context),
     policies: context.policies,
     diskBalancing: createDiskBalancing(context),
     storages: new NamedStorages(context),

@@ -82,11 +82,7 @@ export function addConsensus(parts: Local) {
     journal,
     timings,
     admission: voter,
-    maxRecordBytes: () =>
-      limits.maxRecordBytes +
-      (hasFeature(options.level?.() ?? supportedLevel, 'recordOverdraft')
-        ? limits.recordOverdraftBytes
-        : 0),
+    maxRecordBytes: () => maxRecordBytes(options),
     far: farVoters(parts),
     commitMs: (host) =>
       heartbeats.isReachable(host) ? (heartbeats.lastFrom(host)?.store.commitMs ?? 0) : null,
@@ -131,6 +127,11 @@ export function addConsensus(parts: Local) {
     inForce,
     space,
   };
+}
+
+function maxRecordBytes({ level }: Local['options']): number {
+  const mayOverdraw = hasFeature(level?.() ?? supportedLevel, 'recordOverdraft');
+  return limits.maxRecordBytes + (mayOverdraw ? limits.recordOverdraftBytes : 0);
 }
 
 function farVoters({ peer, clock, timings, topology, directory }: Local) {

@@ -4,7 +4,7 @@ import { supportedLevel } from '../../model/feature-level.ts';
 import { type HostId } from '../../model/ids.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import { AccessibleVms } from '../directory/accessible-vms.ts';
-import { FirstKnowledge } from '../directory/first-knowledge.ts';
+import { FirstKnowledge } from '../objects/first-knowledge.ts';
 import { HostViews } from '../objects/host-views.ts';
 import { ObjectViews } from '../objects/object-views.ts';
 import { RepairObstacles } from '../objects/repair-obstacles.ts';

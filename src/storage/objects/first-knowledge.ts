@@ -9,9 +9,9 @@ import { namesText } from '../../model/text/names-text.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Registers } from '../register/registers.ts';
-import type { StoreReachable } from './accessibility.ts';
-import type { Directory } from './directory.ts';
-import type { DirectorySync } from './sync.ts';
+import type { StoreReachable } from '../directory/accessibility.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { DirectorySync } from '../directory/sync.ts';
 
 /** A record that cannot be finished, or a comparison that keeps failing, must not keep the API from its users. */
 const maxLearningMs = 30_000;
