@@ -3,6 +3,7 @@
 
 import { type Subject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
+import { sizeWarnings } from '../../model/size-warnings.ts';
 import { countHosts } from '../../model/storage/shrinking.ts';
 import type { Warning } from '../../model/warnings.ts';
 import { type Work } from '../../ports/slices.ts';
@@ -45,7 +46,6 @@ import { projectWarnings } from './projects.ts';
 import { qemuWarnings } from './qemu.ts';
 import { ruleWarnings } from './rules.ts';
 import { settingWarnings } from './settings.ts';
-import { sizeWarnings } from './sizes.ts';
 import { standbyWarnings, supersededWarnings } from './standbys.ts';
 import { storageWarnings } from './storages.ts';
 import { unreadableWarnings } from './unreadable.ts';

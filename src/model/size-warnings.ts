@@ -1,9 +1,9 @@
 // A cluster or a host beyond the sizes that Holdfast is designed for. Nothing is refused for that, least of all a failover.
 
-import { action, advise } from '../../model/facts/action.ts';
-import { hostSubject } from '../../model/facts/subject.ts';
-import { limits } from '../../model/limits.ts';
-import { type Warning, warning } from '../../model/warnings.ts';
+import { action, advise } from './facts/action.ts';
+import { hostSubject } from './facts/subject.ts';
+import { limits } from './limits.ts';
+import { type Warning, warning } from './warnings.ts';
 
 const risk = 'A reaction to a failure may then take so long that guests are paused';
 const count = (number: number): string => number.toLocaleString('en-US');

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { sizeWarnings } from './sizes.ts';
+import { sizeWarnings } from './size-warnings.ts';
 
 const vms = (count, host) => Array.from({ length: count }, () => ({ host }));
 
