@@ -129,6 +129,9 @@ function defineCopy(context: ManagerContext) {
           sizedDisk(request, () => facts),
         );
         const fill: FillDisk = (served, flush) => copyTo(served).then(flush);
+        // A base image would outlast the project's refusal.
+        const grown = { ...view.spec, disks: [...view.spec.disks, disk] };
+        if (grown.project !== undefined) await context.projectLimits.trial()(grown, view);
         const parent = request.full === true ? null : await parentFor(disk);
         return context.runner.diskChanges.add(
           view.vm,

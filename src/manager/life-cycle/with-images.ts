@@ -24,6 +24,8 @@ export async function beginWithImages(
   await storage.caughtUp();
   const planned = await checkDraft(context, requested(request));
   storage.trialPlacement()(planned, request); // before a long download
+  // A base image would outlast the refusal.
+  if (planned.project !== undefined) await context.projectLimits.trial()(planned);
   return imageSources.using(task, async (open) => {
     const sources = new Map<string | undefined, Source>();
     for (const from of new Set(wanted.values())) sources.set(from, await open(from));

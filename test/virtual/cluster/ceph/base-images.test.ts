@@ -136,3 +136,21 @@ it('removes a storage with its bases once no VM has a disk there', async () => {
   expect(ceph.images.size).toBe(0);
   await cluster.wait(manager.images.remove('debian'));
 });
+
+it.each([
+  ['forbidden', { storages: ['builtin'] }],
+  ['quota-exceeded', { storages: ['*'], quota: { diskBytes: 4 * MiB } }],
+])('fills no base for a project that may not have the disk: %s', async (code, limits) => {
+  const it = await library();
+  const { cluster, manager } = it;
+  await cluster.wait(manager.projects.create('shop', limits));
+  await cluster.run(500);
+  const inShop = { ...request('a'), project: 'shop' };
+  await expect(cluster.wait(manager.createVm(inShop))).rejects.toMatchObject({ code });
+  expect(it.bases()).toEqual([]);
+
+  await cluster.wait(manager.createVm({ ...inShop, disks: [{ sizeBytes: MiB }] }));
+  await cluster.run(500);
+  const added = await it.ended(manager.addDisk('a', fromLibrary, null));
+  expect([added.error?.code, it.bases()]).toEqual([code, []]);
+});
