@@ -159,6 +159,7 @@ export class ImageWriters {
     const left = after.images.flatMap(({ storage, image, addresses }, index) =>
       addresses
         .filter((one) => !before.images[index]?.addresses.includes(one))
+        .filter((one) => !this.#isOfOtherVm(vm, one))
         .map((address): CephClient => ({ storage, image, address, host, epoch, state: 'idle' })),
     );
     if (left.length > 0) await this.#tryEdit(vm, (clients) => [...clients, ...left], epoch);

@@ -60,6 +60,21 @@ it("does not take another VM's guest for its own, if that opens the image during
   expect(ceph.rados.isBlocklisted(child!.address)).toBe(false);
 });
 
+it("does not fence another VM's guest that has opened the image during a failed launch", async () => {
+  const web = await stopped();
+  const { cluster, ceph, manager } = web;
+  const image = ceph.image(imageOf(web));
+  await cluster.makeWeb({ name: 'child', disks: [onCeph] });
+  await cluster.wait(manager.startVm('child', {}));
+  const [child] = ceph.watchers([...ceph.images.values()][1]!);
+  vi.spyOn(ImageSession.prototype, 'open').mockImplementationOnce((_, done) => {
+    image.watches.set(child!, { heardMs: Infinity, writesInFlight: 0 });
+    done(new HoldfastError('guest-failed', 'QEMU has exited'));
+  });
+  await start(web, true);
+  expect(ceph.rados.isBlocklisted(child!.address)).toBe(false);
+});
+
 it('does not let another client block a failover', async () => {
   const web = await WebOnCeph.running();
   web.ceph.openForeign(imageOf(web));
