@@ -4,6 +4,7 @@
 import { asHoldfastError, isError } from '../model/errors.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { PowerListener } from './api.ts';
+import { fenceDeadClients } from './ceph/dead-clients.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
 import { gatherScratchDisks } from './disk-changes/scratch.ts';
@@ -144,6 +145,7 @@ export class Adopter {
     entry.reopenProblem = null;
     disks.followRecord(entry);
     void this.#parts.writers.adopted(entry);
+    void fenceDeadClients(this.#context, this.#parts.writers, entry);
     gatherScratchDisks(this.#context, vms, entry);
     fencing.queueResume(entry); // a step of its own: a retry of this step does nothing once the disks are open
     vms.changed(entry);

@@ -15,6 +15,7 @@ import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import { imagesOf, isRbdDisk, rbdDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { inTime, type Timer } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
+import { fenceDeadClients } from '../ceph/dead-clients.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import { removeStraySnapshots } from '../ceph/image-ownership.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
@@ -192,12 +193,16 @@ export class ImageSnapshots implements SnapshotParticipant {
     for (const image of this.#take(vm)) image.close().catch(() => undefined);
   }
 
-  /** A client that cannot be closed stays in the record, because it may hold the image's exclusive lock. */
-  async #finish({ vm }: SnapshotVm): Promise<void> {
+  /** A client that cannot be closed is fenced, because it may hold the image's exclusive lock. */
+  async #finish(held: SnapshotVm): Promise<void> {
+    const { vm } = held;
     const closing = this.#take(vm).map((image) =>
       image.close().then(
         () => [image.client],
-        () => [],
+        () => {
+          void fenceDeadClients(this.#context, this.#writers, held, [image.client]);
+          return [];
+        },
       ),
     );
     if (closing.length > 0) await this.#writers.closed(vm, (await Promise.all(closing)).flat());
