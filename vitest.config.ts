@@ -3,6 +3,7 @@
 // virtual  Unit tests on virtual time. Needs scripts/node.sh.
 // machine  Unit tests that use real sockets, files and processes. Needs scripts/node.sh.
 //          Those that mock a module or change the process get a worker each, in the group machine-mocks.
+//          So does the test of age, in the group machine-heap.
 // unit     Both of these without scripts/node.sh, for editors and spot checks. Virtual time is much slower this way.
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
 // package  Installs the Debian package and the npm package, and uses them. package-trixie repeats some on Debian 13.
@@ -27,12 +28,15 @@ const unitTests = ['{src,test,web}/**/*.test.ts', '!test/e2e/**', `!${packageTes
 const cpuTime = 'test/support/cpu-time.ts';
 const setupFiles = [cpuTime, 'test/support/setup.ts'];
 
+/** They take snapshots of the heap, which must not hold what other files have left. */
+const heapTests = 'test/machine/age/';
 const machineFiles = machineTests
   .filter((folder) => folder !== packageTests)
   .flatMap((folder) =>
     readdirSync(folder, { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.test.ts'))
-      .map((name) => folder + name),
+      .map((name) => folder + name)
+      .filter((file) => !file.startsWith(heapTests)),
   );
 const needsIsolation = (file: string): boolean =>
   /vi\.(mock|doMock|stubGlobal)\(|koffi|useSegment|prlimit|umask|process\.(chdir|env\S* =)/.test(
@@ -102,6 +106,16 @@ export default defineConfig({
           include: machineFiles.filter(needsIsolation),
           setupFiles,
           ...patient,
+        },
+      },
+      {
+        test: {
+          name: 'machine-heap',
+          include: [`${heapTests}*.test.ts`],
+          experimental: withoutVite,
+          execArgv: simulationFlags,
+          setupFiles: [cpuTime],
+          testTimeout: 0,
         },
       },
       {

@@ -27,7 +27,7 @@ export class Deadlines<Item extends Due> {
   add(item: Item, timeoutMs: number): void {
     let list = this.#lists.get(timeoutMs);
     if (list === undefined) {
-      list = { items: new LinkedList(), timer: null };
+      list = { timeoutMs, items: new LinkedList(), timer: null };
       this.#lists.set(timeoutMs, list);
     }
     item.dueMs = this.#clock.now() + timeoutMs;
@@ -68,10 +68,13 @@ export class Deadlines<Item extends Due> {
     }
     // Not earlier: an item that `expire` adds would set the timer for itself, ahead of items that are due earlier.
     list.timer = null;
+    // Some callers compute their timeouts, so most values never occur again.
+    if (this.#lists.get(list.timeoutMs) === list) this.#lists.delete(list.timeoutMs);
   }
 }
 
 interface List<Item extends Due> {
+  readonly timeoutMs: number;
   readonly items: LinkedList<Item>;
   timer: Timer | null;
 }

@@ -66,6 +66,8 @@ export interface StartedTask<Result> {
   readonly done: Promise<Result>;
 }
 
+type Handling = Pick<TaskSpec, 'rank' | 'bytesVerb' | 'cancel'>;
+
 class Entry implements TaskControl {
   readonly id: string;
   readonly startedAt: number;
@@ -78,7 +80,7 @@ class Entry implements TaskControl {
   isRoutine = false;
   endedAtMs: number | null = null;
 
-  constructor(task: Task, { rank = 'user', bytesVerb = 'copied', cancel }: TaskSpec) {
+  constructor(task: Task, { rank = 'user', bytesVerb = 'copied', cancel }: Handling) {
     this.task = task;
     this.id = task.id;
     this.startedAt = task.startedAt;
@@ -130,6 +132,12 @@ class Entry implements TaskControl {
   passOn(successor: TaskAddress): void {
     this.successor = successor;
   }
+
+  /** What is kept of an ended task. `control` and `cancel` would keep all that its work has used, such as the maps of disks. */
+  remains(): Entry {
+    const { task, successor, isRoutine, endedAtMs } = this;
+    return Object.assign(new Entry(task, {}), { successor, isRoutine, endedAtMs });
+  }
 }
 
 const clipped = (text: string): string => text.slice(0, taskLimits.maxTextLength);
@@ -176,6 +184,7 @@ export class TaskRegistry {
       entry.update({ ...fields, cancelRole: null, endedAt: this.#clock.wallTime() });
       entry.endedAtMs = this.#clock.now();
       if (spec.isRoutine) this.#supersede(entry);
+      if (this.#entries.get(entry.id) === entry) this.#entries.set(entry.id, entry.remains());
       this.#prune();
     };
     const run = async (): Promise<Result> => {

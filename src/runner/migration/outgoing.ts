@@ -43,10 +43,10 @@ interface Parts {
 
 interface Known {
   state: Migration;
-  /** Null while it waits for the VM. */
+  /** Null while it waits for the VM, and when it has ended. */
   source: MigrationSource | null;
   isUrgent: boolean;
-  readonly control: Control;
+  control: Control;
   readonly ended: Promise<Migration>;
 }
 
@@ -140,6 +140,10 @@ export class OutgoingMigrations implements Migrations {
       const phase = code === 'stopped' ? 'cancelled' : 'failed';
       this.#update(known, { ...state, phase, error, endedAt: this.#context.clock.wallTime() });
       return known.state;
+    } finally {
+      // Both refer to the guest and its disks.
+      known.source = null;
+      known.control = new Control();
     }
   }
 

@@ -214,8 +214,14 @@ export class MigrationTarget {
     }
     const resumedAtMs = clock.now();
     await this.#awaitDisks(taken.entry as LocalVm);
-    this.#onEnded();
+    this.#end();
     return resumedAtMs;
+  }
+
+  /** The attempt is kept for late questions, and must not keep the guest and its disks. */
+  #end(): void {
+    [this.#guest, this.#receiver, this.#parked] = [null, null, null];
+    this.#onEnded();
   }
 
   /** The VM is listed when its guest runs, which is usually at once. */
@@ -307,7 +313,7 @@ export class MigrationTarget {
       await this.#parked?.close().catch((error: unknown) => log.debug(String(error)));
       for (const base of this.#bases.splice(0)) await base.close();
       this.#parts.vms.unreserve(vm);
-      this.#onEnded();
+      this.#end();
     })();
     return this.#discarding;
   }

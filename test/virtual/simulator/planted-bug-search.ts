@@ -173,7 +173,7 @@ async function runFailingTest(
   const node = checkOut(copy, { ...process.env, SEEDS: seeds?.toString() });
   const source = join(copy, 'src', bug.file);
   writeFileSync(source, plant(bug, readFileSync(source, 'utf8')));
-  const project = file.startsWith('test/machine/') ? 'machine' : 'virtual';
+  const project = file.startsWith('test/machine/') ? 'machine*' : 'virtual';
   const failure = await node(...vitest, project, file, '-t', title).then(() => '', String);
   if (failure === '') return null;
   const signs = ['AssertionError', ...bug.foundBy.map((name) => `Invariant ${name} violated`)];

@@ -508,6 +508,22 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     },
   },
   {
+    name: 'ids of standby updates are kept',
+    why: 'each update leaves an id on every host, until no daemon can start',
+    file: 'storage/directory/tombstones.ts',
+    find: 'const how = mayForgetDisks() ?',
+    replace: 'const how = !mayForgetDisks ?',
+    ...ofFile('test/machine/age/age.test.ts')('what recurs leaves nothing behind'),
+  },
+  {
+    name: 'a store that has shed its ids takes any record',
+    why: 'a disk that was put back from an image starts a VM that was removed before the upgrade',
+    file: 'storage/register/acceptor.ts',
+    find: 'if (mixed.isShed && voter.level === undefined && !isForTombstone) return null;',
+    replace: '',
+    ...ofFile('test/virtual/cluster/vm-removal/forgetting.test.ts')('still no removed VM starts'),
+  },
+  {
     name: 'not the newest of what a majority has accepted',
     why: 'a proposer goes on from the first answer, and a chosen record is lost',
     file: 'storage/register/quorum.ts',

@@ -44,6 +44,14 @@ export class StoredConfig {
     this.#isDeviceFull = isDeviceFull;
   }
 
+  /** The content of each file that exists, by its name. */
+  files(): Map<string, string> {
+    const all = { level: this.levelFile, settings: this.settingsFile, policies: this.#policies };
+    return new Map(
+      Object.entries(all).flatMap(([name, text]) => (text === null ? [] : [[name, text]])),
+    );
+  }
+
   faults(): HostFaults | null {
     const state = this.fault ?? (this.#isDeviceFull() ? 'full' : null);
     return state === null ? null : { directory: { path: '/var/lib/holdfast/data', state } };
