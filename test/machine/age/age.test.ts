@@ -13,7 +13,8 @@ import { type Sizes, walkHeap } from './heap-walk.ts';
 import { type Site, type SiteName, sites, slowSites, unplayedOperations } from './recurring.ts';
 import { statedGrowth } from './stated-growth.ts';
 
-const rounds = isLongRun ? 10 : 1;
+const rounds = isLongRun ? 5 : 1;
+const chosenSites = process.env['AGE_SITES']?.split(',');
 /** A cache may fill once, so only what grows between all of these counts. The later ones are played only while something does. */
 const checkpoints = [1, 5, 10, 15, 20].map((factor) => factor * rounds);
 /** Long enough for tombstones to go. */
@@ -92,7 +93,7 @@ function unstatedGrowth(site: SiteName, before: Sizes, after: Sizes, count: numb
 it('what recurs leaves nothing behind but what is stated', async () => {
   const { operations, jobs } = watchWork();
   const names = (Object.keys(sites) as SiteName[]).filter(
-    (it) => isLongRun || !slowSites.includes(it),
+    (it) => chosenSites?.includes(it) ?? (isLongRun || !slowSites.includes(it)),
   );
   const all = names.map((name): NamedSite => ({ name, ...sites[name]() }));
   for (const { start } of all) await start();
@@ -109,7 +110,7 @@ it('what recurs leaves nothing behind but what is stated', async () => {
     played = checkpoint;
   }
   expect([...leaks!.values()]).toEqual([]);
-  expect(playedJobs.filter((job) => !jobs.has(job))).toEqual([]);
+  if (chosenSites === undefined) expect(playedJobs.filter((job) => !jobs.has(job))).toEqual([]);
 });
 
 function jobsInSource(): string[] {

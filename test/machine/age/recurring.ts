@@ -36,6 +36,7 @@ export interface Site {
 const small = { memoryBytes: 96 * MiB, disks: [{ sizeBytes: MiB }], boot: 'counter' } as const;
 const harmless = stepNames.filter((it) => steps[it].level === 'harmless' && it !== 'backup');
 const password = 'a long password';
+const webhook = { url: 'https://chat.invalid/', events: ['*'] };
 const policy = { failuresToTolerate: 1, stripes: 1 };
 
 /** `web` is killed, and HA restarts it. */
@@ -363,7 +364,7 @@ function administeredSite(): Site {
           await site.wait(firewall.remove(name));
           await site.wait(policies.create(name, policy));
           await site.wait(policies.remove(name));
-          await site.wait(webhooks.create({ name, url: 'https://chat.invalid/' }));
+          await site.wait(webhooks.create({ name, ...webhook }));
           await site.wait(webhooks.remove(name));
         },
       },
@@ -439,7 +440,7 @@ function cephSite(): Site {
       await cluster.start();
       await cluster.addCeph();
       await cluster.runWeb({ ...small, checks: ['exec:true'] });
-      await site.wait(site.manager.webhooks.create({ name: 'chat', url: 'https://chat.invalid/' }));
+      await site.wait(site.manager.webhooks.create({ name: 'chat', ...webhook }));
       await move(storage);
     },
     rows: [
@@ -453,6 +454,16 @@ function cephSite(): Site {
         async play(round) {
           await site.done(site.manager.snapshots.create('web', { name: `day-${round}` }, null));
           await site.done(site.manager.snapshots.remove('web', `day-${round}`, null));
+        },
+      },
+      {
+        name: 'linked clones',
+        operations: ['diskFlatten'],
+        async play(round) {
+          const name = `linked-${round}`;
+          await site.done(site.manager.cloneVm('web', { name }, null));
+          await site.done(site.manager.flattenDisk(name, 'disk0', null));
+          await site.wait(site.manager.removeVm(name));
         },
       },
       { ...drills(site), name: 'drills on Ceph' },

@@ -19,7 +19,7 @@ export const statedGrowth: readonly StatedGrowth[] = [
   {
     title: 'Removed VMs',
     places: ['ForgottenIds.#buckets'],
-    onlyAt: ['passingVms', 'updates'],
+    onlyAt: ['passingVms', 'ceph', 'updates'],
     roundBytes: 8 * KiB,
   },
   {
