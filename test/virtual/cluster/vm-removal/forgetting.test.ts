@@ -176,7 +176,9 @@ describe('the mixed ids of a cluster that has aged under release 0.7.0', () => {
     await cluster.run(10_000);
     expect(areKept(cluster)).not.toContain(true);
     const { manager } = cluster.machine('host-1');
-    await cluster.wait(manager.setDiskPolicy('kept', 'disk0', { failuresToTolerate: 2, stripes: 1 }));
+    await cluster.wait(
+      manager.setDiskPolicy('kept', 'disk0', { failuresToTolerate: 2, stripes: 1 }),
+    );
     await cluster.makeWeb({ name: 'new', disks: [disk] });
     await cluster.until(() => manager.object('kept/namespace').voters.length === 5, 60_000, 500);
     await cluster.run(10_000);
