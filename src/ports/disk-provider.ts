@@ -48,6 +48,8 @@ export interface ImageDescription {
   readonly hasExclusiveLock?: boolean;
   /** It is a clone that still reads from its parent. */
   readonly isLinked?: boolean;
+  /** Including those that Ceph keeps in the image's trash for linked clones. */
+  readonly snapshotCount?: number;
 }
 
 export interface NewImageOptions {

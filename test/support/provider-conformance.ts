@@ -88,6 +88,8 @@ export function providerConformance(setUp: () => Promise<ProviderUnderTest>): vo
     expect(await settle(provider.snapshots(existing))).toEqual(['base']);
     await settle(provider.removeSnapshot(existing, 'base'));
     expect(await settle(provider.snapshots(existing))).toEqual([]);
+    expect((await settle(provider.describe(existing))).snapshotCount).toBe(1);
+    expect((await settle(provider.describe(child))).snapshotCount).toBe(0);
     await settle(provider.removeSnapshot(existing, 'base'));
     await settle(provider.remove(existing));
     expect(await settle(provider.list())).not.toContain(existing);

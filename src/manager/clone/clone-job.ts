@@ -108,7 +108,7 @@ export class CloneJob {
     const blocked = blockedCards(this.#context, vm);
     const notes = [
       ...copy.notes,
-      ...fullCopyNotes(capture.spec, link),
+      ...fullCopyNotes(capture.spec, link, parents),
       ...blocked,
       ...(consistency === 'crash' ? [crash] : []),
     ];

@@ -1,6 +1,12 @@
 // The definition of a clone: that of a copy with a new identity, and with what its user has chosen.
 
-import { askedParents, type LinkRequest, whyNoParent } from '../../model/storage/links.ts';
+import {
+  askedParents,
+  type LinkParents,
+  type LinkRequest,
+  maxParentSnapshots,
+  whyNoParent,
+} from '../../model/storage/links.ts';
 import { isFirmwareState, tpmName } from '../../model/vm/firmware.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
@@ -53,10 +59,15 @@ export function linkRequestOf(
 }
 
 /** For the disks that the user would expect to be linked. */
-export function fullCopyNotes(spec: VmSpec, link: LinkRequest | undefined): string[] {
+export function fullCopyNotes(
+  spec: VmSpec,
+  link: LinkRequest | undefined,
+  parents: LinkParents,
+): string[] {
+  const crowded = `its source keeps ${maxParentSnapshots} snapshots for linked clones. Take a snapshot of it, and clone that`;
   return askedParents(spec, link).flatMap((disk) => {
-    const why = whyNoParent(disk);
-    return why === null ? [] : `Its ${disk.name} is a full copy: ${why}`;
+    if (disk.name in parents) return [];
+    return `Its ${disk.name} is a full copy: ${whyNoParent(disk) ?? crowded}`;
   });
 }
 

@@ -8,6 +8,10 @@ import { type DiskSpec, isRbdDisk, rbdDisks, type VmSpec } from '../vm/vm.ts';
 /** A read of a linked disk may have to ask each of its ancestors in turn. */
 export const maxLinkDepth = 8;
 
+/** Each clone of an image's present state keeps an RBD snapshot in that image. Whoever opens the image or a clone reads all of
+ * them from one OSD, as does each VM in a failover. The kernel's client cannot open an image that has more than 510. */
+export const maxParentSnapshots = 250;
+
 /** The RBD snapshot of a library image's base image. */
 export const baseSnapshot = 'base';
 

@@ -8,7 +8,6 @@ import { Control } from '../../model/operations/control.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
-import { parentDisks } from '../../model/storage/links.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { BackendOf } from '../backends/backend.ts';
@@ -23,7 +22,7 @@ import { stallOf } from '../operations/readiness.ts';
 import type { ImageSnapshots } from '../snapshots/image-snapshots.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
-import { LinkSnapshot } from './link-snapshot.ts';
+import { LinkSnapshot, presentParents } from './link-snapshot.ts';
 import { OpenCapture } from './open-capture.ts';
 
 const retry = { minMs: 500, maxMs: 64_000 };
@@ -100,10 +99,13 @@ export class Captures {
       changes,
       request.isReadOnce,
     );
-    const link = this.#linkSnapshot(held, request);
+    let link: LinkSnapshot | null = null;
     try {
       this.#admit(held.vm, held.name, request); // it may have started during the wait
       await this.#prepare(held);
+      const parents = await presentParents(this.#context, held.objects.spec, request.link);
+      if (parents.length > 0)
+        link = new LinkSnapshot(this.#context, this.#parts.imageSnapshots, held, parents);
       const capture = await opened.open(
         (work) => this.#whileHeld(entry as LocalVm, work, held),
         link,
@@ -126,12 +128,6 @@ export class Captures {
       if (entry !== undefined) await this.#settle(entry);
       await link?.remove();
     }
-  }
-
-  #linkSnapshot(held: SnapshotVm, { link }: CaptureRequest): LinkSnapshot | null {
-    const disks = parentDisks(held.objects.spec, link);
-    if (disks.length === 0) return null;
-    return new LinkSnapshot(this.#context, this.#parts.imageSnapshots, held, disks);
   }
 
   async #prepare(held: SnapshotVm): Promise<void> {

@@ -3,13 +3,32 @@
 
 import { presentSizes } from '../../model/snapshots/disk-history.ts';
 import { newSnapshot, withoutSnapshot } from '../../model/snapshots/edits.ts';
-import { type LinkParents, parentAt } from '../../model/storage/links.ts';
+import {
+  type LinkParents,
+  type LinkRequest,
+  maxParentSnapshots,
+  parentAt,
+  parentDisks,
+} from '../../model/storage/links.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
-import type { VmSnapshot } from '../../model/vm/vm.ts';
+import type { VmSnapshot, VmSpec } from '../../model/vm/vm.ts';
 import { type RunnerContext, viewOf } from '../context.ts';
 import type { ImageSnapshots } from '../snapshots/image-snapshots.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
+
+/** The disks that a clone of the present state is linked to. */
+export async function presentParents(
+  { cephPools }: Pick<RunnerContext, 'cephPools'>,
+  spec: VmSpec,
+  request: LinkRequest | undefined,
+): Promise<RbdDisk[]> {
+  const withRoom = parentDisks(spec, request).map(async (disk) => {
+    const { snapshotCount = 0 } = await cephPools.provider(disk.storage).describe(disk.image);
+    return snapshotCount < maxParentSnapshots ? [disk] : [];
+  });
+  return (await Promise.all(withRoom)).flat();
+}
 
 export class LinkSnapshot {
   readonly parents: LinkParents;

@@ -96,11 +96,20 @@ export async function hasParent(image: Handle): Promise<boolean> {
   return true;
 }
 
+async function snapshotCountOf(image: Handle): Promise<number> {
+  // Without room for the list, librbd says how many entries it needs: one for each snapshot, and one for the end.
+  const entries: [number] = [0];
+  const result = await libraries().rbd.snapshots(image, Buffer.alloc(1), entries);
+  if (result !== -errno.ERANGE) must(result, 'count the snapshots of an image');
+  return Math.max(0, entries[0] - 1);
+}
+
 export async function describeImage(image: Handle): Promise<ImageDescription> {
   return {
     sizeBytes: await sizeOf(image),
     hasExclusiveLock: await hasFeature(image, features.exclusiveLock),
     isLinked: await hasParent(image),
+    snapshotCount: await snapshotCountOf(image),
   };
 }
 

@@ -47,6 +47,8 @@ export class Image {
   lockings = 0;
   /** The image that it was cloned from, until it is flattened. The model gives a clone its own copy of the data. */
   parent: Image | null = null;
+  /** The snapshot of `parent`, which Ceph keeps also after its removal. */
+  parentSnapshot: Pages | null = null;
   /** What it has in the second pool. Only reads need a parent. */
   inSecondPool: 'data' | 'parent' | null = null;
   /** The placement group of its header. */

@@ -63,7 +63,7 @@ export class VirtualProvider implements ImageProvider {
       const image = this.#add(name, parent.snapshotSizes.get(pages) ?? parent.sizeBytes);
       image.data.share(pages, pages.indices());
       image.data.sizeBytes = pages.sizeBytes;
-      image.parent = parent;
+      [image.parent, image.parentSnapshot] = [parent, pages];
     });
   }
 
@@ -95,11 +95,12 @@ export class VirtualProvider implements ImageProvider {
   }
 
   describe(name: string): Promise<ImageDescription> {
-    return this.#onHeader('describe', 'read', name, ({ sizeBytes, hasExclusiveLock, parent }) => ({
-      sizeBytes,
-      hasExclusiveLock,
-      isLinked: parent !== null,
-    }));
+    return this.#onHeader('describe', 'read', name, (image) => {
+      const { sizeBytes, hasExclusiveLock, parent, snapshots } = image;
+      const children = [...this.#ceph.images.values()].filter((one) => one.parent === image);
+      const kept = new Set([...snapshots.values(), ...children.map((one) => one.parentSnapshot)]);
+      return { sizeBytes, hasExclusiveLock, isLinked: parent !== null, snapshotCount: kept.size };
+    });
   }
 
   clients(name: string): Promise<string[]> {

@@ -2,8 +2,9 @@
 
 import { expect, it } from 'vitest';
 import { formatLevelFile } from '../../../../src/model/feature-level.ts';
-import { maxLinkDepth } from '../../../../src/model/storage/links.ts';
+import { maxLinkDepth, maxParentSnapshots } from '../../../../src/model/storage/links.ts';
 import type { CloneRequestBody } from '../../../../src/schema/vm/clone.ts';
+import { Pages } from '../../../../src/simulator/world/disk/pages.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { linksOf } from './links.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
@@ -97,6 +98,26 @@ it('ends a chain of clones with a full copy', async () => {
     depths.push(it.depthOf(`c${index}`));
   }
   expect(depths).toEqual([1, 2, 3, 4, 5, 6, 7, 8, undefined, 1]);
+});
+
+it('copies a template that keeps too many snapshots for its clones, and links to its snapshot', async () => {
+  const it = await withWeb([onCeph], 'new');
+  const { cluster, manager, ceph } = it;
+  it.mark(4);
+  await cluster.wait(manager.changeVm('web', { template: true }));
+  await cluster.run(500);
+  for (let index = 1; index < maxParentSnapshots; index++) {
+    const child = ceph.addImage(`child-${index}`, MiB);
+    [child.parent, child.parentSnapshot] = [it.imageOf('web'), new Pages()];
+  }
+  expect(await it.clone('last')).toMatchObject({ linked: ['disk0'] });
+  expect(await it.clone('copy')).toMatchObject({
+    notes: [expect.stringContaining('Take a snapshot of it, and clone that')],
+  });
+  expect([it.marked('copy'), it.imageOf('copy').parent]).toEqual([4, null]);
+  await it.done(manager.snapshots.create('web', { name: 's' }, null));
+  expect(await it.clone('more', { snapshot: 's' })).toMatchObject({ linked: ['disk0'] });
+  expect(manager.vm('more').spec.template).toBeUndefined();
 });
 
 it('links the clones of a template that all hosts are asked for at once', async () => {
