@@ -7,11 +7,11 @@ import type { Timings } from '../../model/limits.ts';
 import { isQuorum, type NamespaceRecord, type ObjectRecord } from '../../model/record.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Heartbeats } from '../lock/heartbeat.ts';
-import type { Registers } from '../register/registers.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { DirectorySync } from '../directory/sync.ts';
+import type { Heartbeats } from '../lock/heartbeat.ts';
+import type { Registers } from '../register/registers.ts';
 
 /** A record that cannot be finished, or a comparison that keeps failing, must not keep the API from its users. */
 const maxLearningMs = 30_000;

@@ -66,6 +66,21 @@ it('reads only the changes after a stop, unless another program has written', as
   for (const name of ['web', 'copy']) await cli('vm', 'remove', name);
 });
 
+it("respects Ceph's wish to keep removed images, except for the image of its check", async () => {
+  const { ceph, connect } = lab();
+  const option = ['client', 'rbd_move_to_trash_on_remove'];
+  await ceph.ceph('config', 'set', ...option, 'true');
+  onTestFinished(async () => {
+    await ceph.ceph('config', 'rm', ...option);
+    await ceph.rbd('trash', 'purge');
+  });
+  const provider = connect();
+  await provider.check();
+  await provider.create('removed', objectBytes);
+  await provider.remove('removed');
+  expect(await rbdJson('trash', 'ls', '--all')).toMatchObject([{ name: 'removed' }]);
+});
+
 it('reverts an image whose first revert was interrupted', async () => {
   const { ceph, provider } = lab();
   const sizeBytes = 300 * objectBytes;
@@ -131,6 +146,19 @@ it('frees a snapshot in a full pool beside the owner of the lock, and keeps what
   await cli('vm', 'remove', 'full');
   await provider.remove('child');
   expect(await rbdJson('trash', 'ls', '--all')).toEqual([]);
+});
+
+it('does not blocklist a silent guest whose lock another program breaks', async () => {
+  const { ceph, startVm, writes } = lab();
+  const id = await startVm('silent', 'h1', { protected: false });
+  const image = `holdfast-${id}-disk0`;
+  const [{ address }] = await rbdJson('lock', 'ls', image);
+  await ceph.cut('h1');
+  // The command waits until the guest's watch has expired.
+  await ceph.rbd('snap', 'create', `${image}@tool`).finally(() => ceph.reconnect('h1'));
+  expect(await ceph.ceph('osd', 'blocklist', 'ls')).not.toContain(address);
+  for (let round = 0; round < 3; round++) expect(await writes(id)).toBe('h1');
+  expect((await readReports([lab().cluster.host('h1').runDir], id)).reads).toHaveLength(1);
 });
 
 it('fences a frozen writer of a linked clone, and leaves its object map right', async () => {

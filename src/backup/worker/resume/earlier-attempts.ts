@@ -62,9 +62,7 @@ export class EarlierAttempts {
     const load = (one: Checkpoint): Promise<StoredChunk[] | null> =>
       before.get(one) ?? unlessDamaged(() => readChunks(this.#repository, one));
     this.#loaded = new Map(
-      this.#checkpoints
-        .overlapping(disk, start, end)
-        .map((one) => [one, load(one)]),
+      this.#checkpoints.overlapping(disk, start, end).map((one) => [one, load(one)]),
     );
     const entries: Entry[] = [];
     for (const chunks of await Promise.all(this.#loaded.values())) {

@@ -6,6 +6,7 @@ import type { Connection } from './connection.ts';
 import { isDenied } from './errors.ts';
 import { blocklist } from './fence.ts';
 import { createImage, listImages } from './images.ts';
+import { libraries } from './library.ts';
 import { removeImage } from './object-map.ts';
 import { PoolMap } from './pool-map.ts';
 
@@ -19,6 +20,8 @@ export async function checkCapabilities(connection: Connection): Promise<Storage
       await listImages(connection);
     },
     async write() {
+      // The admin may want removed disks in Ceph's trash, but not this image.
+      libraries().rados.confSet(connection.cluster, 'rbd_move_to_trash_on_remove', 'false');
       await createImage(connection, image, 2 ** 20);
       await removeImage(connection, image);
     },

@@ -54,6 +54,12 @@ export async function setMetadata(
   }
 }
 
+/** A client that breaks the lock of an owner without a watch would blocklist that owner. It may be a guest that only waits for
+ * Ceph, so in Holdfast's own images nothing but a fence may do that. */
+export function spareLockOwners(connection: Connection, name: string): Promise<void> {
+  return setMetadata(connection, name, { conf_rbd_blocklist_on_break_lock: 'false' });
+}
+
 export interface Locker {
   readonly client: string;
   readonly cookie: string;

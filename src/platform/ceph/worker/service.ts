@@ -8,7 +8,7 @@ import { cloneImage } from './clones.ts';
 import type { Connection } from './connection.ts';
 import { Connector, type Session } from './connector.ts';
 import { StorageError } from './errors.ts';
-import { setMetadata } from './header.ts';
+import { setMetadata, spareLockOwners } from './header.ts';
 import { ImageIo } from './image-io.ts';
 import {
   createImage,
@@ -60,7 +60,10 @@ export class Service {
       });
     return {
       create: (name, sizeBytes, options) =>
-        creating((connection) => createImage(connection, name, sizeBytes, options)),
+        creating(async (connection) => {
+          await createImage(connection, name, sizeBytes, options);
+          await spareLockOwners(connection, name);
+        }),
       clone: (parent, snapshot, name) =>
         creating((connection) => cloneImage(connection, parent, snapshot, name)),
       stamp: (name) => run(other, ({ connection }) => stampOf(connection, name)),

@@ -201,8 +201,9 @@ export class VirtualProvider implements ImageProvider {
   }
 
   #add(name: string, sizeBytes: number): Image {
-    if (!this.#ceph.images.has(name)) return this.#ceph.addImage(name, sizeBytes);
-    throw new HoldfastError('name-in-use', `image ${name} exists already`);
+    if (this.#ceph.images.has(name))
+      throw new HoldfastError('name-in-use', `image ${name} exists already`);
+    return Object.assign(this.#ceph.addImage(name, sizeBytes), { blocklistsOnBreak: false });
   }
 
   #opened(session: ImageSession, isReadOnly: boolean, shown?: Pages, waits?: true): OpenImage {

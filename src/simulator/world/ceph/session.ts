@@ -1,6 +1,6 @@
 // An image that one client has open, as librbd handles it. It keeps a watch on the header, and takes the exclusive lock
 // before a write. An owner that runs gives the lock away on request, so the lock alone keeps no second writer out. An
-// owner that is silent keeps it until its watch has timed out, and is then blocklisted.
+// owner that is silent keeps it until its watch has timed out. Its lock is then broken.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Pages } from '../disk/pages.ts';
@@ -227,6 +227,7 @@ export class ImageSession {
     const ceph = this.#ceph;
     if (ceph.watchers(this.image).includes(owner) || !ceph.rados.reachesMonitors(this.client.host))
       return;
-    ceph.fence([owner.address], [this.image], brokenLockMs, () => {});
+    if (!this.image.blocklistsOnBreak) this.image.lockOwner = null;
+    else ceph.fence([owner.address], [this.image], brokenLockMs, () => {});
   }
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SeededRandom } from '../../../../test/support/seeded-random.ts';
-import { CheckpointIndex } from './checkpoint-index.ts';
+import { CheckpointIndex } from '../../../src/backup/worker/resume/checkpoint-index.ts';
+import { SeededRandom } from '../../support/seeded-random.ts';
 
 it('finds what a search of all checkpoints finds', () => {
   const random = new SeededRandom(1);
@@ -12,7 +12,9 @@ it('finds what a search of all checkpoints finds', () => {
     });
     const index = new CheckpointIndex(all);
     for (let start = 0; start < last + 8; start += 4) {
-      const wanted = all.filter((it) => it.disk === 'a' && it.first < start + 4 && it.last >= start);
+      const wanted = all.filter(
+        (it) => it.disk === 'a' && it.first < start + 4 && it.last >= start,
+      );
       expect(index.overlapping('a', start, start + 4)).toEqual(wanted);
     }
   }
