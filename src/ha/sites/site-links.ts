@@ -128,12 +128,15 @@ export class SiteLinks {
   }
 
   #pairsWithoutContact(): Sites[] {
-    const { siteOf } = this.#options;
     if (this.#alive.size < 2) return [];
+    // This runs for each pair of hosts, in each turn of HA while one host is away.
+    const siteOf = new Map(
+      [...this.#alive].flatMap(([site, hosts]) => hosts.map((host) => [host, site] as const)),
+    );
     const contacts = new Map<string | null, Set<string | null>>();
     for (const [from, hosts] of this.#reports) {
-      const sites = getOrInsert(contacts, siteOf(from), () => new Set());
-      for (const host of hosts) sites.add(siteOf(host));
+      const sites = getOrInsert(contacts, this.#options.siteOf(from), () => new Set());
+      for (const host of hosts) sites.add(siteOf.get(host) ?? null);
     }
     const all = [...this.#alive.keys()].sort();
     // A host without a report might reach the other site.

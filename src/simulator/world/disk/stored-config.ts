@@ -89,9 +89,16 @@ export class StoredConfig {
 
   #members(process: Process): HostOptions['members'] {
     const world = this.#world;
+    let listed: typeof world.members = [];
     return {
-      list: () =>
-        world.members.filter((one) => !this.removed.has(one.name) && !this.unheardOf.has(one.name)),
+      // Like a daemon's list, it is the same array until it changes. Caches rely on that.
+      list: () => {
+        const now = world.members.filter(
+          (one) => !this.removed.has(one.name) && !this.unheardOf.has(one.name),
+        );
+        const isSame = now.length === listed.length && now.every((one, at) => one === listed[at]);
+        return isSame ? listed : (listed = now);
+      },
       removed: () => world.members.filter((member) => this.removed.has(member.name)),
       all: () => ({ removed: [...this.removed], unheardOf: [...this.unheardOf] }),
       isRemoved: (host) => this.removed.has(host),
