@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|quick|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|models|package|test-package|iso|test-installer|apt-repository|bench
+# Usage: scripts/setup.sh demo|quick|ceph|test-ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|models|package|test-package|iso|test-installer|apt-repository|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -53,6 +53,8 @@ case ${1:-} in
 demo) packages=$demo ;;
 quick) packages=$quick ;;
 ceph) packages=$ceph ;;
+# The suite for Ceph imports disks over SSH.
+test-ceph) packages="$quick $ceph openssh-server openssh-client" ;;
 debian) packages=$debian ;;
 test) packages=$test ;;
 qemu) packages=$qemu ;;
@@ -69,7 +71,7 @@ test-installer) packages=$test_installer ;;
 apt-repository) packages=$apt_repository ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|quick|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|models|package|test-package|iso|test-installer|apt-repository|bench' >&2
+    echo 'usage: scripts/setup.sh demo|quick|ceph|test-ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|models|package|test-package|iso|test-installer|apt-repository|bench' >&2
     exit 2
     ;;
 esac

@@ -147,7 +147,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'ceph',
-    needs: ['packages-quick', 'packages-ceph', 'build', 'guest'],
+    needs: ['packages-test-ceph', 'build', 'guest'],
     limitMinutes: { test: 5, hook: 2 },
     projects: ['ceph', 'e2e'],
     files: ['test/suites/ceph', 'test/e2e/ceph.test.ts'],

@@ -114,6 +114,8 @@ export type GuestEvent =
       readonly clean: boolean;
       readonly detail: string;
       readonly isFenced?: true;
+      /** The process was killed after the guest's power-off, so some of its writes may still be on their way. */
+      readonly wasKilled?: true;
       /** Why the driver has killed a process that could not go on, as a clause. */
       readonly evidence?: string;
     }

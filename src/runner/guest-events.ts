@@ -177,7 +177,7 @@ export class GuestEvents {
         void this.#parts.tracker.storeAtEnd(guest, entry).then(() => guest.bitmaps?.endLingering());
         return;
       case 'exited':
-        entry.exit ??= event.clean ? 'clean' : 'killed';
+        entry.exit ??= event.clean && event.wasKilled !== true ? 'clean' : 'killed';
         if (entry.onExit !== null) entry.onExit();
         else if (event.clean) this.#poweredItselfOff(entry, event.detail);
         else if (event.isFenced === true) fencing.ended(entry, event.detail);

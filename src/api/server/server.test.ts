@@ -148,7 +148,7 @@ describe('bad requests are refused, with the key and what was expected', () => {
     [
       'an unknown key inside',
       { disks: [{ sizeBytes: 2 ** 28, size: 1 }] },
-      /unknown key `disks\[0\]\.size`: expected one of sizeBytes, from, policy/i,
+      /unknown key `disks\[0\]\.size`: expected one of sizeBytes, from, full, policy/i,
     ],
     ['a missing key', { memoryBytes: undefined }, /missing key `memoryBytes`: expected a whole/i],
     ['a negative size', { memoryBytes: -5 }, /`memoryBytes` is -5: expected .* from 16 MiB/],

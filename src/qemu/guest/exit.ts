@@ -48,5 +48,6 @@ export async function exitEvent(
     return unclean(`QEMU was told to quit: ${asked} ${log}`);
   }
   if (asked === null && unreadable !== null) return unclean(`QEMU exited ${log}`);
-  return { type: 'exited', clean: true, detail: 'the guest powered itself off' };
+  const detail = 'the guest powered itself off';
+  return { type: 'exited', clean: true, detail, ...(!('code' in exit) && { wasKilled: true }) };
 }

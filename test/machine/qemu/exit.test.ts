@@ -36,6 +36,12 @@ it('is clean without a log where QEMU has said so itself', async () => {
   expect(ended).toMatchObject({ clean: true });
 });
 
+it('says that a QEMU which hung after its power-off was killed, because its writes may still arrive', async () => {
+  const after = (exit) => exitEvent(exit, 'guest-shutdown', filesWith(folder), 0, clock);
+  expect(await after({ signal: 9 })).toMatchObject({ clean: true, wasKilled: true });
+  expect(await after({ code: 0 })).not.toHaveProperty('wasKilled');
+});
+
 it('is told in time though the device with the log does not answer: HA is to hear of it', async () => {
   const guestLog = join(folder, 'guest.log');
   execFileSync('mkfifo', [guestLog]); // to open it takes until somebody writes

@@ -155,7 +155,11 @@ it('does not blocklist a silent guest whose lock another program breaks', async 
   const [{ address }] = await rbdJson('lock', 'ls', image);
   await ceph.cut('h1');
   // The command waits until the guest's watch has expired.
-  await ceph.rbd('snap', 'create', `${image}@tool`).finally(() => ceph.reconnect('h1'));
+  try {
+    await ceph.rbd('snap', 'create', `${image}@tool`);
+  } finally {
+    await ceph.reconnect('h1');
+  }
   expect(await ceph.ceph('osd', 'blocklist', 'ls')).not.toContain(address);
   for (let round = 0; round < 3; round++) expect(await writes(id)).toBe('h1');
   expect((await readReports([lab().cluster.host('h1').runDir], id)).reads).toHaveLength(1);

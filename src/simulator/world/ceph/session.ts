@@ -33,6 +33,10 @@ export class ImageSession {
     return this.#image;
   }
 
+  get isWriting(): boolean {
+    return this.#watch.writesInFlight > 0;
+  }
+
   open(isReadOnly: boolean, done: (error: HoldfastError | null) => void): void {
     const groups = [headerGroupOf(this.#name)];
     const register = () => {

@@ -441,6 +441,11 @@ export class VirtualGuest implements DiskWriter {
       if (this.#state !== 'exited') this.exit(!this.restarts, 'the guest powered itself off');
     };
     if (this.#images.size === 0) return exit();
+    // QEMU waits for its requests before it exits.
+    if ([...this.#images.values()].some(({ session }) => session.isWriting)) {
+      this.#isOff = true;
+      return void this.#with.time.after(100, () => this.#exitAfterPowerOff(), this.#process);
+    }
     for (const { session } of this.#images.values()) session.close();
     // A Ceph that answers has released the images' locks by then.
     this.#with.time.after(10, exit);

@@ -11,6 +11,7 @@ import { accessOf } from '../../../../src/model/storage/storage.ts';
 import { ImageFence } from '../../../../src/runner/ceph/image-fence.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
 import { VirtualProvider } from '../../../../src/simulator/world/ceph/provider.ts';
+import { groupCount, secondPool } from '../../../../src/simulator/world/ceph/rados.ts';
 import { MachineClock, Process } from '../../../../src/simulator/world/process.ts';
 import { onCeph, WebOnCeph } from './web-on-ceph.ts';
 
@@ -119,6 +120,19 @@ it('a take-over during a live migration fences the guests of both hosts', async 
   cluster.machine('host-1').crash();
   await web.restarted(10_000);
   expect(both.filter((address) => ceph.rados.isBlocklisted(address))).toEqual(both);
+});
+
+it('fences a guest that cannot finish its shutdown, because a write waits for Ceph', async () => {
+  const web = await WebOnCeph.running();
+  const { cluster, ceph, manager } = web;
+  const [{ address }] = listed(web);
+  const groups = Array.from({ length: groupCount }, (_, group) => secondPool + group);
+  ceph.useSecondPool('data');
+  ceph.rados.setGroupsSilent(groups, true);
+  await cluster.run(2000);
+  manager.stopVm('web', {}).catch(() => undefined);
+  await cluster.until(() => listed(web)[0]?.state !== undefined, 600_000, 1000);
+  expect(listed(web)).toMatchObject([{ address, state: 'killed' }]);
 });
 
 const dayMs = 24 * 3_600_000;
