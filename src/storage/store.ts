@@ -6,7 +6,7 @@ import type { HoldRequest, LeaseStanding } from '../model/ha/keeper.ts';
 import { type HostId, type VmId, vmId } from '../model/ids.ts';
 import { withDetours } from '../model/link-health.ts';
 import { isVmRecord } from '../model/names.ts';
-import { withinRoom } from '../model/storage/record-room.ts';
+import { withinRoom, withinRoomOfStep } from '../model/storage/record-room.ts';
 import { diskName, specOf, type VmSpec } from '../model/vm/vm.ts';
 import type {
   Storage,
@@ -124,11 +124,14 @@ function catalogApi(parts: StoreParts): StorageCatalog {
     createVm: (spec, placement = {}, creation = {}) => creator.create(spec, placement, creation),
     resumeCreation: (vm, fill) => creator.resume(vm, fill),
     trialPlacement: () => creator.trial(),
-    async changeSpec(vm, change, check) {
+    async changeSpec(vm, change, check, writer = 'user') {
       await records.changeNamespace(vm, (current) => {
         assertSupported(current);
         check?.(specOf(current) as VmSpec);
-        return withinRoom('user', current, changedSpec(current, change));
+        const next = changedSpec(current, change);
+        return writer === 'user'
+          ? withinRoom(writer, current, next)
+          : withinRoomOfStep(current, next);
       });
     },
     removeVm: (vm, check) =>

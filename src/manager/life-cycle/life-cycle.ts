@@ -160,7 +160,7 @@ async function setRequired(
   if (!required && view.spec.snapshots && disk.startsWith('disk')) {
     upgrade.require('optionalDiskWithSnapshots');
   }
-  await storage.changeSpec(view.vm, { disk, required }, specCheck(view.vm, condition));
+  await storage.changeSpec(view.vm, { disk, required }, specCheck(view.vm, condition), 'operation');
   return views.again(view.vm);
 }
 

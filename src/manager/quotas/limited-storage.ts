@@ -22,10 +22,10 @@ export function limitedStorage(store: Storage, limits: ProjectLimits): Storage &
     unlimited: store,
     reserve: (vm, edit) => limits.reserve(vm, edit),
     createVm: (spec, ...rest) => limits.creating(spec, () => store.createVm(spec, ...rest)),
-    changeSpec: (vm, change, check) =>
+    changeSpec: (vm, change, ...rest) =>
       typeof change === 'function'
-        ? editing(vm, change, (edit) => store.changeSpec(vm, edit, check))
-        : store.changeSpec(vm, change, check),
+        ? editing(vm, change, (edit) => store.changeSpec(vm, edit, ...rest))
+        : store.changeSpec(vm, change, ...rest),
     async setDiskPolicy(vm, disk, policy) {
       await limits.assertPlace(store.vm(vm)?.spec ?? {}, { policy });
       return store.setDiskPolicy(vm, disk, policy);

@@ -16,6 +16,9 @@ export const recordRoom = {
 
 export type RecordWriter = keyof typeof recordRoom;
 
+/** A step that adds no more than this is never refused for room, so that a full record can still lose a snapshot or a disk. */
+const minorStepBytes = 1024;
+
 const encoder = new TextEncoder();
 
 const recordBytes = (record: NamespaceRecord): number =>
@@ -37,4 +40,9 @@ export function withinRoom(
   const snapshots = action('GET /v1/vms/:vm/snapshots', { vm: next.name });
   const hint = advise`Remove metadata, firewall rules or a snapshot first; ${snapshots} shows the snapshots.`;
   throw new HoldfastError('conflict', text, current === null ? {} : { hint });
+}
+
+/** `withinRoom` for a change of the definition that an operation needs to end, or a VM to start. */
+export function withinRoomOfStep(current: NamespaceRecord, next: NamespaceRecord): NamespaceRecord {
+  return withinRoom('operation', current, next, minorStepBytes);
 }

@@ -328,7 +328,12 @@ export class Snapshots implements Snapshotter {
   /** It takes no lock: the host that merges, which may be another, sees it in the record. */
   async #stopRemoval(vm: VmId, id: number, why: string): Promise<void> {
     const { storage, emit } = this.#context;
-    await storage.changeSpec(vm, (spec) => withRemovalStopped(spec, id, why));
+    await storage.changeSpec(
+      vm,
+      (spec) => withRemovalStopped(spec, id, why),
+      undefined,
+      'operation',
+    );
     const snapshot = this.#find(vm, id)?.name;
     if (snapshot === undefined) return;
     const { name } = viewOf(this.#context, vm);

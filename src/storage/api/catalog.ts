@@ -5,6 +5,7 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Lifecycle, Lock, NamespaceRecord } from '../../model/record.ts';
 import { type LinkParents } from '../../model/storage/links.ts';
+import type { RecordWriter } from '../../model/storage/record-room.ts';
 import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
 import type { Boot, VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility } from './access.ts';
@@ -146,8 +147,13 @@ export interface StorageCatalog {
   /** Begins a trial of new VMs, which writes nothing. */
   trialPlacement(): TrialPlacement;
   /** Changes a VM's specification; with an editor, also its protection state in the same step. Rejects as
-   * `setMetadata` does. */
-  changeSpec(vm: VmId, change: SpecEditor | SpecPatch, check?: SpecCheck): Promise<void>;
+   * `setMetadata` does. `writer`: whose room in the record the change may take; absent: the user's. */
+  changeSpec(
+    vm: VmId,
+    change: SpecEditor | SpecPatch,
+    check?: SpecCheck,
+    writer?: RecordWriter,
+  ): Promise<void>;
   /** Removes a VM that is powered off. Rejects with `lock-held` if it runs. `isLost`: its record has lost its
    * quorum for good, so nobody can change it. */
   removeVm(vm: VmId, check?: (spec: VmSpec, isLost: boolean) => void): Promise<void>;

@@ -66,7 +66,8 @@ export class FirstKnowledge {
    * down is no reason to doubt it. An id was once given out, and whoever is told that it is unknown takes the VM for removed. */
   doubtAbout(nameOrId: string): string | null {
     const { self, directory, memberHosts } = this.#options;
-    if (directory.isRemoved(nameOrId as VmId)) return null;
+    const vm = nameOrId as VmId;
+    if (directory.isRemoved(vm) || directory.isForgotten(vm)) return null;
     const isMeant = (record: ObjectRecord): record is NamespaceRecord =>
       record.kind === 'namespace' && (record.vm === nameOrId || record.name === nameOrId);
     if (this.#unknown().some(isMeant)) return `${self} cannot reach a majority of its voters`;

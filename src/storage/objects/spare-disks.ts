@@ -16,7 +16,7 @@ import {
   type SpareDisk,
 } from '../../model/storage/disk-move.ts';
 import { diskResizeKey, readPendingResize } from '../../model/storage/disk-resize.ts';
-import { withinRoom } from '../../model/storage/record-room.ts';
+import { withinRoom, withinRoomOfStep } from '../../model/storage/record-room.ts';
 import { withDiskSettings } from '../../model/vm/disk-settings.ts';
 import { effectiveSettings } from '../../model/vm/effective-limits.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
@@ -48,9 +48,6 @@ import { withOptional } from './optional-disks.ts';
 import type { VmRemover } from './remove.ts';
 import { changedByHolder, changedDisks, changedSpec } from './spec-change.ts';
 
-/** A step that adds no more than this is never refused for room, so that a full record can still lose a snapshot or a disk. */
-const minorStepBytes = 1024;
-
 export function createSpareDisks(parts: {
   readonly self: HostId;
   readonly directory: Directory;
@@ -68,7 +65,10 @@ export function createSpareDisks(parts: {
         return locks.changeLocked(vm, epoch, (current) => {
           const next = withTarget(current, it);
           // A failover may have to replace a scratch disk.
-          return isScratch(it.disk) ? next : withinRoom('user', current, next);
+          if (isScratch(it.disk)) return next;
+          // A revert may have to replace a layer or the firmware's state, and the VM cannot start until it has.
+          const isReverting = specOf(current).snapshots?.some(({ state }) => state === 'reverting');
+          return isReverting ? withinRoomOfStep(current, next) : withinRoom('user', current, next);
         });
       };
       if (!isObjectDisk(target.disk)) return name(target);
@@ -113,7 +113,7 @@ function asStep(current: NamespaceRecord, next: NamespaceRecord): NamespaceRecor
   const snapshotsOf = (record: NamespaceRecord) => specOf(record).snapshots?.length ?? 0;
   return snapshotsOf(next) > snapshotsOf(current)
     ? withinRoom('user', current, next)
-    : withinRoom('operation', current, next, minorStepBytes);
+    : withinRoomOfStep(current, next);
 }
 
 function stateOf({ metadata }: NamespaceRecord): MoveState {

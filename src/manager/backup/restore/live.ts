@@ -23,6 +23,7 @@ import { pause } from '../../../ports/clock.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { LiveRestoreReply } from '../../../schema/vm/live-restore.ts';
 import { knownValue } from '../../../storage/api/metadata.ts';
+import type { SpecEditor } from '../../../storage/api/storage.ts';
 import { externalDisksOf } from '../../identity/identity.ts';
 import { removeVm } from '../../life-cycle/life-cycle.ts';
 import { repositoriesOf } from '../../repositories/requests.ts';
@@ -205,7 +206,8 @@ export function createLiveRestoreControl(context: ManagerContext) {
         const hint = `To accept that, add \`--lost-bytes ${liveRestore.missingBytes}\`.`;
         throw new HoldfastError('conflict', acceptLossText(name, liveRestore), { hint });
       }
-      await storage.changeSpec(id, (spec) => withAcceptedBytes(spec, liveRestore.missingBytes));
+      const accept: SpecEditor = (spec) => withAcceptedBytes(spec, liveRestore.missingBytes);
+      await storage.changeSpec(id, accept, undefined, 'operation');
       return views.again(id);
     }),
   };

@@ -17,7 +17,7 @@ import { type Standby, type StandbySettings } from '../../../model/vm/standby-ma
 import { isPathDisk } from '../../../model/vm/vm.ts';
 import type { DemoteRequest, Outcomes } from '../../../schema/standby/promotion.ts';
 import type { Task } from '../../../schema/tasks.ts';
-import type { VmView } from '../../../storage/api/storage.ts';
+import type { SpecEditor, VmView } from '../../../storage/api/storage.ts';
 import type { RunBackup } from '../../backup/order.ts';
 import { endStaleLock } from '../../definition/template-mark.ts';
 import { Group, type Report, titleOf } from '../../group/group.ts';
@@ -149,10 +149,11 @@ export class Demotions {
       demotion,
       demoting: random.id(),
     };
-    await storage.changeSpec(vm, (spec) => {
+    const mark: SpecEditor = (spec) => {
       if (spec.standby) assertSameDemotion(spec, standby);
       return { ...spec, standby };
-    });
+    };
+    await storage.changeSpec(vm, mark, undefined, 'operation');
     return standby;
   }
 
@@ -168,11 +169,12 @@ export class Demotions {
       throw new HoldfastError('inaccessible', `its last backup has no ${missingDisks.join(', ')}`);
     const { backup } = await requireRepositories(this.#context).read({ path }, id);
     const standby = { ...rest, repository: path, at: pointOf(backup) };
-    await storage.changeSpec(vm, (spec) => {
+    const mark: SpecEditor = (spec) => {
       if (spec.standby?.at?.backup === id) return spec;
       assertSameDemotion(spec, seen);
       return { ...spec, standby };
-    });
+    };
+    await storage.changeSpec(vm, mark, undefined, 'operation');
     return standby;
   }
 

@@ -7,6 +7,7 @@ import type { Storage } from '../../../../src/storage/api/storage.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 import { install } from '../../../support/upgrades.ts';
 import { webWithSnapshots } from '../snapshots/web-with-snapshots.ts';
+import { SitePair } from '../standby/site-pair.ts';
 
 const sizes = [16_000, 4000, 1000, 250, 60, 15, 1];
 
@@ -25,6 +26,11 @@ async function fill(write: (key: string, value: string) => Promise<unknown>): Pr
 const storeOf = (cluster: Cluster) => cluster.machine('host-1').host?.catalog as unknown as Storage;
 const idOf = (cluster: Cluster) => vmId(cluster.machine('host-1').manager.vm('web').id);
 
+function fillAsUser(cluster: Cluster, wait = cluster.wait.bind(cluster)): Promise<string> {
+  const [store, vm] = [storeOf(cluster), idOf(cluster)];
+  return fill((key, value) => wait(store.setMetadata(vm, 'tool', key, value, { writer: 'user' })));
+}
+
 async function expectFailover(cluster: Cluster): Promise<void> {
   cluster.machine('host-1').crash();
   await cluster.until(() => cluster.running('web').length === 1, 30_000);
@@ -35,9 +41,7 @@ it('refuses whatever a user would add to a full record, and restarts the VM', as
   const { manager } = owner;
   await done(snapshots().create('web', { name: 'old' }, null));
   const [store, vm] = [storeOf(cluster), idOf(cluster)];
-  const refusal = await fill((key, value) =>
-    cluster.wait(store.setMetadata(vm, 'tool', key, value, { writer: 'user' })),
-  );
+  const refusal = await fillAsUser(cluster);
   const full = 'The record of VM web is full';
   expect(refusal).toContain(full);
   const tags = ['one-more'];
@@ -72,4 +76,40 @@ it('restarts a VM whose record an older release has let fill up, and lets the re
   expect(await change('x')).toMatchObject([{ done: false }]);
   const removal = { vm: 'web', service: 'tool', key: 'k1', value: null };
   expect(await cluster.wait(manager.setMetadata([removal]))).toMatchObject([{ done: true }]);
+});
+
+it('lets a disk of a VM with a full record be made optional', async () => {
+  const { cluster, owner } = await webWithSnapshots(false);
+  await fillAsUser(cluster);
+  const { spec } = await cluster.wait(owner.manager.setRequired('web', 'disk1', false));
+  expect(spec.disks[1]).toMatchObject({ required: false });
+});
+
+it('ends a revert that has to replace a lost layer in a full record', async () => {
+  const web = await webWithSnapshots(false, {
+    disks: [{ sizeBytes: MiB, policy: { failuresToTolerate: 0, stripes: 1 } }],
+    objectHosts: { disk0: ['host-1'] },
+  });
+  const { cluster } = web;
+  // Only this host has room for the layer.
+  const lost = cluster.machine('host-2');
+  await web.leaveRoom(-MiB);
+  lost.disk.capacityBytes *= 2;
+  await cluster.run(600);
+  await web.create('old');
+  await web.leaveRoom(100 * MiB);
+  await fillAsUser(cluster);
+  lost.crash();
+  await cluster.run(4000);
+  await expect(web.start()).rejects.toThrow('disk0-s');
+  await web.revert('old');
+  await web.start();
+});
+
+it('hands a VM with a full record over to the other site', async () => {
+  const pair = await new SitePair().start();
+  await fillAsUser(pair.first, (work) => pair.wait(work));
+  expect(await pair.wait(pair.first.demote())).toEqual([]);
+  expect(await pair.wait(pair.second.promote())).toEqual([]);
+  expect(pair.guests).toEqual([0, 1]);
 });

@@ -53,3 +53,18 @@ it('doubts a missing VM only while hosts that may know it have not been heard', 
   await listedAfterCrash(cluster, last);
   expect(await codeOf(id)).toBe('unknown-vm');
 });
+
+it('denies a VM whose tombstone has gone, also while a host is down', async () => {
+  const timings = { tombstoneAgeMs: 15_000, tombstoneIntervalMs: 2000 };
+  const cluster = await Cluster.started({ hosts: 3, timings });
+  await cluster.makeWeb(request);
+  const machine = cluster.machine('host-1');
+  const { id } = machine.manager.vm('web');
+  await cluster.wait(machine.manager.removeVm('web'));
+  await cluster.run(30_000);
+  cluster.machine('host-3').crash();
+  await listedAfterCrash(cluster, machine);
+  await expect(cluster.wait(machine.manager.showVm(id))).rejects.toMatchObject({
+    code: 'unknown-vm',
+  });
+});
