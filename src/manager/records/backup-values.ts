@@ -5,7 +5,7 @@ import { isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { pause } from '../../ports/clock.ts';
-import { knownValues } from '../../storage/api/metadata.ts';
+import { knownValues, type SetCondition } from '../../storage/api/metadata.ts';
 import type { ValueOfVm } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 
@@ -29,16 +29,14 @@ export async function changeValue(
   vm: VmId,
   key: string,
   edit: (current: JsonValue) => JsonValue,
+  room: Pick<SetCondition, 'writer'> = { writer: 'operation' },
 ): Promise<boolean> {
   for (let attempt = 1; ; attempt += 1) {
     const expected = readValues(context, key, [vm])[0]?.value ?? null;
     const value = edit(expected);
     if (sameJson(value, expected)) return false;
     try {
-      await context.storage.setMetadata(vm, scheduleService, key, value, {
-        expected,
-        writer: 'operation',
-      });
+      await context.storage.setMetadata(vm, scheduleService, key, value, { expected, ...room });
       return true;
     } catch (error) {
       if (!isError(error, 'conflict') || attempt === attempts) throw error;

@@ -41,6 +41,9 @@ export type Ownership = {
   readonly mayRun?: boolean;
 };
 
+/** A promotion is a failover, so these small values may take the room that is kept for one. */
+const wholeRecord = {};
+
 export function ownerships(context: RecordsContext, vms?: readonly VmId[]): Map<VmId, Ownership> {
   const all = readValues(context, key, vms).map(
     ({ vm, value }) => [vm, value as Ownership] as const,
@@ -57,7 +60,7 @@ export function changeOwnership(
   vm: VmId,
   edit: (current: Ownership | null) => Ownership | null,
 ): Promise<boolean> {
-  return changeValue(context, vm, key, (value) => edit(value as Ownership | null));
+  return changeValue(context, vm, key, (value) => edit(value as Ownership | null), wholeRecord);
 }
 
 /** Its forced promotion has ended before it removed the mark, so the entry counts for nothing yet. */
@@ -81,7 +84,13 @@ export function knownHandover(context: RecordsContext, view: VmView): number {
 }
 
 export async function noteSeen(context: RecordsContext, vm: VmId, number: number): Promise<void> {
-  await changeValue(context, vm, seenKey, (seen) => (number > Number(seen) ? number : seen));
+  await changeValue(
+    context,
+    vm,
+    seenKey,
+    (seen) => (number > Number(seen) ? number : seen),
+    wholeRecord,
+  );
 }
 
 /** What a backup that is made now says of its place in the lineage. */

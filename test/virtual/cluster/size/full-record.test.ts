@@ -113,3 +113,15 @@ it('hands a VM with a full record over to the other site', async () => {
   expect(await pair.wait(pair.second.promote())).toEqual([]);
   expect(pair.guests).toEqual([0, 1]);
 });
+
+it('promotes a standby VM whose record has no room left for operations', async () => {
+  const pair = await new SitePair().start();
+  expect(await pair.wait(pair.first.demote())).toEqual([]);
+  await pair.run(120_000);
+  const [store, vm] = [storeOf(pair.second), idOf(pair.second)];
+  await fill((key, value) =>
+    pair.wait(store.setMetadata(vm, 'tool', key, value, { writer: 'operation' })),
+  );
+  expect(await pair.wait(pair.second.promote())).toEqual([]);
+  expect(pair.guests).toEqual([0, 1]);
+});
