@@ -134,7 +134,7 @@ it('frees a snapshot in a full pool beside the owner of the lock, and keeps what
   await eventually(async () => expect(await withData()).toEqual([kept.id]));
 
   await quota(0);
-  await eventually(async () => expect(await codes()).not.toContain('storage-unavailable'));
+  await eventually(async () => expect((await codes()).join()).not.toContain('storage-'));
   await writes(id);
   await cli('snapshot', 'create', 'full', 'later');
   await cli('snapshot', 'remove', 'full', 'later');
