@@ -106,7 +106,8 @@ it.each([[[h4]], [[h4, h5]]])(
     expect(buried.record.votersChanged).toBe(undefined);
     for (const host of hosts.hosts)
       expect(hosts.registers(host).hasNothingBut(object, buried.ballot)).toBe(true);
-    for (const host of hosts.hosts) hosts.registers(host).forget(object, () => undefined);
+    const entry = { object, dropped: true, vm: buried.record.vm };
+    for (const host of hosts.hosts) hosts.registers(host).forget(entry, () => undefined);
     await hosts.clock.run(2000);
     // All hosts start again, host-4 with its former device.
     for (const host of hosts.hosts) hosts.crash(host);
