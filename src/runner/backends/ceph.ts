@@ -174,6 +174,7 @@ export class CephBackend implements DiskBackend {
       const hint = 'Migrate or reboot the VM first, so that it opens the image itself.';
       throw new HoldfastError('conflict', text, { hint });
     }
+    await this.#writers.assertGuestWatches(locked, [disk]);
     const image = await this.#pool.open(disk.image, { readOnly: false });
     try {
       await announce(image.client);

@@ -111,6 +111,23 @@ export class ImageWriters {
     await Promise.all(images.map(check));
   }
 
+  /** Call it before a request that needs an image's exclusive lock. librbd would break the lock of a guest that has lost its watch
+   * in a stall, and that guest's writes may then wait for ever. */
+  async assertGuestWatches({ vm, name, epoch }: LockedVm, disks: readonly Image[]): Promise<void> {
+    const writers = this.listed(vm).filter((one) => one.epoch === epoch && isLiveWriter(one));
+    for (const { storage, image } of disks) {
+      const own = writers.filter((one) => one.storage === storage && one.image === image);
+      if (own.length === 0) continue;
+      const watchers = await this.#fence.watchers(storage, image).catch((error: unknown) => {
+        if (isError(error, 'unknown-object')) return null; // reported by the request itself
+        throw unavailable(aboutVm(name, asHoldfastError(error).message), error);
+      });
+      if (watchers === null || own.some(({ address }) => watchers.includes(address))) continue;
+      const text = aboutVm(name, `its guest has not yet reconnected to storage ${storage}`);
+      throw new HoldfastError('storage-unavailable', text, { hint: 'Try again in a minute.' });
+    }
+  }
+
   /** Call it before a guest's process opens the images. */
   async watchers(name: string, disks: readonly Image[]): Promise<Watchers> {
     const images = await Promise.all(

@@ -21,6 +21,7 @@ export async function withListedClient(
     .listed(locked.vm)
     .filter(({ use, epoch }) => use === 'snapshot' && epoch <= locked.epoch);
   await new ImageFence(cephPools, clock).fence(former);
+  await writers.assertGuestWatches(locked, [disk]);
   const image = await cephPools.provider(disk.storage).open(disk.image, { readOnly: false });
   const close = (): Promise<void> =>
     image.close().catch((error: unknown) => {

@@ -50,6 +50,7 @@ export class ImageSnapshots implements SnapshotParticipant {
     if (disks.length === 0) return;
     this.#assertUsable(held, disks);
     await this.#fence(held, held.running === null ? 'all' : 'snapshot');
+    await this.#writers.assertGuestWatches(held, disks);
     await this.#open(held, disks);
   }
 
@@ -100,6 +101,7 @@ export class ImageSnapshots implements SnapshotParticipant {
       .filter(({ name }) => sizeAt(spec, snapshot, name) !== null);
     if (disks.length === 0) return;
     await this.#fence(held, held.running === null ? 'all' : 'snapshot');
+    await this.#writers.assertGuestWatches(held, disks);
     // Only earlier ids: a host that has lost the lock does not know the later snapshots.
     const isStray = (other: number): boolean =>
       other < id && spec.snapshots?.every((one) => one.id !== other) === true;

@@ -68,6 +68,24 @@ it('removes an RBD snapshot that the guest took after the record had given it up
   expect(web.ceph.images.size).toBe(0);
 });
 
+it('does not break the lock of a guest that has lost its watch', async () => {
+  const { web, manager, ended, image, create, states } = helpersOf(await WebOnCeph.running());
+  await create('earlier');
+  const owner = image().lockOwner!;
+  const watch = image().watches.get(owner)!;
+  image().watches.delete(owner);
+  const refusal = expect.stringContaining('has not yet reconnected');
+  expect((await create('later')).error?.message).toEqual(refusal);
+  const resized = await ended(manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null));
+  expect(resized.error).not.toBeNull();
+  expect([image().snapshots.size, image().sizeBytes]).toEqual([1, onCeph.sizeBytes]);
+
+  image().watches.set(owner, watch);
+  await web.cluster.until(() => states().length === 1, 60_000, 500);
+  expect((await create('later')).error).toBeNull();
+  await web.writes();
+});
+
 it('reverts images that were added, grown and removed, and deletes those that nothing has', async () => {
   const { web, ceph, manager, ended, image } = helpersOf(await WebOnCeph.running([onCeph, onCeph]));
   const done = async (task: Promise<Task>) => expect((await ended(task)).error).toBeNull();
