@@ -18,6 +18,11 @@ const cli = (...args: string[]): Promise<string> =>
 const rbdJson = async (...args: string[]) =>
   JSON.parse(await lab().ceph.rbd(...args, '--format', 'json'));
 
+const codes = async () => (await lab().cluster.client.cluster()).warnings.map(({ code }) => code);
+/** Until every host has seen that Ceph works again. */
+const untilUsable = () =>
+  eventually(async () => expect((await codes()).join()).not.toContain('storage-'));
+
 /** `rbd object-map check` compares the map with the objects, and flags one that differs. */
 async function expectRightMap(image: string): Promise<void> {
   await lab().ceph.rbd('object-map', 'check', image);
@@ -120,7 +125,6 @@ it('frees a snapshot in a full pool beside the owner of the lock, and keeps what
   const quota = (bytes: number) =>
     ceph.ceph('osd', 'pool', 'set-quota', ceph.pool, 'max_bytes', String(bytes));
   await quota(4096);
-  const codes = async () => (await lab().cluster.client.cluster()).warnings.map(({ code }) => code);
   await eventually(async () => expect(await codes()).toContain('storage-unavailable'));
   const [kept, plain] = await rbdJson('snap', 'ls', image);
   const { block_name_prefix: prefix } = await rbdJson('info', image);
@@ -134,7 +138,7 @@ it('frees a snapshot in a full pool beside the owner of the lock, and keeps what
   await eventually(async () => expect(await withData()).toEqual([kept.id]));
 
   await quota(0);
-  await eventually(async () => expect((await codes()).join()).not.toContain('storage-'));
+  await untilUsable();
   await writes(id);
   await cli('snapshot', 'create', 'full', 'later');
   await cli('snapshot', 'remove', 'full', 'later');
@@ -164,6 +168,7 @@ it('does not blocklist a silent guest whose lock another program breaks', async 
   await eventually(async () => expect(await ceph.rbd('status', image)).toContain(address));
   // librbd does not always resume the guest's writes after that (docs/limits.md).
   await cli('vm', 'stop', 'silent', '--force');
+  await untilUsable();
 });
 
 it('fences a frozen writer of a linked clone, and leaves its object map right', async () => {
