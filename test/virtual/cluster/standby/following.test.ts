@@ -180,7 +180,7 @@ it('keeps its point after a power cut while its disks are replaced', async () =>
   expect(await site.read(null)).toEqual({ disk0: all(1) });
 });
 
-it('reports a stopped VM as unchanged only if nobody has locked it, and not on Ceph', async () => {
+it('reports a stopped VM as unchanged only if nobody has locked it, also on Ceph', async () => {
   for (const storage of ['builtin', 'ceph']) {
     const { site, cluster, first } = await following(storage);
     const vm = site.db.vm as VmId;
@@ -192,7 +192,7 @@ it('reports a stopped VM as unchanged only if nobody has locked it, and not on C
       return capture.disks[0]!.changes?.since;
     }
     await backUp('a');
-    expect(await backUp('b')).toBe(storage === 'ceph' ? undefined : 'a');
+    expect(await backUp('b')).toBe('a');
     const { manager } = cluster.machines[0]!;
     await ended(cluster, manager, manager.snapshots.revert('db', first, false, null));
     expect([await backUp('c'), await backUp('d', 'other')]).toEqual([undefined, undefined]);
