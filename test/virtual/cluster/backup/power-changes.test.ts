@@ -26,7 +26,7 @@ async function copying(
     copies.expectClone(name, truth);
     const begun =
       kind === 'clone'
-        ? via.cloneVm('web', { name }, null)
+        ? via.cloneVm('web', { name, full: true }, null)
         : via.createBackup('web', { repository: copies.expectBackup(truth) }, null);
     tasks.push(await cluster.wait<Task>(begun));
   }
