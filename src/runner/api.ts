@@ -353,7 +353,7 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   };
   /** Ends the link of a disk on Ceph, and resolves with whether it had one. The VM must run on this host, or be off. */
   flattenDisk(vm: VmId, disk: string, control: Control): Promise<boolean>;
-  /** The RBD images that have the content of library images. */
+  /** Base images: the copies of library images on Ceph, to which new disks are linked. */
   readonly baseImages: {
     parentIn(
       storage: string,

@@ -20,7 +20,7 @@ export class SettleTimeout {
     this.#sinceMs = context.clock.now();
   }
 
-  /** Call it after each failed attempt. `isExcused`: the caller knows of another reason for the failure. */
+  /** Whether the timeout has passed. Call it after each failed attempt, with `isExcused` if the failure has another known cause. */
   async hasPassed(isExcused = false): Promise<boolean> {
     const [context, entry] = [this.#context, this.#entry];
     if (!isExcused && entry.guest?.state !== 'paused' && !waitsForCeph(context, entry)) {

@@ -39,7 +39,7 @@ export interface Snapshot<Settings> {
   readonly disks?: Readonly<Record<string, number | null>>;
   /** Why its removal was stopped. It stays `removing`, and nothing is merged until a user asks again. */
   readonly stopped?: string;
-  /** It exists only while a linked clone is made, and is never `ready`. From feature level 7 on. */
+  /** Marks the temporary snapshot from which a linked clone is made. It never becomes `ready`, and needs feature level 7. */
   readonly isForClone?: true;
   /** The backup whose content it has, if it was taken of a standby VM. */
   readonly recovery?: RecoveryPoint;

@@ -19,7 +19,7 @@ export interface Calls
   extends Omit<ImageProvider, 'probe' | 'open'>,
     Omit<OpenImage, 'sizeBytes' | 'client' | 'flatten'> {
   flatten(): Promise<void>;
-  /** Between 0 and 1: how far `flatten` has come. */
+  /** The progress of the running `flatten` call, from 0 to 1. */
   flattened(): Promise<number>;
   probe(request: ProbeRequest, timeoutMs: number): Promise<ProbeResult>;
   /** From then on the worker serves this image: the calls of `OpenImage`, and `close`. */

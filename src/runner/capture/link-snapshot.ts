@@ -67,7 +67,7 @@ export class LinkSnapshot {
     );
   }
 
-  /** `remove` must follow, also if this rejects. */
+  /** The caller must call `remove` afterwards, even if `prepare` rejects. */
   async prepare(): Promise<void> {
     const snapshot = this.#snapshot;
     this.#isBegun = true;

@@ -67,7 +67,7 @@ export interface MachineOptions {
   readonly crc32?: (bytes: Uint8Array) => number;
   /** Receives each line of the trace; null: no trace is produced. */
   readonly log: ((line: string) => void) | null;
-  /** Makes the process of each daemon; absent: one in which computing takes no time. */
+  /** Creates the simulated process of each daemon. By default, a daemon's computing takes no virtual time. */
   readonly newDaemon?: (machine: Machine, clock: MachineClock) => Process;
   readonly parts?: (machine: Machine, process: Process) => HostParts;
 }
