@@ -74,7 +74,12 @@ const sinceDebian13 = words(`
   auto-ibrs`);
 
 const generations = { ...xeons, ...epycs };
-const allFlags = [...Object.values(generations).flat(), 'taa-no', 'rfds-clear', 'srso-no'];
+const allFlags = [
+  ...Object.values(generations).flat(),
+  'taa-no',
+  'rfds-clear',
+  ...words('srso-no its-no tsa-sq-no tsa-l1-no'),
+];
 
 /** `changes` adds and removes flags, as another microcode or kernel command line would. */
 export function serverOffer(generation: string, debian: number, changes = '') {

@@ -49,6 +49,16 @@ const levelFlags = words(`
 const afterIcelakeFlags = words(`
   sha-ni avx512ifma rdpid fsrm avx-vnni avx512-bf16 avx512-fp16 serialize`);
 
+/** Immunities of an old processor that its successors have lost, each with a flag that only the generations after those have.
+ * Skylake is immune to ITS, but Cascade Lake and Ice Lake are not. Rome is immune to TSA and, without SMT, to SRSO, but Milan
+ * and Genoa are not. A guest with such an immunity could not run on the newer server. */
+const lostImmunities: Readonly<Record<string, string>> = {
+  'its-no': 'bhi-ctrl',
+  'srso-no': 'avx-vnni',
+  'tsa-sq-no': 'avx-vnni',
+  'tsa-l1-no': 'avx-vnni',
+};
+
 /** Whether all hosts offer the flag, and at least one processor has it. A flag that all only synthesize is of no use. */
 function isCommon(hosts: Hosts, flag: string): boolean {
   return (
@@ -89,7 +99,9 @@ export function baselineCpu(hosts: Hosts): GuestCpu {
   const named = vendor && newestNamedModel(hosts, vendor);
   const wanted = [...commonFlags, ...(vendor?.flags ?? amdFlags), ...(named ? [] : levelFlags)];
   if (named === 'Icelake-Server-v2') wanted.push(...afterIcelakeFlags);
-  const flags = wanted.filter((flag) => isCommon(hosts, flag));
+  const flags = wanted.filter(
+    (flag) => isCommon(hosts, flag) && isCommon(hosts, lostImmunities[flag] ?? flag),
+  );
   return cpuChoiceOf({ cpuModel: named ?? level, baseCpuFlags: flags.map((it) => `+${it}`) });
 }
 

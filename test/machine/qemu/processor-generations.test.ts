@@ -69,11 +69,25 @@ it.each([
   ['Ice Lake', '', 'Ice Lake', '-fb-clear', 'CPU flag fb-clear'], // old microcode
   ['Ice Lake', '', 'Sapphire Rapids', 'hle rtm', 'CPU flag fb-clear'], // TSX, and no immunity to its flaw
   ['Sapphire Rapids', '', 'Ice Lake', '', 'CPU flag fbsdp-no'],
-  ['Rome', 'srso-no', 'Milan', '', 'CPU flag srso-no'], // without SMT, Rome is immune
   ['Genoa', '', 'Turin', '-rdseed', 'CPU model EPYC-Genoa-v1 (missing: rdseed)'], // old microcode
 ])('refuses a VM from %s (%s) on %s (%s), which has no %s', (older, had, newer, has, lacks) => {
   expect(unmetCpu(newVmOn(older, 13, had), serverOffer(newer, 13, has))).toBe(lacks);
 });
+
+it.each([
+  ['its-no', 'Skylake', 'Cascade Lake', 'Sapphire Rapids'],
+  ['srso-no', 'Rome', 'Milan', 'Turin'], // without SMT, Rome is immune
+  ['tsa-sq-no', 'Rome', 'Genoa', 'Turin'],
+  ['tsa-l1-no', 'Rome', 'Genoa', 'Turin'],
+])(
+  'gives no VM the immunity %s of %s, which %s has lost, but that of %s',
+  (flag, old, flawed, later) => {
+    expect(unmetCpu(newVmOn(old, 13, flag), serverOffer(flawed, 13))).toBeNull();
+    const existing = { ...newVmOn(old, 13, flag), cpuFlags: [`+${flag}`] };
+    expect(unmetCpu(existing, serverOffer(flawed, 13))).toBe(`CPU flag ${flag}`);
+    expect(newVmOn(later, 13, flag).baseCpuFlags).toContain(`+${flag}`);
+  },
+);
 
 it.each([
   ['rsba', 'arch-capabilities'],
