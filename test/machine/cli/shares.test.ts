@@ -1,12 +1,14 @@
 // `holdfast share` and its routes, on a simulated cluster. test/suites/shares has the real guest.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
+import { createHa } from '../../../src/ha/ha.ts';
 import { shareCommand, shareFailures } from '../../../src/model/vm/share.ts';
 import { runChecks } from '../../../src/runner/service/check-round.ts';
 import { Cluster, GiB, MiB } from '../../support/cluster.ts';
 import { addLibraryImage } from '../../support/library-image.ts';
 import { agentEndsWith } from '../../support/scripted-agent.ts';
 import { storage, WebOnCeph } from '../../virtual/cluster/ceph/web-on-ceph.ts';
+import { ended } from '../../virtual/cluster/tasks/support.ts';
 import { Repositories } from '../manual/repositories.ts';
 import { twoProjects } from './projects/two-projects.ts';
 import { type Served, served } from './served-cluster.ts';
@@ -59,6 +61,30 @@ it('is created for nobody, shown, grown, removed and brought back', async () => 
   expect((await show()).state).toBe('off');
   await ok('vm start files --wait');
   expect(await show()).toMatchObject({ state: 'ready', sizeBytes: 128 * MiB });
+});
+
+it('keeps its disk if it was started while the removal waited', async () => {
+  const runners = [];
+  const parts = () => ({
+    createHa(options) {
+      runners.push(options.runner);
+      return createHa(options);
+    },
+  });
+  const host = await served(new Cluster({ hosts: 3, parts, ...roomy }));
+  const { cluster, manager, ok, show } = await withImage(host);
+  await ok(creation(), 'vm stop files');
+  // The start comes between the request's check and the removal's turn.
+  for (const { diskChanges } of runners) {
+    const remove = diskChanges.remove.bind(diskChanges);
+    vi.spyOn(diskChanges, 'remove').mockImplementation(async (...args) => {
+      await manager.startVm('files', { on: cluster.machine('host-1').name });
+      return remove(...args);
+    });
+  }
+  const task = await cluster.wait(manager.removeDisk('files', 'disk1', null));
+  expect((await ended(cluster, manager, task)).error?.message).toContain('serves its files');
+  expect((await show()).disk).toBe('disk1');
 });
 
 it('refuses bad input, and leaves no VM', async () => {
