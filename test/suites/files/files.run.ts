@@ -138,6 +138,7 @@ it('browses and downloads in the web UI', async () => {
   await page.addInitScript(`localStorage.setItem('holdfast-repository', ${chosen})`);
   await page.goto(url);
   await page.getByRole('link', { name: 'Backups' }).first().click();
+  await page.getByRole('button', { name: /^web /, expanded: false }).click();
   for (const name of [`Files of ${backup}`, 'disk0p1', 'odd'])
     await page.getByRole('button', { name, exact: true }).click();
   await page.getByText('<img src=x>').waitFor();
