@@ -87,6 +87,7 @@ it('restores a VM live', { timeout: 1_200_000 }, async ({ signal }) => {
   await logIn(page, 'alice');
   async function restore(): Promise<void> {
     await tour.open('/backups');
+    await page.getByRole('button', { name: /^db /, expanded: false }).click();
     await page.getByRole('button', { name: /^Restore \d/ }).click();
     await dialog.getByLabel('Start at once').check();
     await tour.inspect('live-restore', 'dialog');
