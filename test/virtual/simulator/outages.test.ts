@@ -21,7 +21,8 @@ const problemsOf = (run: Exploration) => [
   ...run.livenessProblems,
 ];
 
-const twoNodes = ['a', 'b'].map((name) => `{name: ${name}, devices: [{name: d1, class: fast}]}`);
+const withDevice = (name: string) => `{name: ${name}, devices: [{name: d1, class: fast}]}`;
+const twoNodes = ['a', 'b'].map(withDevice);
 const clusters = {
   'two-nodes': [`[${twoNodes.join()}, {name: w, kind: witness}]`, 'b, a, w'],
   'three-hosts': ['3', 'h1, h2, h3'],
@@ -29,9 +30,14 @@ const clusters = {
 } as const;
 
 /** The VM runs on the first of its hosts. The only look is at the end. */
-function planWith(layout: keyof typeof clusters, endS: number, steps: string): Plan {
-  const [hosts, voters] = clusters[layout];
-  const policy = layout === 'two-nodes' ? '{deviceClass: fast}' : 'mirror';
+function planWith(
+  layout: keyof typeof clusters,
+  endS: number,
+  steps: string,
+  hosts: string = clusters[layout][0],
+): Plan {
+  const [, voters] = clusters[layout];
+  const policy = hosts.includes('fast') ? '{deviceClass: fast}' : 'mirror';
   const scenario = readScenario(`{
     name: outage, duration: ${endS}s, steps: [${steps}],
     cluster: {hosts: ${hosts}, options: {retreatDelay: 2s, partialDelay: 1s}},
@@ -50,7 +56,7 @@ it('draws plans that a scenario file can hold, in each layout', () => {
 });
 
 // The seeds after the third have failed, or find a planted bug. A change to the product may change what a seed does.
-it.each(firstOf(3, [1, 2, 3, 4, 30, 31, 32, 49, 72, 315, 554]))(
+it.each(firstOf(3, [1, 2, 3, 4, 30, 31, 32, 49, 72, 315, 554, 104045261, 104045437]))(
   'finds nothing in seed %i, with and without the mechanisms',
   async (seed) => {
     const run = await inOwnTurn(() => exploreDifferential(planOutages(seed), options));
@@ -86,6 +92,15 @@ describe('the summary', () => {
 describe('the differential mode', () => {
   const loneVote = `{at: 1s, crash: a}, {at: 12s, damageVotes: b, file: journal, how: deleted},
     {at: 14s, boot: a}`;
+  const fullVoter = planWith(
+    'two-nodes',
+    45,
+    '{at: 1s, crash: a}, {at: 9s, fillDisk: b}, {at: 20s, boot: a}',
+    '[{name: a}, {name: b}, {name: w, kind: witness}]',
+  );
+  const partialAway = `{at: 1s, crash: h2}, {at: 12s, failDisk: h1}, {at: 14s, crash: h3},
+    {at: 15s, boot: h2}`;
+  const threeWithDevices = `[${['h1', 'h2', 'h3'].map(withDevice).join()}]`;
   const relay = `{at: 1s, crash: h2}, {at: 12s, crash: h1}, {at: 13s, boot: h2},
     {at: 18s, crash: h2}, {at: 20s, boot: h1}`;
   const newVoters = (fault: string): string =>
@@ -93,6 +108,9 @@ describe('the differential mode', () => {
 
   it.each([
     ['loneVoteLost', planWith('two-nodes', 45, loneVote)],
+    // With so many blocks, the guest needs more space.
+    ['loneVoterFull', { ...fullVoter, workload: { ...fullVoter.workload, blocks: 256 } }],
+    ['partialCannotLeave', planWith('three-hosts', 40, partialAway, threeWithDevices)],
     ['newVotersFail', planWith('five-hosts', 35, newVoters('crash: HOST'))],
     ['ranMeanwhile', planWith('three-hosts', 35, relay)],
     [

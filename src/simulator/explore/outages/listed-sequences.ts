@@ -6,6 +6,7 @@ import type { ObjectRecord, Voter } from '../../../model/record.ts';
 /** With their words in the summary. */
 export const listedSequences = {
   loneVoteLost: 'the lone vote is lost',
+  loneVoterFull: 'the device of the lone vote is full',
   newVotersFail: 'two new voters fail',
   roomLosesVoters: 'a room loses most new voters',
   addedVotersFail: 'both added voters fail',

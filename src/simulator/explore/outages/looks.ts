@@ -135,9 +135,7 @@ export class Looks implements Observer {
           one.kind === 'disk' ? components(one.blueprint).map(({ host }) => host) : [],
         ),
         isVoterFull: silenced.length === 0 && frozen.length > 0,
-        sequence: this.#waitsForPartial(vm, frozen)
-          ? 'partialCannotLeave'
-          : this.#sequenceOf(silenced),
+        sequence: this.#sequenceOfFrozen(vm, frozen) ?? this.#sequenceOf(silenced),
       });
     }
   }
@@ -207,9 +205,22 @@ export class Looks implements Observer {
       .length;
   }
 
+  /** The listed sequence that keeps the VM down because one of these records cannot change. */
+  #sequenceOfFrozen(vm: NamespaceRecord, frozen: readonly ObjectRecord[]): ListedSequence | null {
+    const hasFullLoneVoter = ({ retreat, voters }: ObjectRecord): boolean =>
+      retreat !== undefined &&
+      voters.length === 1 &&
+      voters.every(
+        ({ host }) => this.#world.machine(host).disk.isFull && !this.#states.awaySinceMs.has(host),
+      );
+    if (this.#waitsForPartial(vm, frozen)) return 'partialCannotLeave';
+    return frozen.some(hasFullLoneVoter) ? 'loneVoterFull' : null;
+  }
+
   /** Whether the guest runs, and a partial replica that takes no writes is in one of the records that cannot change. */
   #waitsForPartial({ name }: NamespaceRecord, frozen: readonly ObjectRecord[]): boolean {
     const refusesWrites = ({ host, id }: Component): boolean => {
+      if (this.#states.awaySinceMs.has(host)) return true;
       const drive = this.#world.machine(host).diskThatHad(fileOf(id));
       return (
         drive === null || drive.isFull || drive.isFailed || drive.isPulled || !drive.has(fileOf(id))
