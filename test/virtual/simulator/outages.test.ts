@@ -56,14 +56,19 @@ it('draws plans that a scenario file can hold, in each layout', () => {
 });
 
 // The seeds after the third have failed, or find a planted bug. A change to the product may change what a seed does.
-it.each(firstOf(3, [1, 2, 3, 4, 30, 31, 32, 49, 72, 315, 554, 104045261, 104045437]))(
-  'finds nothing in seed %i, with and without the mechanisms',
-  async (seed) => {
-    const run = await inOwnTurn(() => exploreDifferential(planOutages(seed), options));
-    expect(problemsOf(run)).toEqual([]);
-    expect(run.looks).not.toEqual([]);
-  },
-);
+it.each(
+  firstOf(
+    3,
+    [
+      1, 2, 3, 4, 30, 31, 32, 49, 72, 315, 554, 104045261, 104045437, 347711041, 347711078,
+      347711309,
+    ],
+  ),
+)('finds nothing in seed %i, with and without the mechanisms', async (seed) => {
+  const run = await inOwnTurn(() => exploreDifferential(planOutages(seed), options));
+  expect(problemsOf(run)).toEqual([]);
+  expect(run.looks).not.toEqual([]);
+});
 
 describe('the summary', () => {
   it('counts what happens while a replica is away', async () => {
@@ -108,8 +113,8 @@ describe('the differential mode', () => {
 
   it.each([
     ['loneVoteLost', planWith('two-nodes', 45, loneVote)],
-    // With so many blocks, the guest needs more space.
-    ['loneVoterFull', { ...fullVoter, workload: { ...fullVoter.workload, blocks: 256 } }],
+    // This guest still has a block to write for the first time, and so needs space.
+    ['loneVoterFull', { ...fullVoter, workload: { intervalMs: 1000, blocks: 8 } }],
     ['partialCannotLeave', planWith('three-hosts', 40, partialAway, threeWithDevices)],
     ['newVotersFail', planWith('five-hosts', 35, newVoters('crash: HOST'))],
     ['ranMeanwhile', planWith('three-hosts', 35, relay)],

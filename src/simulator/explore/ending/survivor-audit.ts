@@ -8,6 +8,7 @@ import {
   namedComponents,
   votersOf,
 } from '../../../model/record.ts';
+import { moveStateOf } from '../../../model/storage/disk-items.ts';
 import { objectDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Invariants } from '../../checkers/invariants.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
@@ -53,6 +54,9 @@ export class SurvivorAudit {
     const { id, vm, name: disk } = this.#disk;
     const namespace = this.#ledger.namespace(vm);
     if (!namespace || !hasSettledContent(namespace) || this.#isForgotten(namespace)) return [];
+    // A disk that a restore has replaced may have blocks that the backup has too.
+    const { spares } = moveStateOf(namespace);
+    if (spares.some(({ role, object }) => role === 'binned' && object?.id === id)) return [];
     yield* this.#ask('vm stop', (manager) => manager.stopVm(vm, { force: true }));
     yield* this.#read(vm, (block, bytes) => this.#judge(block, bytes));
     if (this.#misread.length > 0) return this.#misread;

@@ -18,7 +18,7 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
     !isWriting &&
     plan.scenario.vms.some(({ name }) => name === vm) &&
     isWanted(plan.scenario, vm, atMs);
-  const doubtful = on.looks.filter((look) => isDown(look) || look.lostBlocks > 0);
+  const doubtful = on.looks.filter((look) => isDown(look) || look.lostBlocks.length > 0);
   const last = doubtful.at(-1);
   if (last === undefined || on.violations.length + on.shortfalls.length > 0) return on;
   const control = { ...options, skipsRecovery: true };
@@ -38,13 +38,15 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
     // A VM that was restored in only one of the runs has other disks there.
     if (without?.restores !== look.restores) continue;
     if (isPlacedApart(look, without)) continue;
-    const hasLessData = lostBlocks > 0 && without.lostBlocks === 0;
+    const hasLessData =
+      without.lostBlocks.length === 0 &&
+      lostBlocks.some((block) => !without.rottedBlocks.includes(block));
     if (!hasLessData && !(isDown(look) && without.isWriting)) continue;
     if (ranMeanwhile(look, without)) {
       listed.add('ranMeanwhile');
       continue;
     }
-    if (hasLessData) return found(on, atMs, `has lost ${lostBlocks} blocks`);
+    if (hasLessData) return found(on, atMs, `has lost ${lostBlocks.length} blocks`);
     if (look.sequence !== null) {
       listed.add(look.sequence);
       continue;

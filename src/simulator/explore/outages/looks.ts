@@ -31,8 +31,10 @@ export interface Look {
   readonly atMs: number;
   readonly vm: string;
   readonly isWriting: boolean;
-  /** The blocks whose last flushed write is on no working drive, although rot has not hit them. */
-  readonly lostBlocks: number;
+  /** The blocks whose last flushed write is on no working drive, although rot has not hit them. Each is `DISK/BLOCK`. */
+  readonly lostBlocks: readonly string[];
+  /** Those that rot has hit. It hits other blocks in each run, so they cannot be compared. */
+  readonly rottedBlocks: readonly string[];
   /** The times so far at which a guest of the VM has started, or had a write acknowledged. */
   readonly activeMs: readonly number[];
   /** Since when a disk has had only in-sync replicas that are out of reach now. Null if each has one in reach, or could be merged. */
@@ -127,7 +129,7 @@ export class Looks implements Observer {
         atMs,
         vm: vm.name,
         isWriting: this.#isWriting(vm.name),
-        lostBlocks: this.#lostBlocks(vm),
+        ...this.#missingBlocks(vm),
         activeMs: [...(this.#activeMs.get(vm.name) ?? [])],
         aloneSinceMs: this.#aloneSinceMs(vm),
         restores: this.#restored.filter((name) => name === vm.name).length,
@@ -191,18 +193,22 @@ export class Looks implements Observer {
     return times.length === 0 || times.includes(-1) ? null : Math.min(...times);
   }
 
-  /** Rot hits other blocks in each run, so those blocks cannot be compared. */
-  #lostBlocks(vm: NamespaceRecord): number {
-    if (!hasSettledContent(vm)) return 0;
+  #missingBlocks(vm: NamespaceRecord): Pick<Look, 'lostBlocks' | 'rottedBlocks'> {
+    if (!hasSettledContent(vm)) return { lostBlocks: [], rottedBlocks: [] };
     const { ledger, spoiled } = this.#invariants;
-    const copies = vm.disks
-      .flatMap((id) => ledger.disk(id) ?? [])
-      .flatMap((disk) => [...currentCopies(this.#world, disk), ...(spoiled?.of(disk.id) ?? [])]);
-    return this.#world
+    const disks = vm.disks.flatMap((id) => ledger.disk(id) ?? []);
+    const keyOf = ({ disk, block }: { disk: number; block: number }): string => `${disk}/${block}`;
+    const present = disks.flatMap((disk) => currentCopies(this.#world, disk)).map(keyOf);
+    const rotted = disks.flatMap(({ id }) => spoiled?.of(id) ?? []).map(keyOf);
+    const missing = this.#world
       .truthOf(vm.vm)
       .flushedBlocks()
-      .filter(([disk, block]) => !copies.some((one) => one.disk === disk && one.block === block))
-      .length;
+      .map(([disk, block]) => keyOf({ disk, block }))
+      .filter((key) => !present.includes(key));
+    return {
+      lostBlocks: missing.filter((key) => !rotted.includes(key)),
+      rottedBlocks: missing.filter((key) => rotted.includes(key)),
+    };
   }
 
   /** The listed sequence that keeps the VM down because one of these records cannot change. */
