@@ -1,6 +1,6 @@
 // `holdfast share` and its routes, on a simulated cluster. test/suites/shares has the real guest.
 
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { createHa } from '../../../src/ha/ha.ts';
 import { shareCommand, shareFailures } from '../../../src/model/vm/share.ts';
 import { runChecks } from '../../../src/runner/service/check-round.ts';
@@ -77,10 +77,10 @@ it('keeps its disk if it was started while the removal waited', async () => {
   // The start comes between the request's check and the removal's turn.
   for (const { diskChanges } of runners) {
     const remove = diskChanges.remove.bind(diskChanges);
-    vi.spyOn(diskChanges, 'remove').mockImplementation(async (...args) => {
+    diskChanges.remove = async (...args) => {
       await manager.startVm('files', { on: cluster.machine('host-1').name });
       return remove(...args);
-    });
+    };
   }
   const task = await cluster.wait(manager.removeDisk('files', 'disk1', null));
   expect((await ended(cluster, manager, task)).error?.message).toContain('serves its files');
