@@ -140,7 +140,12 @@ export type Point =
       readonly open: number;
     }
   /** All in-sync replicas are open and fenced; I/O can start from the next line. */
-  | { readonly at: 'disk.opened'; readonly object: ObjectId; readonly epoch: Epoch }
+  | {
+      readonly at: 'disk.opened';
+      readonly object: ObjectId;
+      readonly epoch: Epoch;
+      readonly hasClient: boolean;
+    }
   /** A disk that moves is closed in its old worker, and not yet open in the new one. */
   | { readonly at: 'disk.leftWorker'; readonly object: ObjectId }
   /** A new in-sync set is committed. Nothing has been acknowledged without the removed components yet, and nothing has

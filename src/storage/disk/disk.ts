@@ -152,7 +152,7 @@ class Disk implements OpenDisk {
     this.resyncer.begin();
     state.unreadable.recheck();
     state.options.budget.guests.disks.add(state.load);
-    probe.reached({ at: 'disk.opened', object, epoch });
+    probe.reached({ at: 'disk.opened', object, epoch, hasClient: !state.options.isOnlyRepair });
   }
 
   /** A stripe without a usable in-sync replica may have a partial one. See `Partials.mergeBeforeOpening`. */

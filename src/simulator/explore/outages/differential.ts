@@ -35,8 +35,8 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       const shortfalls = [{ check: 'differential', atMs: foundMs, vm, text } as const];
       return { ...on, done: run.done, listed: [...listed], shortfalls };
     };
-    // A VM that was restored in only one of the runs has other disks there.
-    if (without?.restores !== look.restores) continue;
+    // A VM that was restored, or got a snapshot or a disk, in only one of the runs has other objects there.
+    if (without?.restores !== look.restores || without.objects !== look.objects) continue;
     if (isPlacedApart(look, without)) continue;
     const hasLessData =
       without.lostBlocks.length === 0 &&
@@ -51,6 +51,10 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       listed.add(look.sequence);
       continue;
     }
+    // Rot hits other blocks in each run, and an unreadable one delays a resync.
+    const hadUnreadable = ({ looks }: Exploration): boolean =>
+      looks.some((one) => one.vm === vm && one.atMs <= atMs && one.hasUnreadable);
+    if (look.aloneSinceMs !== null && hadUnreadable(on) && !hadUnreadable(off)) continue;
     if (look.isVoterFull && without.isVoterFull) continue;
     options.log?.(`\nThe first run again, with more time for ${vm} after ${atMs / 1000} s:`);
     const patient = explore(prolonged(plan, look), control);

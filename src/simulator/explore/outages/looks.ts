@@ -2,11 +2,12 @@
 // its quorum. After the failures have ended, most of that can no longer be seen.
 
 import type { ClusterEvent } from '../../../model/events.ts';
-import type { HostId, ObjectId } from '../../../model/ids.ts';
+import type { HostId, ObjectId, VmId } from '../../../model/ids.ts';
 import { append } from '../../../model/primitives/multimap.ts';
 import {
   type Component,
   components,
+  type DiskRecord,
   isQuorum,
   mergeablePair,
   type NamespaceRecord,
@@ -35,12 +36,16 @@ export interface Look {
   readonly lostBlocks: readonly string[];
   /** Those that rot has hit. It hits other blocks in each run, so they cannot be compared. */
   readonly rottedBlocks: readonly string[];
-  /** The times so far at which a guest of the VM has started, or had a write acknowledged. */
+  /** The times so far at which a guest of the VM has started or had a write acknowledged, or a client has opened a disk. */
   readonly activeMs: readonly number[];
   /** Since when a disk has had only in-sync replicas that are out of reach now. Null if each has one in reach, or could be merged. */
   readonly aloneSinceMs: number | null;
   /** How often it has been restored from a backup. */
   readonly restores: number;
+  /** How many objects its disks and their snapshots have. */
+  readonly objects: number;
+  /** Whether rot has hit a block that no whole replica has intact. */
+  readonly hasUnreadable: boolean;
   /** The hosts on which its disks have replicas, in sync or not. */
   readonly replicaHosts: readonly HostId[];
   /** Only full main devices keep a record from changing. Which vote is the first to find no room is a matter of chance. */
@@ -94,12 +99,11 @@ export class Looks implements Observer {
   }
 
   reached(_machine: Machine, point: Point): void {
-    if (point.at === 'guest.started')
-      append(
-        this.#activeMs,
-        this.#invariants.ledger.namespace(point.vm)?.name ?? '',
-        this.#world.nowMs(),
-      );
+    const { ledger } = this.#invariants;
+    const active = (vm: VmId | undefined): void =>
+      append(this.#activeMs, (vm && ledger.namespace(vm)?.name) ?? '', this.#world.nowMs());
+    if (point.at === 'guest.started') active(point.vm);
+    if (point.at === 'disk.opened' && point.hasClient) active(ledger.disk(point.object)?.vm);
     if (
       point.at === 'partial.merged' ||
       (point.at === 'disk.inSyncChanged' && point.removed.length > 0)
@@ -133,6 +137,8 @@ export class Looks implements Observer {
         activeMs: [...(this.#activeMs.get(vm.name) ?? [])],
         aloneSinceMs: this.#aloneSinceMs(vm),
         restores: this.#restored.filter((name) => name === vm.name).length,
+        objects: vm.disks.length,
+        hasUnreadable: objects.some((one) => one.kind === 'disk' && this.#hasUnreadable(one)),
         replicaHosts: objects.flatMap((one) =>
           one.kind === 'disk' ? components(one.blueprint).map(({ host }) => host) : [],
         ),
@@ -209,6 +215,13 @@ export class Looks implements Observer {
       lostBlocks: missing.filter((key) => !rotted.includes(key)),
       rottedBlocks: missing.filter((key) => rotted.includes(key)),
     };
+  }
+
+  #hasUnreadable(disk: DiskRecord): boolean {
+    const files = components(disk.blueprint).map(({ id }) => fileOf(id));
+    const intact = currentCopies(this.#world, disk).filter(({ file }) => files.includes(file));
+    const rotted = this.#invariants.spoiled?.of(disk.id) ?? [];
+    return rotted.some(({ block }) => intact.every((one) => one.block !== block));
   }
 
   /** The listed sequence that keeps the VM down because one of these records cannot change. */
