@@ -34,7 +34,7 @@ export interface Look {
   readonly isWriting: boolean;
   /** The blocks whose last flushed write is on no working drive, although rot has not hit them. Each is `DISK/BLOCK`. */
   readonly lostBlocks: readonly string[];
-  /** Those that rot has hit. It hits other blocks in each run, so they cannot be compared. */
+  /** The blocks whose last flushed write rot has destroyed. Rot hits different blocks in each run, so these are not compared. */
   readonly rottedBlocks: readonly string[];
   /** The times so far at which a guest of the VM has started or had a write acknowledged, or a client has opened a disk. */
   readonly activeMs: readonly number[];
@@ -42,7 +42,7 @@ export interface Look {
   readonly aloneSinceMs: number | null;
   /** How often it has been restored from a backup. */
   readonly restores: number;
-  /** How many objects its disks and their snapshots have. */
+  /** The number of the VM's disk objects, including the layers of its snapshots. */
   readonly objects: number;
   /** Whether rot has hit a block that no whole replica has intact. */
   readonly hasUnreadable: boolean;
@@ -224,7 +224,7 @@ export class Looks implements Observer {
     return rotted.some(({ block }) => intact.every((one) => one.block !== block));
   }
 
-  /** The listed sequence that keeps the VM down because one of these records cannot change. */
+  /** Which documented sequence of failures keeps the VM down, if any. `frozen` has the records whose voters cannot store a change. */
   #sequenceOfFrozen(vm: NamespaceRecord, frozen: readonly ObjectRecord[]): ListedSequence | null {
     const hasFullLoneVoter = ({ retreat, voters }: ObjectRecord): boolean =>
       retreat !== undefined &&
