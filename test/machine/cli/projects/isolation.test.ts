@@ -103,8 +103,10 @@ async function furnish({ manager, addVm, runVm, ended, cluster }: World) {
     { ...byName, vm: 'SECRET-DB' },
     { ...byName, vm: 'secret-unowned' },
   ];
+  // The bridge counts only as a whole word, because the random token of a login link may contain its letters.
   // `disksConverted` counts the disks of all projects.
-  const traces = ['secret-', 'br1', 'disksConverted":\\d', id, former.id, task.id, old, backup];
+  const words = ['secret-', '\\bbr1\\b', 'disksConverted":\\d'];
+  const traces = [...words, id, former.id, task.id, old, backup];
   return { aims, traces: new RegExp(traces.join('|'), 'i') };
 }
 
