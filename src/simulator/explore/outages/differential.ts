@@ -35,8 +35,8 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       const shortfalls = [{ check: 'differential', atMs: foundMs, vm, text } as const];
       return { ...on, done: run.done, listed: [...listed], shortfalls };
     };
-    // A VM that was restored, or got a snapshot or a disk, in only one of the runs has other objects there.
-    if (without?.restores !== look.restores || without.objects !== look.objects) continue;
+    // A VM that was restored in only one of the runs has other data there.
+    if (without?.restores !== look.restores) continue;
     if (isPlacedApart(look, without)) continue;
     const hasLessData =
       without.lostBlocks.length === 0 &&
@@ -47,6 +47,8 @@ export function exploreDifferential(plan: Plan, options: ExploreOptions): Explor
       continue;
     }
     if (hasLessData) return found(on, atMs, `has lost ${lostBlocks.length} blocks`);
+    // A snapshot or a disk that was added in only one of the runs needs further replicas there.
+    if (without.objects !== look.objects) continue;
     if (look.sequence !== null) {
       listed.add(look.sequence);
       continue;
