@@ -72,7 +72,7 @@ function setCommand(group: Command) {
     .description('Turn the LDAP login on, or change its settings')
     .option(
       '--servers <urls...>',
-      'ldaps://HOST, or ldap://HOST for StartTLS; several for failover',
+      'each as ldaps://HOST, or ldap://HOST for StartTLS; several for failover',
     )
     .option('--ca-file <file>', 'trust only this CA for the servers, in PEM')
     .addOption(new Option('--public-ca', "trust the system's CAs again").conflicts('caFile'))

@@ -23,7 +23,10 @@ export function addTestCommands(group: Command, session: Session): void {
     )
     .addOption(holdOption())
     .addOption(bootTimeoutOption())
-    .option('--storage <storage>', 'builtin or a storage, for its disks (default: where they were)')
+    .option(
+      '--storage <storage>',
+      'the storage for its disks, or builtin (default: where they were)',
+    )
     .option('--policy <name>', 'storage policy of its disks (default: what they had)')
     .option('--no-wait', 'return when the task has begun')
     .note(

@@ -15,7 +15,7 @@ export function addClone(vm: Command, session: Session): void {
     .argument('<vm>', 'name or id of the source, which may be running')
     .argument('<new-name>', 'name of the clone', vmName)
     .option('--snapshot <snapshot>', 'clone the source as it was at this snapshot')
-    .option('--storage <storage>', "builtin or a storage, for its disks (default: the source's)")
+    .option('--storage <storage>', "the storage for its disks, or builtin (default: the source's)")
     .option('--policy <name>', "storage policy of its disks (default: the source's)")
     .option('--full', 'copy all data (default: disks that stay in their Ceph storage are linked)')
     .option(

@@ -35,7 +35,7 @@ export function addAgent(parent: Command, session: Session): void {
     )
     .option(
       '--input-file <file>',
-      "exec: a text file for the program's input, or - for standard input",
+      "with exec, a text file for the program's input, or - for standard input",
     )
     .addOption(passwordFileOption())
     .note('The guest must run qemu-guest-agent. The exit status is 1 if the program fails.')

@@ -130,7 +130,10 @@ function restoreCommand(group: Command) {
     .description("Create VMs from backups, or replace a VM's disks")
     .argument('[backup]', 'id of the backup', backupId)
     .option('--as <name>', 'name of the new VM (default: the name that it had)', vmName)
-    .option('--storage <storage>', 'builtin or a storage, for its disks (default: where they were)')
+    .option(
+      '--storage <storage>',
+      'the storage for its disks, or builtin (default: where they were)',
+    )
     .option('--policy <name>', 'storage policy of its disks (default: what they had)')
     .option('--project <project>', 'project of the new VM (default: the one that it had)')
     .option('--bridge <bridge>', 'connect its bridged network cards to this bridge')
