@@ -1,9 +1,6 @@
-// Draws the page's diagrams in the reader's colour scheme.
+// Draws the page's diagrams. The style sheet inverts them for the dark scheme.
 
 /** From mermaid.js. */
 declare const mermaid: { initialize(options: object): void };
 
-mermaid.initialize({
-  theme: matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'neutral',
-  fontFamily: 'system-ui, sans-serif',
-});
+mermaid.initialize({ theme: 'neutral', fontFamily: 'system-ui, sans-serif' });

@@ -47,6 +47,9 @@ const synonyms = [
   'lose lost forgot forgotten',
   'certificate cert',
   'login logon signin',
+  'snapshot snap',
+  'fencing stonith',
+  'ipmi ilo idrac bmc',
 ];
 
 const termsOfSynonyms = new Map(
@@ -68,15 +71,18 @@ function termsOf(text: string): string[] {
     .replace(/\b(e-mail|shut down|back up|set up|log in|sign in|fail over|roll back)\b/g, (pair) =>
       pair.replace(/[ -]/, ''),
     )
+    .replace(/\b2(?=[ -](host|node|server))/g, 'two')
     .replaceAll('virtual machine', 'vm');
   const words = (plain.match(/[\p{L}\p{N}]+/gu) ?? [])
     .filter((word) => !stopWords.has(word))
     .map(termOf);
   // A name such as `vm-degraded` also counts as a whole.
   const names = plain.match(/\b[a-z]+([-_][a-z]+)+/g) ?? [];
+  // So does an option such as `--on`, whose word alone says nothing.
+  const options = plain.match(/(?<![\w-])--[a-z][a-z\d-]*/g) ?? [];
   // So does "not start", which tells a problem from the task.
   const negations = words.flatMap((word, at) => (words[at - 1] === 'not' ? `not ${word}` : []));
-  return [...words, ...names, ...negations];
+  return [...words, ...names, ...options, ...negations];
 }
 
 export const indexOptions: Options<Entry> = {
@@ -85,17 +91,21 @@ export const indexOptions: Options<Entry> = {
   tokenize: termsOf,
 };
 
-/** Most readers have a task. */
-function weightOf(id: string): number {
+/** Most readers have a task. One who types an option wants its description. */
+function weightOf(id: string, term: string): number {
+  if (term.startsWith('--') && id.startsWith('reference/cli.html')) return 3;
   if (id.startsWith('internals/')) return 0.3;
   return id.startsWith('reference/') ? 0.6 : 1;
 }
+
+/** The memory for matching a mistyped word grows with the square of its length. */
+const maxQuestionLength = 1000;
 
 export function search(index: MiniSearch<Entry>, question: string): Hit[] {
   const sectionsWith = (term: string) => index.search(term, { tokenize: (it) => [it] }).length;
   const isUnknown = (term: string) => !term.includes(' ') && sectionsWith(term) === 0;
   return index
-    .search(question, {
+    .search(question.slice(0, maxQuestionLength), {
       boost: { title: 2, heading: 2.5, listedAs: 2.5 },
       boostDocument: weightOf,
       // BM25 counts in each field apart, so a word that is common in the text can seem rare in a heading.

@@ -23,6 +23,17 @@ export const questions: Readonly<Record<string, readonly string[]>> = {
   'keep two VMs on different hosts': ['operating/rules.html'],
   'limit disk speed of a VM': ['operating/guest-hardware.html#io-limits'],
   'send alerts by email': ['operating/monitoring.html#e-mail'],
+  'remove a dead node': ['operating/recovery.html#a-host-is-permanently-lost'],
+  'which ports to open in firewall': ['operating/hosts.html#ports-to-open-in-a-firewall'],
+  'where are the logs': [
+    'operating/hosts.html#logs-of-the-daemon-and-the-guests',
+    'operating/console.html#logs',
+  ],
+  '2 node cluster': ['operating/sites.html#two-nodes-and-a-witness'],
+  'vm start --on': ['reference/cli.html#vm-start'],
+  '--from': ['reference/cli.html'],
+  snap: ['operating/snapshots.html'],
+  STONITH: ['concepts.html#locks-and-fencing'],
   'shut down the whole cluster for a power outage': [
     'operating/maintenance.html#shut-down-the-cluster',
   ],

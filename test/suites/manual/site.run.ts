@@ -74,6 +74,7 @@ it.each(Object.entries(questions))('answers "%s" within three hits', async (ques
 it('returns from a hit to the hits, and shows a question as text', async () => {
   await open('operating/vms.html');
   expect(await ask('<zzzz>')).toEqual([]);
+  await page.getByRole('searchbox').fill('z'.repeat(70_000));
   const hits = await ask('snapshots');
   await page.locator('.hits a').first().click();
   await page.waitForURL(`${origin}/manual/${hits[0]}`);
@@ -180,6 +181,23 @@ it.each([
     }
   },
 );
+
+it('prints whole lines on white paper, also from the dark scheme', async () => {
+  await page.emulateMedia({ media: 'print', colorScheme: 'dark' });
+  await page.setViewportSize({ width: 700, height: 1000 });
+  for (const path of ['getting-started.html', 'operating/backup.html', 'concepts.html']) {
+    await open(path);
+    const cut = await page
+      .locator('pre, .table')
+      .evaluateAll((blocks) =>
+        blocks.filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.textContent),
+      );
+    expect(cut, path).toEqual([]);
+    expect(await page.evaluate('getComputedStyle(document.body).backgroundColor')).toBe(
+      'rgb(255, 255, 255)',
+    );
+  }
+});
 
 it('can be searched in its folder, without a daemon', async () => {
   await page.goto(pathToFileURL(join(root, 'dist/manual/index.html')).href);
