@@ -47,7 +47,8 @@ export class WebFiles {
     if (isForManual(path)) return serveManual(this.#manual, path, request, response);
     const files = await this.#ui.current();
     // The UI has its own router. A page's last part may have a dot, as the name of a VM does.
-    const isPage = !path.startsWith(assets) && !/^\/[^/]*\.[^/]*$/.test(path);
+    const isTopFile = path.lastIndexOf('/') === 0 && path.includes('.');
+    const isPage = !path.startsWith(assets) && !isTopFile;
     const file = files.get(path) ?? (isPage ? files.get(index) : undefined);
     if (file === undefined)
       return sendNotFound(
