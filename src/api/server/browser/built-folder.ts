@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { extname, join, relative } from 'node:path';
+import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 
@@ -21,6 +22,8 @@ type Files = ReadonlyMap<string, BuiltFile>;
 export const index = '/index.html';
 /** How often to check whether an upgrade has replaced the files. */
 const recheckMs = 1000;
+/** TLS encrypts each write at once, and keeps that copy until the client has read it. */
+const sliceBytes = 64 * 1024;
 
 const types: Readonly<Record<string, string>> = {
   '.css': 'text/css; charset=utf-8',
@@ -107,7 +110,12 @@ export function sendFile(
     'content-type': file.type,
     'content-length': body.length,
   });
-  response.end(body);
+  if (request.method === 'HEAD' || body.length <= sliceBytes) response.end(body);
+  else Readable.from(slicesOf(body)).pipe(response);
+}
+
+function* slicesOf(body: Buffer): Generator<Buffer> {
+  for (let at = 0; at < body.length; at += sliceBytes) yield body.subarray(at, at + sliceBytes);
 }
 
 export function sendNotFound(response: ServerResponse, text = 'Not found.'): void {

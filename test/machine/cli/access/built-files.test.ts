@@ -41,3 +41,11 @@ it('spends no time on a long path', async () => {
   expect(process.cpuUsage(before).user / 1000).toBeLessThan(1000);
   expect(await read('/robots.txt')).toBe('Not found.\n');
 });
+
+it('queues little of a file for a client that does not read', async () => {
+  const script = '0123456789'.repeat(2_000_000);
+  const { open, responses } = await serverOf({ 'manual/index.html': '', 'manual/big.js': script });
+  const reply = await open('/manual/big.js');
+  expect(responses[0]?.writableLength).toBeLessThan(256 * 1024);
+  expect((await text(reply)) === script).toBe(true);
+});
