@@ -41,6 +41,8 @@ export class BuiltFolder {
   readonly #folder: string;
   #files: Promise<Files> = Promise.resolve(new Map());
   #version = '';
+  /** The files of that version that could not be read. Each check tries only these again. */
+  #unread: readonly string[] = [];
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;
 
@@ -54,7 +56,7 @@ export class BuiltFolder {
     this.#isChecking = true;
     const before = this.#files;
     // While an upgrade has removed the files, the earlier ones are served.
-    this.#files = this.#readIfChanged()
+    this.#files = this.#readIfChanged(before)
       .catch(() => null)
       .then((files) => {
         this.#isChecking = false;
@@ -64,19 +66,31 @@ export class BuiltFolder {
     return this.#files;
   }
 
-  async #readIfChanged(): Promise<Files | null> {
+  async #readIfChanged(before: Promise<Files>): Promise<Files | null> {
     const { ino, ctimeMs } = await stat(join(this.#folder, index));
     const version = `${ino} ${ctimeMs}`;
-    if (version === this.#version) return null;
-    const files = new Map<string, BuiltFile>();
-    for (const entry of await readdir(this.#folder, { recursive: true, withFileTypes: true })) {
-      if (!entry.isFile()) continue;
-      const path = join(entry.parentPath, entry.name);
-      files.set(`/${relative(this.#folder, path)}`, await readBuiltFile(path));
+    const isNew = version !== this.#version;
+    if (!isNew && this.#unread.length === 0) return null;
+    const files = new Map(isNew ? [] : await before);
+    const unread: string[] = [];
+    for (const path of isNew ? await filesIn(this.#folder) : this.#unread) {
+      try {
+        files.set(`/${relative(this.#folder, path)}`, await readBuiltFile(path));
+      } catch (error) {
+        const isBeingReplaced = isNew && (error as NodeJS.ErrnoException).code === 'ENOENT';
+        if (isBeingReplaced) return null;
+        unread.push(path);
+      }
     }
     this.#version = version;
+    this.#unread = unread;
     return files;
   }
+}
+
+async function filesIn(folder: string): Promise<string[]> {
+  const entries = await readdir(folder, { recursive: true, withFileTypes: true });
+  return entries.filter((it) => it.isFile()).map((it) => join(it.parentPath, it.name));
 }
 
 async function readBuiltFile(path: string): Promise<BuiltFile> {

@@ -1,7 +1,7 @@
 // The files that need no login. docs/reference/threat-model.md names these tests.
 
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
@@ -48,4 +48,19 @@ it('queues little of a file for a client that does not read', async () => {
   const reply = await open('/manual/big.js');
   expect(responses[0]?.writableLength).toBeLessThan(256 * 1024);
   expect((await text(reply)) === script).toBe(true);
+});
+
+it('serves the rest of a folder with an unreadable file, and tries only that one again', async () => {
+  const { folder, read } = await serverOf({
+    'manual/index.html': 'contents',
+    'manual/damaged.html': '',
+    'manual/vms.html': 'VMs',
+  });
+  // Too large for `readFile`, which also fails for root.
+  truncateSync(join(folder, 'manual/damaged.html'), 2 ** 31);
+  expect(await read('/manual/vms.html')).toBe('VMs');
+  writeFileSync(join(folder, 'manual/vms.html'), 'read again');
+  writeFileSync(join(folder, 'manual/damaged.html'), 'repaired');
+  await expect.poll(() => read('/manual/damaged.html'), { timeout: 10_000 }).toBe('repaired');
+  expect(await read('/manual/vms.html')).toBe('VMs');
 });
