@@ -101,6 +101,12 @@ test('every page is linked from another', () => {
   expect(pages.filter((page) => page !== 'README.md' && !linked.includes(page))).toEqual([]);
 });
 
+test('the package names the page that says what to do about an overridden unit', () => {
+  const script = read('packaging/debian/postinst');
+  const [page = ''] = captures(script, /masked or overridden.*\n.*\/(docs\/[\w/-]+\.md)/g);
+  expect(read(page)).toContain('/etc/systemd/system/holdfast.service');
+});
+
 describe("the web UI's links into the manual", () => {
   test('lead to pages and headings that exist', () => {
     const fallbacks = [targetOfPage('/unknown'), targetOfProblem('unknown')];
