@@ -36,11 +36,11 @@ export const retreatBugs: readonly PlantedBug[] = [
   },
   {
     name: 'retreat: a new disk does not follow its VM',
-    why: 'the loss of the witness stops a VM that has had a snapshot since',
+    why: 'the loss of the witnesses stops a VM that has had a snapshot since',
     file: 'storage/repair/retreat/plan.ts',
     find: "record.kind === 'disk' && vm.retreat !== undefined",
     replace: 'false',
-    ...ofTest('takes a disk along'),
+    ...ofTest('takes a new disk along'),
   },
   {
     name: 'retreat: disks move before the namespace object',

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
+import { homeVoters } from '../../../../src/model/record.ts';
 import { Cluster, type Machine } from '../../../support/cluster.ts';
 import { install } from '../../../support/upgrades.ts';
 import {
@@ -91,6 +92,20 @@ it('takes a disk along that is added during the retreat', async () => {
   await witness.boot();
   await other.boot();
   await untilVoters(cluster, home, 40_000);
+});
+
+it('takes a new disk along whose own voters are all present', async () => {
+  const { cluster, own, other, witness } = await loneNode();
+  // A host that is being evacuated gets no vote on a new disk.
+  await cluster.wait(
+    own.manager.maintenance.set(other.name, { on: true, evacuateData: true, force: true }),
+  );
+  await cluster.wait(own.manager.snapshots.create('web', { name: 'during' }, null));
+  await cluster.run(3000);
+  await untilVoters(cluster, 'host-1');
+  expect(recordsOf(cluster).map((it) => homeVoters(it).length)).toContain(2);
+  witness.crash();
+  await expectWriting(cluster);
 });
 
 it('keeps each VM whole on one side when the link between two nodes fails', async () => {
@@ -186,7 +201,9 @@ it('is not undone by repair, which replaces the home voter after its delay', asy
   const [large, , second] = await fourHosts({ repairDelayMs: 10_000 });
   second.crash();
   await untilVoters(large, substituted);
-  await large.until(() => recordsOf(large).every(({ retreat }) => retreat === undefined), 30_000);
+  const isReplaced = () => recordsOf(large).every(({ retreat }) => retreat === undefined);
+  await large.until(isReplaced, 30_000).catch(() => undefined);
+  expect(isReplaced()).toBe(true);
   await second.boot();
   await large.run(5000);
   expect(votersOf(large)).toEqual([substituted]);
