@@ -90,7 +90,19 @@ export class Container extends Machine {
     const [init = ''] = read(join(this.#cgroup, 'payload/init.scope/cgroup.procs')).split('\n');
     if (init === '') return { status: 1, out: '', err: `${this.name} is off` };
     const enter = ['--target', init, '--mount', '--uts', '--ipc', '--net', '--pid', '--cgroup'];
-    return execute('nsenter', ...enter, 'env', '-i', ...loginEnvironment, 'sh', '-ec', script);
+    // A shell forks in nsenter's place. A shutdown stops all processes for a moment, and nsenter would then stop itself for good.
+    const fork = ['--no-fork', 'sh', '-c', '"$@"; exit', 'sh'];
+    return execute(
+      'nsenter',
+      ...enter,
+      ...fork,
+      'env',
+      '-i',
+      ...loginEnvironment,
+      'sh',
+      '-ec',
+      script,
+    );
   }
 
   /** The container's QEMU processes, by their pids outside of it. */
