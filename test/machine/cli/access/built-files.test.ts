@@ -24,7 +24,7 @@ async function serverOf(files: Record<string, string>) {
     void web.serve(request, response);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
   async function open(path: string): Promise<IncomingMessage> {
     const [reply] = await once(get({ host: '127.0.0.1', port, path }), 'response');
