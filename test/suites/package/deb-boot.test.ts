@@ -56,7 +56,10 @@ describe('a host that boots with systemd', { timeout }, () => {
       'componentTimeout: 60s',
     ]);
     await untilDaemonAnswers();
-    await machine.sh('holdfast vm create web --memory 96M --disk 8M --policy single --boot disk');
+    // A command that has got no answer may have created the VM all the same.
+    await patiently(
+      'holdfast vm show web || holdfast vm create web --memory 96M --disk 8M --policy single --boot disk',
+    );
     await startGuest();
     const guest = await pidOf('holdfast:web');
     expect(await oomScore(await machine.daemonPid())).toBeLessThan(0);
@@ -89,8 +92,8 @@ describe('a host that boots with systemd', { timeout }, () => {
   });
 
   it('runs a TPM under an AppArmor profile, and `doctor` notices if its rules are missing', async () => {
-    await machine.sh(`holdfast vm stop web --force
-      cd /etc/apparmor.d
+    await patiently('holdfast vm stop web --force');
+    await machine.sh(`cd /etc/apparmor.d
       echo '${swtpmProfile}' >usr.bin.swtpm
       : >local/usr.bin.swtpm
       apparmor_parser --replace usr.bin.swtpm`);
@@ -101,7 +104,7 @@ describe('a host that boots with systemd', { timeout }, () => {
     await machine.sh('dpkg-reconfigure holdfast');
     await untilDaemonAnswers();
     expect((await machine.run('holdfast doctor')).out).toContain('swtpm starts');
-    await machine.sh('holdfast vm set web --tpm yes');
+    await patiently('holdfast vm set web --tpm yes');
     await startGuest();
     const swtpm = `/proc/${await pidOf('swtpm')}`;
     expect(await machine.sh(`cat ${swtpm}/attr/current`)).toBe('swtpm (enforce)');
