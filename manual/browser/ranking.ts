@@ -91,7 +91,7 @@ export const indexOptions: Options<Entry> = {
   tokenize: termsOf,
 };
 
-/** Most readers have a task. One who types an option wants its description. */
+/** Task pages rank above the reference and the internals. For an option such as `--on`, the CLI reference ranks first. */
 function weightOf(id: string, term: string): number {
   if (term.startsWith('--') && id.startsWith('reference/cli.html')) return 3;
   if (id.startsWith('internals/')) return 0.3;

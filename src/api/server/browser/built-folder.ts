@@ -22,7 +22,7 @@ type Files = ReadonlyMap<string, BuiltFile>;
 export const index = '/index.html';
 /** How often to check whether an upgrade has replaced the files. */
 const recheckMs = 1000;
-/** TLS encrypts each write at once, and keeps that copy until the client has read it. */
+/** Large files are sent in slices of this size. Otherwise TLS would hold an encrypted copy of the whole file for each slow client. */
 const sliceBytes = 64 * 1024;
 
 const types: Readonly<Record<string, string>> = {
@@ -41,7 +41,7 @@ export class BuiltFolder {
   readonly #folder: string;
   #files: Promise<Files> = Promise.resolve(new Map());
   #version = '';
-  /** The files of that version that could not be read. Each check tries only these again. */
+  /** The paths of the files that could not be read. While the folder is unchanged, only these are read again. */
   #unread: readonly string[] = [];
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #isChecking = false;

@@ -34,7 +34,7 @@ export interface Look {
   readonly isWriting: boolean;
   /** The blocks whose last flushed write is on no working drive, although rot has not hit them. Each is `DISK/BLOCK`. */
   readonly lostBlocks: readonly string[];
-  /** The blocks whose last flushed write rot has destroyed. Rot hits different blocks in each run, so these are not compared. */
+  /** The blocks that simulated bit rot has destroyed. It damages different blocks in each run, so these are not compared. */
   readonly rottedBlocks: readonly string[];
   /** The times so far at which a guest of the VM has started or had a write acknowledged, or a client has opened a disk. */
   readonly activeMs: readonly number[];
@@ -224,7 +224,8 @@ export class Looks implements Observer {
     return rotted.some(({ block }) => intact.every((one) => one.block !== block));
   }
 
-  /** Which documented sequence of failures keeps the VM down, if any. `frozen` has the records whose voters cannot store a change. */
+  /** The known case of vote-retreat.md that explains why the VM is down, if any. `frozen` are the VM's records that
+   * cannot be changed, because too many of their voters are down or full. */
   #sequenceOfFrozen(vm: NamespaceRecord, frozen: readonly ObjectRecord[]): ListedSequence | null {
     const hasFullLoneVoter = ({ retreat, voters }: ObjectRecord): boolean =>
       retreat !== undefined &&
