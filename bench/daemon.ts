@@ -1,10 +1,10 @@
 // What a fault of a daemon costs its guests, beside an earlier release in the same cluster: three real daemons on loopback.
 //
-//   make bench-daemon ARGS="[start] [faults] [death] [failover] [keeper] [--defined 2000] [--running 100] [--repetitions 5]"
+//   make bench-daemon ARGS="[start] [faults] [death] [failover] [keeper] [--defined 2000] [--running 100] [--repetitions 5] [--alone]"
 //
 // start: the CPU time until a new daemon has renewed the leases. faults: the guests that each fault reboots. death: the time
 // until a dead host's guests run. failover: the CPU time of that. keeper: the cost of an idle keeper. The earlier
-// release forms the cluster, and runs its parts first, because the upgrade cannot be undone.
+// release forms the cluster, and runs its parts first, because the upgrade cannot be undone. --alone leaves it out.
 
 import { cpus, loadavg } from 'node:os';
 import { resolve } from 'node:path';
@@ -27,6 +27,7 @@ const { values, positionals } = parseArgs({
   options: {
     release: { type: 'string', default: '0b117d693' },
     checkout: { type: 'string' },
+    alone: { type: 'boolean', default: false },
     defined: { type: 'string', default: '2000' },
     running: { type: 'string', default: '100' },
     repetitions: { type: 'string', default: '5' },
@@ -48,21 +49,22 @@ const parts = ['start', 'faults', 'death', 'failover', 'keeper'].map((name) => [
 await runParts(Object.fromEntries(parts), positionals, ['start', 'faults', 'death', 'keeper']);
 if (wanted.has('failover') && wanted.size > 1) throw new Error('the part failover runs alone');
 
-/** By what was measured: the results of the release, and of this checkout. */
+const builds = values.alone ? ['this checkout'] : [values.release, 'this checkout'];
+const ofCheckout = builds.length - 1;
+/** By what was measured: the result of each build. */
 const results = new Map<string, string[]>();
-const [ofRelease, ofCheckout] = [0, 1];
 
 function note(what: string, build: number, result: string): void {
-  results.set(what, (results.get(what) ?? ['', '']).with(build, result));
-  console.error(`${build === ofRelease ? values.release : 'this checkout'}: ${what}: ${result}`);
+  results.set(what, (results.get(what) ?? builds.map(() => '')).with(build, result));
+  console.error(`${builds[build]}: ${what}: ${result}`);
 }
 
 /** `taken`: by build, then by repetition. */
 function noteRatios<One>(taken: One[][], figures: Record<string, (one: One) => number>): void {
   for (const [what, figure] of Object.entries(figures)) {
-    const [old = [], own = []] = taken.map((all) => all.map(figure));
-    note(what, ofRelease, spread(old));
-    note(what, ofCheckout, `${spread(own)}; ${round(median(own) / median(old))} times`);
+    const [first = [], own] = taken.map((all) => all.map(figure));
+    note(what, 0, spread(first));
+    if (own) note(what, ofCheckout, `${spread(own)}; ${round(median(own) / median(first))} times`);
   }
 }
 
@@ -99,13 +101,17 @@ async function reboots(cluster: Cluster, build: number): Promise<void> {
     .split(',')
     .map(Number)
     .flatMap((busy) => Object.entries(faults).map(([name, fault]) => ({ name, fault, busy })));
-  for (const [index, { name, fault, busy }] of cases.entries()) {
-    await restore(cluster);
-    const count = await rebootsBy(fault, cluster, hostNames[index % 3] as string, busy);
+  let turn = 0;
+  for (const { name, fault, busy } of cases) {
+    const counts: number[] = [];
+    while (counts.length < repetitions) {
+      await restore(cluster);
+      counts.push(await rebootsBy(fault, cluster, hostNames[turn++ % 3] as string, busy));
+    }
     note(
       `guests rebooted by ${name}${busy === 0 ? '' : `, beside ${busy} busy loops for each core`}`,
       build,
-      String(count),
+      counts.join(', '),
     );
   }
 }
@@ -163,7 +169,7 @@ async function idleKeepers(cluster: Cluster): Promise<void> {
 }
 
 async function inOneCluster(programs: readonly string[]): Promise<void> {
-  const options = { program: programs[ofRelease] as string, network: values.network };
+  const options = { program: programs[0] as string, network: values.network };
   const cluster = await Cluster.form(makeFolder()(), { ...options, defined, running });
   if (wanted.has('start')) await starts(cluster, programs);
   for (const [build, program] of programs.entries()) {
@@ -171,19 +177,19 @@ async function inOneCluster(programs: readonly string[]): Promise<void> {
     if (!wanted.has('faults') && !wanted.has('death') && !hasKeepers) continue;
     const launch = { program, nodeOptions: plantFaults };
     await cluster.install(launch);
-    if (build === ofCheckout) await cluster.finishUpgrade();
+    if (build > 0) await cluster.finishUpgrade();
     if (hasKeepers) await idleKeepers(cluster);
     if (wanted.has('death')) await deaths(cluster, build, launch);
     if (wanted.has('faults')) await reboots(cluster, build);
   }
 }
 
-const release = values.checkout
-  ? resolve(values.checkout, 'bin/holdfast')
-  : await buildRelease(values.release);
-await (wanted.has('failover') ? failovers : inOneCluster)([release, program]);
+const release = async (): Promise<string> =>
+  values.checkout ? resolve(values.checkout, 'bin/holdfast') : buildRelease(values.release);
+const programs = values.alone ? [program] : [await release(), program];
+await (wanted.has('failover') ? failovers : inOneCluster)(programs);
 const load = loadavg()[2]?.toFixed(1);
 console.log(`${cpus().length} processors, Node ${process.version}, load average ${load}`);
-heading(`${defined} VMs defined, ${running} running`, values.release, 'this checkout');
+heading(`${defined} VMs defined, ${running} running`, ...builds);
 for (const [what, cells] of results) row(what, ...cells);
 process.exit(0);

@@ -125,7 +125,7 @@ async function crash() {
 async function many() {
   for (const count of values.vms.split(',').map(Number)) {
     const watchedSeconds = 20 + Math.ceil(count / 10);
-    const result = await play('A host with many VMs dies', [
+    const lines = [
       `duration: ${5 + watchedSeconds}s`,
       'cluster: {hosts: 4, guest: process}',
       'vms:',
@@ -133,7 +133,9 @@ async function many() {
       'steps:',
       ...profileSteps,
       '  - {at: 5s, crash: h4}',
-    ]);
+    ];
+    // At the default of one write a second, 400 guests saturate two cores before any host has died.
+    const result = await play('A host with many VMs dies', lines, ['--guest-interval=10000']);
     const took = result.recoveries.flatMap(({ failedAtMs, startedAtMs }) =>
       startedAtMs === null ? [] : [startedAtMs - failedAtMs],
     );
