@@ -173,6 +173,20 @@ describe('in-sync-before-acknowledge', () => {
     expect(stage.said[0]).toContain('the in-sync replica on h2 has not received it');
   });
 
+  it.each([
+    { isGrown: true, shiftBlocks: 8, reports: 0 },
+    { isGrown: true, shiftBlocks: 64, reports: 2 },
+    { isGrown: false, shiftBlocks: 8, reports: 2 },
+  ])('looks for data behind the log only in a replica that has grown: %o', (one) => {
+    const { blueprint } = disk(1);
+    const mirrors = blueprint.mirrors.map(({ stripes }) => ({
+      stripes: stripes.map((it) => (one.isGrown ? { ...it, grown: true as const } : it)),
+    }));
+    stage.commits({ blueprint: { ...blueprint, mirrors } }).headerBlocks = one.shiftBlocks;
+    stage.writes(on1, stamp(1)).writes(on2, stamp(1)).acknowledges(stamp(1));
+    expect(stage.said).toHaveLength(one.reports);
+  });
+
   it('tells of a disk that no record names', () => {
     stage.acknowledges({ ...stamp(1), disk: 1 });
     expect(stage.said).toHaveLength(1);

@@ -12,6 +12,7 @@ import {
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import { rbdDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
+import { dataFileBytes, logAreaFor } from '../../../storage/component/layout.ts';
 import { blockBytes, type Stamp } from '../../world/guest/disk-truth.ts';
 import type { Ledger } from '../ledger.ts';
 import type { Report } from '../violation.ts';
@@ -72,9 +73,11 @@ export class Disks {
     const number = this.#numbers.get(record.vm) ?? stamp.vm;
     if (number !== stamp.vm || record.name.split('-')[0] !== `disk${stamp.disk}`) return false;
     return record.blueprint.mirrors.every(({ stripes }) =>
-      stripes.every(
-        (one, stripe) => one.id !== component || offsetIn(record, stripe, stamp.block) === offset,
-      ),
+      stripes.every((one, stripe) => {
+        if (one.id !== component) return true;
+        const home = offsetIn(record, stripe, stamp.block);
+        return home !== null && offset >= home && offset <= home + maxShiftIn(one);
+      }),
     );
   }
 
@@ -278,6 +281,11 @@ function offsetIn({ blueprint, name }: DiskRecord, stripe: number, ofDisk: numbe
     Math.floor(chunk / count) * blueprint.stripeBytes +
     ((block * blockBytes) % blueprint.stripeBytes)
   );
+}
+
+/** The data that a component has gained by growing lies behind its former checksum table and its log. */
+function maxShiftIn({ grown, sizeBytes }: Component): number {
+  return grown ? dataFileBytes({ log: logAreaFor(sizeBytes) }, sizeBytes) - sizeBytes : 0;
 }
 
 function copiesOf({ blueprint }: DiskRecord, stripe: number): Component[] {
