@@ -80,6 +80,8 @@ const faults = {
   'the storage network fails': { inject: (c) => cut(c, 'storage'), survivesUntil: commitPoint },
   'the source loses the storage network': {
     inject: (c, source) => cut(c, 'storage', [source]),
+    // A third outage would quarantine the host, which then hands the VM over. A new daemon counts from zero.
+    afterStep: killDaemon,
     survivesUntil: 0,
   },
   'the HA network fails': { inject: (c) => cut(c, 'ha'), survivesUntil: steps.length },
@@ -230,7 +232,9 @@ test.concurrent.for(Object.keys(faults))(
         index < faults[name].survivesUntil ? 0 : 1,
       );
       expect(instances.lastHost).toBe(now.name);
-      source = now;
+      const { afterStep } = faults[name];
+      await afterStep?.(cluster, source);
+      source = afterStep ? await settled(cluster, id) : now;
     }
   },
 );
