@@ -283,7 +283,7 @@ function offsetIn({ blueprint, name }: DiskRecord, stripe: number, ofDisk: numbe
   );
 }
 
-/** The data that a component has gained by growing lies behind its former checksum table and its log. */
+/** How far a block can lie past its usual offset: a grown replica appends new data after its checksum table and log. */
 function maxShiftIn({ grown, sizeBytes }: Component): number {
   return grown ? dataFileBytes({ log: logAreaFor(sizeBytes) }, sizeBytes) - sizeBytes : 0;
 }
