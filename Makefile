@@ -2,10 +2,6 @@
 # All output goes to dist/ (the program), build/ (guest images and tools), node_modules/ and manual/node_modules/.
 
 NODE := node
-# The machine's Node, for one TypeScript program.
-RUN := $(NODE) --require ./scripts/typescript/register.cjs
-# It and every Node that it starts load TypeScript.
-TS_NODE := scripts/node.sh
 VITEST := node_modules/vitest/vitest.mjs run
 # Removes the processes, mounts and temporary files of a test run, however it ends.
 SANDBOX := $(NODE) scripts/sandbox.mjs
@@ -16,7 +12,7 @@ SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo manual package iso apt-repository check test bench lint format golden examples reference screenshots clean
-.PHONY: explore failure-matrix fuzz soak planted-bugs release-check rotation test-affected crash-test packages node24 minio tofu terraform guest debian-image package-root
+.PHONY: explore failure-matrix fuzz soak planted-bugs release-check rotation test-affected crash-test packages minio tofu terraform guest debian-image package-root
 .PHONY: test-rest test-long test-qemu test-ceph-trixie list-tests quick-files ansible-root kvm-root
 .DELETE_ON_ERROR:
 
@@ -45,36 +41,36 @@ apt-repository: packages-apt-repository $(if $(DEB),,package) ## add the package
 	@packaging/apt-repository.sh "$(KEY)" "$(or $(DIR),build/apt)" "$(or $(DEB),build/package/holdfast.deb)"
 
 check: node_modules/.stamp ## the part of `make test` that needs no root: static checks and tests on virtual time
-	@$(RUN) scripts/test.ts check $(ARGS)
+	@$(NODE) scripts/test.ts check $(ARGS)
 
 test: $(if $(SUITE),test-$(SUITE),node_modules/.stamp) ## static checks, the core, the scenarios and a real failover; SUITE=mixed, or `make test-mixed`, runs that suite instead
-	@$(if $(SUITE),:,$(RUN) scripts/test.ts test $(ARGS))
+	@$(if $(SUITE),:,$(NODE) scripts/test.ts test $(ARGS))
 
 test-rest: node_modules/.stamp ## the tests that .ci/run adds to `make test`
-	@$(RUN) scripts/test.ts rest $(ARGS)
+	@$(NODE) scripts/test.ts rest $(ARGS)
 
 list-tests: node_modules/.stamp ## list the files of `make test`; TIER=rest, TIER=long
-	@$(RUN) scripts/list-tests.ts $(or $(TIER),test)
+	@$(NODE) scripts/list-tests.ts $(or $(TIER),test)
 
 quick-files: node_modules/.stamp ## select the cheap test files for `make test`, by the times of the last .ci/run
-	@$(RUN) scripts/quick-files.ts
+	@$(NODE) scripts/quick-files.ts
 
 bench: bench-$(or $(SUITE),NAME) ## run a benchmark: SUITE=storage, or `make bench-storage`; its options go in ARGS
 
 lint: node_modules/.stamp ## the static checks: format, lint, types, import rules, unused code
-	@$(RUN) scripts/test.ts lint
+	@$(NODE) scripts/test.ts lint
 
 format: node_modules/.stamp ## format the code and sort the imports
 	@$(NODE) node_modules/@biomejs/biome/bin/biome check --write .
 
 golden: node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
-	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project virtual test/virtual/simulator/scenarios.test.ts $(ARGS)
+	@UPDATE_GOLDEN=1 $(NODE) $(VITEST) --project virtual test/virtual/simulator/scenarios.test.ts $(ARGS)
 
 examples: node_modules/.stamp ## rewrite the output of the manual's examples; read the diff before you commit it
-	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project 'machine*' $(or $(ARGS),test/machine/manual)
+	@UPDATE_GOLDEN=1 $(NODE) $(VITEST) --project 'machine*' $(or $(ARGS),test/machine/manual)
 
 reference: node_modules/.stamp ## generate docs/reference from the code
-	@$(TS_NODE) --no-warnings scripts/reference.ts
+	@$(NODE) --no-warnings scripts/reference.ts
 
 screenshots: test-screenshots ## picture and check every page of the web UI, in build/screenshots, and renew the README's pictures
 	@cp build/screenshots/overview.png build/screenshots/timeline.png docs/images
@@ -83,13 +79,13 @@ clean: ## remove dist/ and build/
 	rm -rf dist build coverage
 
 release-check: node_modules/.stamp ## the gate of a release: what guards data and upgrades; ARGS="s3 ceph", ARGS=--table
-	@$(RUN) scripts/release-check.ts $(ARGS)
+	@$(NODE) scripts/release-check.ts $(ARGS)
 
 rotation: node_modules/.stamp ## the other suites and searches, the oldest pass first; MINUTES=120, ARGS="kvm lab", ARGS=--table
-	@$(RUN) scripts/rotation.ts $(if $(MINUTES),--minutes=$(MINUTES)) $(ARGS)
+	@$(NODE) scripts/rotation.ts $(if $(MINUTES),--minutes=$(MINUTES)) $(ARGS)
 
 test-affected: node_modules/.stamp ## run the longer suites that a change touches; BASE=COMMIT, ARGS=--list
-	@$(RUN) scripts/test-affected.ts $(ARGS) $(BASE)
+	@$(NODE) scripts/test-affected.ts $(ARGS) $(BASE)
 
 # Searches for bugs
 
@@ -97,23 +93,23 @@ explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 6
 	@bin/holdfast sim explore --seeds $(or $(SEEDS),1000) $(ARGS)
 
 failure-matrix: node_modules/.stamp ## each pair of failures in four layouts, for the manual's table; ARGS="--only on two-rooms", ARGS=--check
-	@$(RUN) --max-semi-space-size=64 scripts/failure-matrix.ts $(ARGS)
+	@$(NODE) --max-semi-space-size=64 scripts/failure-matrix.ts $(ARGS)
 	@$(if $(filter --check,$(ARGS)),:,$(MAKE) --no-print-directory reference)
 
 fuzz: node_modules/.stamp ## mutated input for the parsers; RUNS=100000 for each, SEED=7
-	@FUZZ_RUNS=$(or $(RUNS),30000) FUZZ_SEED=$(or $(SEED),$$(date +%s)) $(SANDBOX) $(TS_NODE) $(VITEST) --project machine test/machine/fuzz $(ARGS)
+	@FUZZ_RUNS=$(or $(RUNS),30000) FUZZ_SEED=$(or $(SEED),$$(date +%s)) $(SANDBOX) $(NODE) $(VITEST) --project machine test/machine/fuzz $(ARGS)
 
 soak: packages-test build guest ## random faults on real daemons, for hours; HOURS=0.1 SEED=7
-	@$(RUN) scripts/soak.ts $(if $(HOURS),--hours $(HOURS)) $(if $(SEED),--seed $(SEED)) $(ARGS)
+	@$(NODE) scripts/soak.ts $(if $(HOURS),--hours $(HOURS)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 planted-bugs: packages-test build guest ## check that the tests find each planted bug; ARGS="voter margin" selects by name
-	@$(SANDBOX) $(TS_NODE) scripts/planted-bugs.ts $(ARGS)
+	@$(SANDBOX) $(NODE) scripts/planted-bugs.ts $(ARGS)
 
 # Suites. scripts/tiers/table.ts says what each needs and runs. ARGS goes to Vitest.
 
 # Order-only, because the pattern also matches source files whose names begin with `test-`.
 test-%: | node_modules/.stamp
-	@$(RUN) scripts/run-suite.ts $* $(ARGS)
+	@$(NODE) scripts/run-suite.ts $* $(ARGS)
 
 crash-test: test-crash
 
@@ -124,43 +120,37 @@ test-qemu: $(QEMUS:%=test-qemu-%)
 test-qemu-%:
 	@QEMU_VERSION=$* scripts/debian-root.sh $(call root-of-qemu,$*) make --no-print-directory test-installed-qemu ARGS="$(ARGS)"
 test-installed-qemu: node_modules/.stamp
-	@$(RUN) scripts/run-suite.ts qemu $(ARGS)
+	@$(NODE) scripts/run-suite.ts qemu $(ARGS)
 
 # The suite for Ceph on Debian 13's releases of Ceph and QEMU.
 test-ceph-trixie:
 	@scripts/debian-root.sh trixie make --no-print-directory test-ceph ARGS="$(ARGS)"
 
 # What a new user does, on a Debian that has only git, make and Node. ALSO names further targets.
-test-fresh-bookworm test-fresh-trixie test-fresh-trixie-node24: test-fresh-%:
+test-fresh-bookworm test-fresh-trixie: test-fresh-%:
 	@scripts/debian-root.sh --fresh $* make --no-print-directory demo test $(ALSO) package
 
 # PROGRAMS=tofu or PROGRAMS=terraform runs only one.
 PROGRAMS := tofu terraform
 test-terraform: node_modules/.stamp $(PROGRAMS)
 	@for program in $(PROGRAMS); do echo "with $$program"; \
-		TERRAFORM=$$program $(RUN) scripts/run-suite.ts terraform $(ARGS) || exit; done
+		TERRAFORM=$$program $(NODE) scripts/run-suite.ts terraform $(ARGS) || exit; done
 
 # What CI leaves out: whole files, and the seeds and variants that it only samples.
-LONG_FILES := $$($(RUN) scripts/list-tests.ts long)
+LONG_FILES := $$($(NODE) scripts/list-tests.ts long)
 test-long: test-long-virtual test-long-machine
 test-long-virtual: node_modules/.stamp
-	@SEEDS=$(or $(SEEDS),200) $(SANDBOX) $(TS_NODE) $(VITEST) --project virtual $(or $(ARGS),$(LONG_FILES))
+	@SEEDS=$(or $(SEEDS),200) $(SANDBOX) $(NODE) $(VITEST) --project virtual $(or $(ARGS),$(LONG_FILES))
 test-long-machine fuzz planted-bugs: export SLOWDOWN ?= 5
 test-long-machine: packages-test build guest
-	@SEEDS=20 SEED=$(or $(SEED),$(FROM),1) $(TS_NODE) $(VITEST) --project machine routes.property.test
-	@SEEDS=$(or $(SEEDS),500) $(TS_NODE) $(VITEST) --project machine plans.property.test
-	@SEEDS=1 $(SANDBOX) $(TS_NODE) $(VITEST) --project 'machine*' --project e2e $(LONG_FILES)
-
-# The tests of CI on the Node that the package ships, and a comparison of the simulator's traces on both.
-test-node24: node24 build
-	@test -x build/node24/bin/node || { echo 'This needs Node 24, or micromamba.' >&2; exit 1; }
-	@$(SANDBOX) $(NODE) $(VITEST) --project e2e test/e2e/older-node.test.ts
-	@PATH="$(CURDIR)/build/node24/bin:$$PATH" $(MAKE) --no-print-directory --keep-going -j1 test test-rest
+	@SEEDS=20 SEED=$(or $(SEED),$(FROM),1) $(NODE) $(VITEST) --project machine routes.property.test
+	@SEEDS=$(or $(SEEDS),500) $(NODE) $(VITEST) --project machine plans.property.test
+	@SEEDS=1 $(SANDBOX) $(NODE) $(VITEST) --project 'machine*' --project e2e $(LONG_FILES)
 
 # Benchmarks
 
 $(BENCHMARKS:%=bench-%): bench-%: build
-	@$(RUN) $(NODE_FLAGS) bench/$*.ts $(ARGS)
+	@$(NETWORK) $(NODE) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
 bench-%: export SLOWDOWN ?= 5
 bench-api bench-clones bench-failover bench-neighbour bench-sites bench-snapshots bench-stalls bench-standby bench-web: packages-test
@@ -169,17 +159,17 @@ bench-live-restore: $(if $(filter debian,$(ARGS)),debian-image)
 bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)
 ifneq ($(filter --s3,$(ARGS)),)
 bench-backup: packages-bench minio
-bench-backup: RUN := scripts/own-network.sh $(RUN)
+bench-backup: NETWORK := scripts/own-network.sh
 endif
 bench-backup: $(if $(filter --ratios,$(ARGS)),packages-bench)
 bench-drain bench-firewall: packages-bench
 bench-terraform: tofu
-bench-firewall bench-stalls bench-terraform: RUN := scripts/own-network.sh $(RUN)
+bench-firewall bench-stalls bench-terraform: NETWORK := scripts/own-network.sh
 bench-sim: NODE_FLAGS := --max-semi-space-size=64
 # One thread, and whole collections only, whose time can be told from that of the daemons.
-# Without the last flag, which Node 20 lacks, each 64 MiB of new buffers cause a collection of the whole heap.
-bench-size: NODE_FLAGS = --max-semi-space-size=64 --max-old-space-size=11000 --single-threaded-gc --no-incremental-marking \
-	$(shell node --v8-options | grep -o -m1 -e --external-memory-accounted-in-global-limit)
+# Without the last flag, each 64 MiB of new buffers cause a collection of the whole heap.
+bench-size: NODE_FLAGS := --max-semi-space-size=64 --max-old-space-size=11000 --single-threaded-gc --no-incremental-marking \
+	--external-memory-accounted-in-global-limit
 
 bench-%:
 	$(error SUITE must be one of: $(BENCHMARKS))
@@ -224,10 +214,6 @@ manual/node_modules/.stamp: manual/package-lock.json
 	@cd manual && npm ci --loglevel=error --no-update-notifier
 	@touch $@
 
-# Not an npm package: one that installs a program called `node` would replace the machine's in every npm script.
-node24:
-	@scripts/node24.sh
-
 minio:
 	@scripts/conda-program.sh minio minio-server
 
@@ -247,7 +233,7 @@ dist/web/index.html: $(shell find web scenarios -type f -not -name '*.log') $(SO
 
 # With the folders, whose times change when a page is removed.
 dist/manual/index.html: $(shell find docs) $(wildcard manual/*.* manual/browser/*) src/model/version.ts web/public/favicon.svg node_modules/.stamp manual/node_modules/.stamp
-	@$(RUN) manual/build.ts
+	@$(NODE) manual/build.ts
 
 dist/qemu/guard: $(wildcard native/guard/* native/launcher/*)
 dist/process-guest/process-guest: $(wildcard native/process-guest/* guest/counter.*)

@@ -1,10 +1,10 @@
-// The groups of tests. Use the make targets (`make help`): they let Node load TypeScript, and clean up afterwards.
+// The groups of tests. Use the make targets (`make help`): they build what the tests need, and clean up afterwards.
 //
-// virtual  Unit tests on virtual time. Needs scripts/node.sh.
-// machine  Unit tests that use real sockets, files and processes. Needs scripts/node.sh.
+// virtual  Unit tests on virtual time.
+// machine  Unit tests that use real sockets, files and processes.
 //          Those that mock a module or change the process get a worker each, in the group machine-mocks.
 //          So does the test of age, in the group machine-heap.
-// unit     Both of these without scripts/node.sh, for editors and spot checks. Virtual time is much slower this way.
+// unit     Both of these through Vite's transform, for editors. Virtual time is much slower this way.
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
 // package  Installs the Debian package and the npm package, and uses them. package-trixie repeats some on Debian 13.
 //

@@ -17,7 +17,6 @@ import { benchCommand } from './api/command.ts';
 import type { ClientOptions } from './api/load.ts';
 import { heartbeatIntervalMs, heartbeatsIn, recordHeartbeats } from './harness/heartbeats.ts';
 import { holdfast, inLab } from './harness/lab.ts';
-import { loader } from './harness/processes.ts';
 import { runParts } from './harness/report.ts';
 import { percentile } from './harness/statistics.ts';
 
@@ -77,7 +76,7 @@ async function measure(cluster: LabCluster) {
   await sleep(2000);
   const idleAt = Date.now();
   await sleep(seconds * 1000);
-  const clients = [process.execPath, loader, join(import.meta.dirname, 'api/load.ts')];
+  const clients = [process.execPath, join(import.meta.dirname, 'api/load.ts')];
   const { openingAt, loadedAt, endedAt, latenciesMs, stillOpen } = JSON.parse(
     await run([...inHost(cluster.lab.id, master.name), ...clients], input),
   );

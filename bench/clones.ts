@@ -12,7 +12,6 @@ import { vmId } from '../src/model/ids.ts';
 import { imageNameOf } from '../src/model/vm/rbd-disk.ts';
 import { Ceph } from '../src/platform/ceph/provider.ts';
 import { holdfast, inLab, silent } from './harness/lab.ts';
-import { loader } from './harness/processes.ts';
 import { heading, row } from './harness/report.ts';
 import { median } from './harness/statistics.ts';
 
@@ -31,7 +30,7 @@ async function createSource(cluster: LabCluster, name: string, sizeBytes: number
   const { id } = await cluster.client.call('POST /v1/vms', {
     body: { name, memoryBytes: 96 * MiB, disks: [{ sizeBytes, storage: 'ceph' }] },
   });
-  const prefix = [...besideHosts(cluster.lab.id), 'env', `NODE_OPTIONS="${loader}"`];
+  const prefix = besideHosts(cluster.lab.id);
   const port = new Ceph({ log: silent, prefix });
   try {
     const provider = port.connect({ name: 'ceph', conf, pool, user, key: () => key });

@@ -29,31 +29,27 @@ last_commit() {
         fail 'this is no git checkout: set DEB_VERSION, DEBFULLNAME, DEBEMAIL and SOURCE_DATE_EPOCH'
 }
 
-# Kept between builds. Remove build/package to take conda-forge's newest Node 24.
+# Kept between builds. Remove build/package to take conda-forge's newest Node 26.
 fetch_runtime() {
     [ ! -d "$work/runtime" ] || return 0
-    echo 'package: fetching Node 24'
+    echo 'package: fetching Node 26'
     rm -rf "$work/conda" "$work/runtime" "$work/runtime.new"
     # OpenSSL has its prefix compiled in, and loads its configuration and modules from there.
     micromamba create --yes --quiet --prefix "$work/conda" --relocate-prefix /usr/lib/holdfast/node \
-        --override-channels --channel conda-forge nodejs=24
-    typescript packaging/runtime.ts "$work/conda" "$work/runtime.new"
+        --override-channels --channel conda-forge nodejs=26
+    node packaging/runtime.ts "$work/conda" "$work/runtime.new"
     mv "$work/runtime.new" "$work/runtime"
     rm -rf "$work/conda"
 }
 
-typescript() {
-    scripts/node.sh --no-warnings "$@"
-}
-
 add_runtime() {
     if [ -n "${NODE_DIR:-}" ]; then
-        typescript packaging/runtime.ts "$NODE_DIR" "$home/node"
+        node packaging/runtime.ts "$NODE_DIR" "$home/node"
     elif command -v micromamba >/dev/null; then
         fetch_runtime
         cp -a "$work/runtime" "$home/node"
     else
-        typescript packaging/runtime.ts "$(node -p 'path.resolve(process.execPath, "../..")')" "$home/node"
+        node packaging/runtime.ts "$(node -p 'path.resolve(process.execPath, "../..")')" "$home/node"
     fi
     mv "$home/node/licenses" "$doc/licenses"
 }
@@ -75,7 +71,7 @@ add_program() {
     find "$home/dist/program/node_modules" \( -name 'musl_*' -o -name doc -o -name vendor \) -prune -exec rm -r {} +
     find "$home/dist/program/node_modules" -type f -regextype egrep ! -regex '.*\.(c?js|json|node)' -delete
     find "$home/dist/program/node_modules" \( -name cnoke.cjs -o -name trampolines.cjs -o -type d -empty \) -delete
-    typescript packaging/npm-licenses.ts "$doc/licenses"
+    node packaging/npm-licenses.ts "$doc/licenses"
 }
 
 add_manual() {
@@ -86,7 +82,7 @@ add_manual() {
     cp CHANGELOG-ARCHIVE.md "$doc/NEWS.old"
     cp -a examples "$doc"
     cp scenarios/*/*.yaml "$doc/examples"
-    typescript packaging/man-pages.ts "$tree/usr/share/man/man1"
+    node packaging/man-pages.ts "$tree/usr/share/man/man1"
 }
 
 # Also shows that the program runs on the runtime that it ships with.

@@ -85,11 +85,12 @@ const [version = '', lts = ''] = output(
   join(installation, 'bin/node'),
   ...['-p', 'process.version + " " + (process.release.lts ?? "")'],
 ).split(' ');
-if (lts === '')
-  fail(`${given} has Node ${version}, which is not an LTS release: set NODE_DIR to one`);
-if (Number.parseInt(version.slice(1), 10) < 22) {
+const major = Number.parseInt(version.slice(1), 10);
+if (major < 26 || (major > 26 && lts === ''))
+  fail(`${given} has Node ${version}: set NODE_DIR to Node 26, or to a later LTS release`);
+if (lts === '') {
   console.error(
-    `package: shipping Node ${version}, which gets no security updates. For production, set NODE_DIR to an unpacked Node 24.`,
+    `package: shipping Node ${version}, which is older than the LTS releases of Node 26. For production, set NODE_DIR to the newest one.`,
   );
 }
 

@@ -37,7 +37,7 @@ appendFileSync(`${target}.new/licenses.txt`, furtherLicenses());
 rmSync(target, { recursive: true, force: true });
 renameSync(`${target}.new`, target);
 
-/** Who may call each route, for web/src/api/session.ts. Node 20 cannot import the table by itself. */
+/** Who may call each route, for web/src/api/session.ts. Below `node_modules`, Node cannot import the table by itself. */
 async function routePolicies() {
   /** @type {{ module: typeof import('../src/api/routes/route-list.ts') }} */
   const { module } = await runnerImport(join(root, 'src/api/routes/route-list.ts'), { root });

@@ -4,7 +4,7 @@
 // Usage: node scripts/bundle.mjs                      the last step of `make build`, from the compiled files in dist/
 //        node scripts/bundle.mjs --from-sources DIR   the build on first use, from src/; DIR gets a checkout's layout
 //
-// This and build-web.mjs are JavaScript, because an installation from npm runs them without a loader.
+// This and build-web.mjs are JavaScript, because Node strips no types below `node_modules`, where npm installs them.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -49,15 +49,25 @@ const originalUrls = {
  * @type {import('rolldown').Plugin} */
 const lazyBuiltIns = {
   name: 'lazy built-ins',
-  renderChunk: (code) =>
-    code.replace(
-      /\b(node_\w+|childProcess) = (require\("node:(?:child_process|crypto|fs\/promises|http|os|readline)"\));(?!\s*\w+ = [\w.$]*__toESM)/g,
-      '$1 = new Proxy({}, { get: (found, key) => (found[key] ??= $2[key]) });',
-    ),
+  renderChunk(code) {
+    const imports =
+      /\b(node_\w+) = (require\("node:(?:child_process|crypto|fs\/promises|http|os|readline)"\));/g;
+    return [...code.matchAll(imports)].reduce((before, [line, name, load]) => {
+      // For a default import, `__toESM` copies the module's properties, of which the proxy lists none.
+      const uncopied = before.replace(
+        RegExp(`^${name} = [\\w.$]*__toESM\\(${name}, 1\\);$`, 'm'),
+        '',
+      );
+      if (uncopied.includes(`__toESM(${name}`)) return before;
+      const value = `key === "default" ? ${load} : ${load}[key]`;
+      const lazy = `${name} = new Proxy({}, { get: (found, key) => (found[key] ??= ${value}) });`;
+      return uncopied.replace(line, lazy);
+    }, code);
+  },
 };
 
 /**
- * Replaces a chunk with a loader that uses V8's code cache, which Node 20 cannot do by itself. Run as a program, the
+ * Replaces a chunk with a loader that uses V8's code cache, which is made by the build. Run as a program, the
  * loader writes the cache. Under another release of Node or other V8 flags, the chunk is compiled as usual.
  * @param {string} chunk
  */

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Fails if `npm ci` would refuse the lock file. It runs on a copy, because npm 9, which Debian 13 has, empties
-# node_modules even in a dry run.
+# Fails if `npm ci` would refuse the lock file. It runs on a copy, so that npm cannot change node_modules while
+# tests use it.
 set -eu
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT

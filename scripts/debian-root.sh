@@ -1,7 +1,7 @@
 #!/bin/bash
 # Runs a command in a copy of this checkout, inside a minimal Debian that has only git, make and Node. It needs root.
 #
-# Usage: scripts/debian-root.sh [--fresh] bookworm|bookworm-backports|trixie|trixie-node24 COMMAND...
+# Usage: scripts/debian-root.sh [--fresh] bookworm|bookworm-backports|trixie COMMAND...
 #
 # The root is kept in build/debian-root/, with all that the command has installed and built, until `--fresh` or
 # `make clean`. bookworm-backports takes QEMU from there. This is no security boundary: the network is the machine's.
@@ -11,10 +11,10 @@ cd "$(dirname "$0")/.."
 is_fresh=
 [ "${1:-}" != --fresh ] || { is_fresh=yes && shift; }
 case ${1:-}:$# in
-bookworm:1 | bookworm-backports:1 | trixie:1 | trixie-node24:1) false ;;
-bookworm:* | bookworm-backports:* | trixie:* | trixie-node24:*) true ;;
+bookworm:1 | bookworm-backports:1 | trixie:1) false ;;
+bookworm:* | bookworm-backports:* | trixie:*) true ;;
 *) false ;;
-esac || { echo 'usage: scripts/debian-root.sh [--fresh] bookworm|bookworm-backports|trixie|trixie-node24 COMMAND...' >&2 && exit 2; }
+esac || { echo 'usage: scripts/debian-root.sh [--fresh] bookworm|bookworm-backports|trixie COMMAND...' >&2 && exit 2; }
 [ "$(id -u)" = 0 ] || { echo 'only root can make and enter a Debian root' >&2 && exit 1; }
 name=$1
 shift
@@ -22,13 +22,13 @@ release=${name%-*}
 out=$PWD/build/debian-root/$name
 root=$out/root
 
-# Debian 13 has Node 20. Debian 12 gets the machine's if that is a self-contained build, and otherwise Node 24.
+# The machine's Node if that is a self-contained build with its licence, which `make package` ships. Otherwise conda-forge's.
 add_node() {
     # Not in /usr/local, where conda-forge's libraries would replace Debian's for every program.
     local home=$root/opt/node prefix license cache
-    for node in node build/node24/bin/node; do
-        [ "$name:$node" != trixie-node24:node ] || continue
-        [ $node = node ] || scripts/node24.sh
+    for node in node build/node26/bin/node; do
+        [ $node = node ] || [ -x $node ] ||
+            micromamba create --yes --quiet --prefix "$PWD/build/node26" --override-channels --channel conda-forge nodejs=26 || break
         prefix=$($node -p 'path.resolve(process.execPath, "../..")') || break
         [ -d "$prefix/lib/node_modules/npm" ] || continue
         rm -rf "$home"
@@ -40,10 +40,10 @@ add_node() {
             cp -a "$prefix"/lib/*.so* "$home/lib"
             cache=$($node -p 'require(process.argv[1]).extracted_package_dir' "$prefix"/conda-meta/nodejs-*.json)
         fi
-        # `make package` ships the licence.
         for license in "$prefix"/{share/doc/nodejs/{copyright,LICENSE},LICENSE} "$cache/info/licenses/LICENSE"; do
             [ ! -e "$license" ] || cp "$license" "$home/LICENSE"
         done
+        [ -e "$home/LICENSE" ] || continue
         ln -sf /opt/node/bin/node "$root/usr/local/bin/node"
         ln -sf /opt/node/lib/node_modules/npm/bin/npm-cli.js "$root/usr/local/bin/npm"
         # Without /proc, the loader cannot find the libraries beside the program.
@@ -55,16 +55,11 @@ add_node() {
 
 make_root() {
     echo "making a root of Debian $name" >&2
-    if [ "$name" = trixie-node24 ]; then
-        scripts/node24.sh
-        [ -x build/node24/bin/node ] || { echo 'This needs Node 24, or micromamba.' >&2 && exit 1; }
-    fi
     scripts/setup.sh debian
     rm -rf --one-file-system "$out"
     mkdir -p "$out"
     guest/debian/sources.sh "$release" "$out"
-    local packages=git,make,ca-certificates,mount
-    [ "$name" != trixie ] || packages+=,nodejs,npm
+    local packages=git,make,ca-certificates,mount,libatomic1
     [ "$name" != bookworm-backports ] || sed -n "s/ $release main\$/ $name main/p" "$out/sources.list" | tee -a "$out/sources.list" >/dev/null
     # In a mount namespace of its own, so that /proc and /dev do not stay mounted in the tree if this is killed.
     unshare --mount mmdebstrap --mode=root --variant=apt --include="$packages" --aptopt="$out/apt.conf" \
@@ -72,7 +67,7 @@ make_root() {
         { tail -n 30 "$out/log" >&2 && exit 1; }
     [ "$name" != bookworm-backports ] ||
         printf 'Package: src:qemu src:seabios\nPin: release n=%s\nPin-Priority: 990\n' "$name" >"$root/etc/apt/preferences.d/qemu"
-    [ "$name" = trixie ] || add_node
+    add_node
     # No service starts in a root. The certificates are those that this machine needs to reach its package sources.
     printf '#!/bin/sh\nexit 101\n' | install -m 755 /dev/stdin "$root/usr/sbin/policy-rc.d"
     cp -a /usr/local/share/ca-certificates/. "$root/usr/local/share/ca-certificates" 2>/dev/null || true

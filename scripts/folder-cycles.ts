@@ -2,7 +2,7 @@
 // tests do not. A folder includes its subfolders, and a file directly in a module counts like a folder. dependency-cruiser
 // cannot say this: its rule for folders takes each subfolder, and all files directly in a module, as one folder each.
 //
-// Usage: scripts/node.sh scripts/folder-cycles.ts [SOURCE_FOLDER]
+// Usage: node scripts/folder-cycles.ts [SOURCE_FOLDER]
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';

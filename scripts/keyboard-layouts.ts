@@ -1,7 +1,7 @@
 // Writes the keyboard layouts with which the web UI pastes into a guest's screen. libxkbcommon presses each key of a layout of
 // xkeyboard-config, from which Linux guests also take theirs. It needs Debian's libxkbcommon0 and xkb-data.
 //
-// Usage: scripts/node.sh scripts/keyboard-layouts.ts
+// Usage: node scripts/keyboard-layouts.ts
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

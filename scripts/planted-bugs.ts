@@ -30,7 +30,7 @@ function checkPatches(): boolean {
       writeFileSync(file, plant(bug, readFileSync(file, 'utf8')));
     }
     const tsc = [
-      'node_modules/typescript-native/bin/tsc',
+      'node_modules/typescript/bin/tsc',
       '-p',
       'tsconfig.build.json',
       '--noEmit',

@@ -41,7 +41,7 @@ await run(
     process.execPath,
     'scripts/sandbox.mjs',
     ...(suite.hasOwnNetwork ? ['scripts/own-network.sh'] : []),
-    suite.loadsTypeScript ? 'scripts/node.sh' : process.execPath,
+    process.execPath,
     'node_modules/vitest/vitest.mjs',
     'run',
     ...options,

@@ -6,8 +6,6 @@
 // Instead, every process of the run inherits a marker in its environment, and TMPDIR is a folder of the run. As root,
 // the run also gets a mount namespace of its own: the kernel drops its mounts and named network namespaces when its last
 // process exits. This is for tidiness only and is no security boundary.
-//
-// It is JavaScript, because it runs before the command chooses its Node and loader.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';

@@ -24,7 +24,6 @@ import { filesOf, logFolder, type Project, projectOf } from './tiers/files.ts';
 
 const MINUTE_MS = 60_000;
 const node = process.execPath;
-const tsNode = 'scripts/node.sh';
 const exploreTest = 'test/e2e/explore.test.ts';
 const [suiteName = 'test', ...filters] = process.argv.slice(2);
 
@@ -58,7 +57,7 @@ const tierFiles = filesOf(suiteName === 'rest' ? 'rest' : 'test').filter(
 );
 
 function tests(name: string, project: Project, needs: string[], among = tierFiles): Step {
-  const vitest = [tsNode, 'node_modules/vitest/vitest.mjs', 'run', '--project', project];
+  const vitest = [node, 'node_modules/vitest/vitest.mjs', 'run', '--project', project];
   const workers = project === 'virtual' ? ['--maxWorkers=100%'] : [];
   const files = among.filter((file) => projectOf(file) === project);
   const command = [node, 'scripts/sandbox.mjs', ...vitest, ...workers, ...files];
@@ -66,10 +65,10 @@ function tests(name: string, project: Project, needs: string[], among = tierFile
 }
 
 const tool = (name: string, program: string, ...args: string[]) =>
-  check(name, tsNode, `node_modules/${program}`, ...args);
+  check(name, node, `node_modules/${program}`, ...args);
 const lowPriority = (step: Step): Step => ({ ...step, isLowPriority: true });
 
-const cruiser = 'dependency-cruiser/bin/dependency-cruise.mjs';
+const cruiser = 'dependency-cruiser/bin/dependency-cruiser.mjs';
 /** Each further one would work out the shared types again. */
 const oneChecker = ['--checkers', '1'];
 const staticChecks = [
@@ -77,8 +76,8 @@ const staticChecks = [
   check('lock file', 'scripts/check-lock-file.sh'),
   tool('format', '@biomejs/biome/bin/biome', 'ci', '--colors=off', '--reporter=summary', '.'),
   check('lint', 'env', 'GOMAXPROCS=1', node, 'node_modules/oxlint/bin/oxlint', '--format=unix'),
-  tool('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.check.json', ...oneChecker),
-  tool('types of the web UI', 'typescript-native/bin/tsc', '-p', 'web', ...oneChecker),
+  tool('types', 'typescript/bin/tsc', '-p', 'tsconfig.check.json', ...oneChecker),
+  tool('types of the web UI', 'typescript/bin/tsc', '-p', 'web', ...oneChecker),
   // The web UI's rules include the others.
   tool(
     'import rules',
@@ -89,9 +88,9 @@ const staticChecks = [
     'test',
     'web/src',
   ),
-  check('folder cycles', tsNode, 'scripts/folder-cycles.ts'),
+  check('folder cycles', node, 'scripts/folder-cycles.ts'),
   tool('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
-  check('planted bugs apply', tsNode, 'scripts/planted-bugs.ts', '--check'),
+  check('planted bugs apply', node, 'scripts/planted-bugs.ts', '--check'),
 ];
 
 const building = [

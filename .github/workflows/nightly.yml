@@ -16,7 +16,7 @@ jobs:
       matrix:
         tier: [rotation, release-check]
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /dev:/dev
     steps:
       - uses: actions/checkout@v4
@@ -24,7 +24,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false # only the step that pushes gets the token
       - run: git config --global --add safe.directory "$PWD"
-      # For Node 24, MinIO, OpenTofu and Terraform. A fresh root does not see it.
+      # For the package's Node, MinIO, OpenTofu and Terraform. A fresh root does not see it.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        image: [node:20-bookworm, node:24-trixie]
+        image: [node:26-bookworm, node:26-trixie]
     container:
       image: ${{ matrix.image }}
       # The tests make network namespaces, mounts and loop devices, and leave processes to be reaped.

@@ -69,7 +69,7 @@ export function newHeader(): BackupSource['header'] {
 export class Engine {
   readonly #repositories: BackupRepositories;
 
-  /** The compiled module, because a worker from src/ would add the loader's time and memory to the figures. */
+  /** The compiled module, because a worker from src/ would add the time and memory of stripping its types to the figures. */
   static async of(checkout: string, threads?: number): Promise<Engine> {
     // Releases before 0.5.0 have it in dist/platform/.
     const folder = existsSync(`${checkout}/dist/backup`) ? 'backup' : 'platform/backup';

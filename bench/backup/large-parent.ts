@@ -21,7 +21,7 @@ export async function writeLargeParent(at: RepositoryAccess, sizeBytes: number) 
   const draft = await repository.store.begin(header.id);
   const map = new MapWriter(repository, draft, header.id, 0);
   const packs: PackUse[] = [];
-  for (let index = 0; index * segmentBytes < sizeBytes; ) {
+  for (let index = 0; index * segmentBytes < sizeBytes;) {
     const { id: pack, output } = await draft.createPack();
     let usedBytes = 0;
     for (const end = index + segmentsPerPack; index < end; index++) {

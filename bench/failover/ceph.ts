@@ -13,7 +13,7 @@ import { vmId } from '../../src/model/ids.ts';
 import { imageNameOf } from '../../src/model/vm/rbd-disk.ts';
 import { Ceph } from '../../src/platform/ceph/provider.ts';
 import { builtInGuest, inLab, silent } from '../harness/lab.ts';
-import { type Child, childrenOf, cpuUs, loader, start, waitFor } from '../harness/processes.ts';
+import { type Child, childrenOf, cpuUs, start, waitFor } from '../harness/processes.ts';
 import { row } from '../harness/report.ts';
 import { median } from '../harness/statistics.ts';
 import { play } from './play.ts';
@@ -81,7 +81,7 @@ async function throughput(cluster: LabCluster, ceph: LabCeph) {
 async function probes({ lab }: LabCluster, ceph: LabCeph) {
   const others = childrenOf(process);
   const { confText: conf, pool, user } = ceph;
-  const prefix = [...besideHosts(lab.id), 'env', `NODE_OPTIONS="${loader}"`];
+  const prefix = besideHosts(lab.id);
   const port = new Ceph({ log: silent, prefix });
   const provider = port.connect({ name: 'ceph', conf, pool, user, key: () => ceph.key });
   try {

@@ -16,8 +16,6 @@ import { waitUntil } from '../../src/lab/waiting.ts';
 
 export const root = join(import.meta.dirname, '../..');
 export const program = join(root, 'bin/holdfast');
-/** Node's option for running a TypeScript file. */
-export const loader = `--require=${join(root, 'scripts/typescript/register.cjs')}`;
 const ticksPerSecond = Number(execFileSync('getconf', ['CLK_TCK']));
 const endTimeoutMs = 5000;
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createClient } from '../../src/api/client/client.ts';
 import { changeConfig } from '../../src/lab/infra/config-file.ts';
 import { run } from '../../src/lab/program.ts';
-import { loader, program, start, waitFor } from '../harness/processes.ts';
+import { program, start, waitFor } from '../harness/processes.ts';
 import type { Commands } from './daemon.ts';
 import { addressOf, crowdName, largeVm, password, project, vmCount } from './samples.ts';
 
@@ -22,7 +22,7 @@ export async function startCluster(folder: string) {
   const config = join(folder, 'config.yaml');
   changeConfig(config, { hypervisor: { accelerator: 'tcg' } });
   const command = [process.execPath, join(import.meta.dirname, 'daemon.ts'), config];
-  const env = { NODE_OPTIONS: `${loader} --max-semi-space-size=8` };
+  const env = { NODE_OPTIONS: '--max-semi-space-size=8' };
   const daemon = start(command, `${folder}.log`, { ipc: true, cwd: folder, env });
   async function ask<Name extends keyof Commands>(name: Name, ...args: Parameters<Commands[Name]>) {
     daemon.send({ command: name, args });

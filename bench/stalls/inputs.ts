@@ -94,7 +94,7 @@ export class Inputs {
   #largest(schema: Schema, key: string, limitBytes: number): unknown {
     let best: unknown;
     // It grows from below, because lists in lists multiply.
-    for (let most = 1, formerBytes = 0; ; ) {
+    for (let most = 1, formerBytes = 0; ;) {
       const value = this.#value(schema, key, most);
       const bytes = bytesOf(value);
       if (bytes <= limitBytes) best = value;

@@ -90,7 +90,7 @@ function serve(replica: Socket, accepted: Socket) {
     if (unsent.push(request.subarray(0, headBytes + length)) === 1) send();
   });
   const options = { handle: Reflect.get(accepted, '_handle'), onread };
-  const client = new Socket(options as object);
+  const client = new Socket(options);
   replica.on('data', (cookies: Buffer) => cookies.forEach((cookie) => landings.get(cookie)?.()));
 }
 

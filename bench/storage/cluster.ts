@@ -5,7 +5,7 @@ import { mkdir } from 'node:fs/promises';
 import path from 'node:path';
 import { hostId } from '../../src/model/ids.ts';
 import { createAuthority, createHostRequest, signHost } from '../../src/platform/net/pki.ts';
-import { type Child, loader, start, waitFor } from '../harness/processes.ts';
+import { type Child, start, waitFor } from '../harness/processes.ts';
 import type { Commands } from './host.ts';
 
 const port = 7470;
@@ -31,7 +31,7 @@ export async function startCluster(folder: string, network: string) {
     const certificate = await signHost(authority, request, self);
     const own = path.join(folder, name);
     await mkdir(own, { mode: 0o700 });
-    const node = [process.execPath, ...daemonArgv, loader];
+    const node = [process.execPath, ...daemonArgv];
     const child = start([...node, `${import.meta.dirname}/host.ts`], `${own}.log`, { ipc: true });
     const answer = async () => (await once(child, 'message', { signal: child.exited }))[0].answer;
     const ask: StoreHost['ask'] = (command, ...args) => {

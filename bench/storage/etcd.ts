@@ -141,7 +141,7 @@ function readFrames(
   received: (type: number, flags: number, id: number, payload: Buffer) => void,
 ) {
   let rest: Buffer = Buffer.alloc(0);
-  socket.on('data', (chunk) => {
+  socket.on('data', (chunk: Buffer) => {
     const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
     let at = 0;
     while (bytes.length - at >= 9) {

@@ -156,7 +156,7 @@ function replyReader(
   const head = Buffer.alloc(replyBytes);
   let filled = 0;
   return (chunk: Buffer, now: number) => {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const end = filled < replyBytes ? replyBytes : replyBytes + dataBytes;
       const step = Math.min(end - filled, chunk.length - at);
       if (filled < replyBytes)

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { run } from '../../src/lab/program.ts';
-import { loader, type Process, start, waitFor } from '../harness/processes.ts';
+import { type Process, start, waitFor } from '../harness/processes.ts';
 import { type Figures, sum } from '../harness/statistics.ts';
 import { startCeph } from './ceph.ts';
 import { type Load, openNbd } from './nbd.ts';
@@ -137,7 +137,7 @@ async function startBare(own: string) {
   execFileSync('openssl', request.split(' '), { cwd: own, stdio: 'pipe' });
   const script = path.join(import.meta.dirname, 'bare.ts');
   const begin = (role: string) =>
-    start([process.execPath, loader, script, role, own, String(diskBytes)], at(`${role}.log`));
+    start([process.execPath, script, role, own, String(diskBytes)], at(`${role}.log`));
   const writer = begin('writer');
   const hasPort = () => existsSync(at('port')) && readFileSync(at('port')).length > 0;
   await waitFor('the bare writer listens', hasPort, writer);

@@ -20,8 +20,6 @@ export interface Suite {
   /** The filters for files, unless `ARGS` is given. */
   readonly files?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** Every Node that the tests start can load TypeScript. */
-  readonly loadsTypeScript?: true;
   /** The tests run in a network namespace. */
   readonly hasOwnNetwork?: true;
   /** Beginnings of the paths whose change makes `make test-affected` run the suite, beside its own folder. */

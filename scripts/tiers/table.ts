@@ -15,9 +15,8 @@ export const firstTier = [
 ];
 
 const debianFiles = ['test/e2e/debian', 'test/e2e/backup.test.ts'];
-const endToEndOfSuites = [...debianFiles, 'test/e2e/older-node.test.ts'];
 /** Beginnings of the test files that a suite below runs. CI runs all others, unless they are marked (see files.ts). */
-export const filesOfSuites = ['test/suites/', ...endToEndOfSuites];
+export const filesOfSuites = ['test/suites/', ...debianFiles];
 
 const under = (folder: string, ...names: string[]): string[] =>
   names.map((name) => `${folder}/${name}`);
@@ -62,12 +61,7 @@ const installer = [
   ...under('src', 'installer/', 'cli/installer/', 'cli/setup/'),
   ...under('src/daemon', 'join/', 'network/kept-layout.ts', 'network/networkd-files.ts'),
 ];
-const setUp = [
-  'Makefile',
-  ...under('scripts', 'setup.sh', 'debian-root.sh', 'node', 'typescript/'),
-  'guest/',
-  'native/',
-];
+const setUp = ['Makefile', ...under('scripts', 'setup.sh', 'debian-root.sh'), 'guest/', 'native/'];
 
 export const usualNeeds = ['packages-test', 'build', 'guest'];
 const also = (...targets: string[]): string[] => [...usualNeeds, ...targets];
@@ -107,17 +101,17 @@ function search(target: string, minutes: number, ...variables: string[]): Entry 
 
 /** A row with neither `limitMinutes` nor `projects` has its recipe in the Makefile. The gate runs in this order. */
 export const suites: readonly Suite[] = [
-  { name: 'unit', projects: ['virtual', 'machine*'], options: [], loadsTypeScript: true },
+  { name: 'unit', projects: ['virtual', 'machine*'], options: [] },
   {
     name: 'e2e',
     projects: ['e2e'],
-    options: endToEndOfSuites.map((path) => `--exclude=${path}*`),
+    options: debianFiles.map((path) => `--exclude=${path}*`),
     env: { SEEDS: '1' },
   },
   {
     name: 'fresh',
     paths: [...setUp, 'packaging/'],
-    gate: [variant('fresh-trixie-node24', 20)],
+    gate: [variant('fresh-trixie', 20)],
     rotation: [
       { ...variant('fresh-trixie', 35), variables: ['ALSO=test-rest'] },
       variant('fresh-bookworm', 20),
@@ -131,7 +125,6 @@ export const suites: readonly Suite[] = [
     projects: ['qemu', 'machine*'],
     files: ['test/suites/qemu', 'test/machine/qemu'],
     env: { SEEDS: '1' },
-    loadsTypeScript: true,
     paths: [...guests, 'src/model/qemu/', 'src/storage/export/', 'test/machine/qemu/'],
     gate: [variant('qemu-10.0.2', 16)],
     rotation: [variant('qemu-7.2', 19), variant('qemu-10.0', 37)],
@@ -169,7 +162,6 @@ export const suites: readonly Suite[] = [
     projects: ['ceph', 'e2e'],
     files: ['test/suites/ceph', 'test/e2e/ceph.test.ts'],
     env: { SEEDS: '1' },
-    loadsTypeScript: true,
     paths: [
       'src/platform/ceph/',
       ...under('src/manager', 'data/ceph/', 'vms/definition/', 'services/export/'),
@@ -183,7 +175,6 @@ export const suites: readonly Suite[] = [
     name: 'backup',
     limitMinutes: { test: 10 },
     hasSetUp: true,
-    loadsTypeScript: true,
     paths: backups,
     gate: [{ minutes: 4 }],
   },
@@ -192,7 +183,6 @@ export const suites: readonly Suite[] = [
     needs: also('minio', 'debian-image'),
     limitMinutes: { test: 15, hook: 2 },
     hasSetUp: true,
-    loadsTypeScript: true,
     hasOwnNetwork: true,
     paths: [...backups, 'src/platform/http/', 'src/manager/recovery/standby/'],
     gate: [{ minutes: 17 }],
@@ -271,7 +261,6 @@ export const suites: readonly Suite[] = [
     limitMinutes: { test: 15, hook: 10 },
     hasSetUp: true,
     options: [],
-    loadsTypeScript: true,
     hasOwnNetwork: true,
     paths: [
       'src/terraform/',
@@ -367,7 +356,6 @@ export const suites: readonly Suite[] = [
     limitMinutes: { test: 10, hook: 10 },
     bypassesVite: true,
     options: [oneWorker],
-    loadsTypeScript: true,
     hasOwnNetwork: true,
     paths: [
       ...under('src', 'manager/access/', 'platform/ldap/', 'model/settings/', 'cli/access/'),
@@ -416,11 +404,6 @@ export const suites: readonly Suite[] = [
     files: debianFiles,
     paths: [...guests, ...backups, 'src/import/', 'guest/debian/', ...debianFiles],
     rotation: [{ minutes: 78 }],
-  },
-  {
-    name: 'node-24',
-    paths: [...daemon, 'src/api/', 'package', 'test/e2e/older-node'],
-    rotation: [{ target: 'test-node24', minutes: 30 }],
   },
   {
     name: 'fuzz',

@@ -6,8 +6,7 @@ import { join } from 'node:path';
 import type { DownloadRequest, FileListRequest } from '../model/backup/files.ts';
 
 export type FileRequest =
-  | { readonly list: FileListRequest }
-  | { readonly download: DownloadRequest };
+  { readonly list: FileListRequest } | { readonly download: DownloadRequest };
 
 export const sessionSocket = (folder: string): string => join(folder, 'files.sock');
 

@@ -7,8 +7,7 @@ import { type Content, type ForeignNic, invalid, type Location } from './foreign
 export type Mapping = Readonly<Record<string, string>>;
 
 export type Attachment =
-  | { readonly bridge: string; readonly vlan?: number }
-  | { readonly user: true };
+  { readonly bridge: string; readonly vlan?: number } | { readonly user: true };
 
 export type Place =
   | { readonly kind: 'file'; readonly path: string; readonly isReplaced?: true }

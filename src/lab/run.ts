@@ -204,7 +204,7 @@ class Run {
       checkNow({ ...check, state: 'running' }, sight).ok;
     let open = checks.filter(lacksWrites);
     if (open.length === 0) return;
-    for (const endMs = Date.now() + bootMs; open.length > 0 && Date.now() < endMs; ) {
+    for (const endMs = Date.now() + bootMs; open.length > 0 && Date.now() < endMs;) {
       await delay(100, undefined, { signal: this.#options.signal });
       this.#behindMs += this.#scheduleMs() - atMs;
       for (const check of open) this.#results.set(check, checkNow(check, sight));

@@ -73,8 +73,8 @@ describe('sizes', () => {
     expect(['2G', '1.5GiB', '7B', 'much'].map(sizeNote)).toEqual([null, null, null, null]);
   });
 
-  it('reads back what it formats', () => {
-    fc.assert(fc.property(natural, (bytes) => parseSize(formatSize(bytes)) === bytes));
+  it('reads back what it formats', async () => {
+    await fc.assert(fc.property(natural, (bytes) => parseSize(formatSize(bytes)) === bytes));
     expect(formatSize(96 * 2 ** 20)).toBe('96MiB');
     expect(formatSize(1000)).toBe('1000');
   });
@@ -119,8 +119,8 @@ describe('durations', () => {
     expect(readDuration(text).problem).toContain(cause);
   });
 
-  it('reads back what it formats', () => {
-    fc.assert(fc.property(natural, (ms) => parseDuration(formatDuration(ms)) === ms));
+  it('reads back what it formats', async () => {
+    await fc.assert(fc.property(natural, (ms) => parseDuration(formatDuration(ms)) === ms));
     expect(formatDuration(4000)).toBe('4s');
   });
 });

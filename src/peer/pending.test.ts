@@ -4,10 +4,10 @@ import { fc } from '../../test/support/fast-check.ts';
 import { Pending } from './pending.ts';
 
 describe('requests that wait for an answer', () => {
-  it('are found by their numbers, however many there are and whichever is answered first', () => {
+  it('are found by their numbers, however many there are and whichever is answered first', async () => {
     // How many are asked, and the places (in the order of asking) of those that are answered then.
     const turn = fc.record({ asked: fc.nat(100), answered: fc.array(fc.nat(300)) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(turn), (turns) => {
         const pending = new Pending<{ requestId: number }>();
         const expected = new Map<number, { requestId: number }>();

@@ -5,12 +5,4 @@ export const simulationFlags: string[] = [
   ...['--max-semi-space-size=64', '--no-parallel-scavenge'],
   // A full collection between two simulations would discard compiled code that the next one needs.
   ...['--initial-old-space-size=512', '--retain-maps-for-n-gc=1000', '--no-flush-bytecode'],
-  // Most code is only lukewarm, and Node 20 would spend a fifth of the time on optimising it. Later ones lack the first flag.
-  ...(process.version.startsWith('v20.')
-    ? [
-        '--interrupt-budget=500000',
-        '--max-inlined-bytecode-size-cumulative=200',
-        '--no-turbo-loop-peeling',
-      ]
-    : []),
 ];

@@ -62,7 +62,7 @@ export class LineSocket {
 
   /** Call this once, in the same turn of the event loop in which the connection was made. */
   handle(events: LineEvents): void {
-    this.#socket.on('data', (bytes) => {
+    this.#socket.on('data', (bytes: Buffer) => {
       events.bytes?.(bytes.length);
       for (const line of this.#reader.push(bytes)) {
         if (this.#socket.destroyed) return;

@@ -2,11 +2,7 @@
 
 /** Values of YAML; `undefined` leaves a key out. */
 export type Plain =
-  | string
-  | number
-  | boolean
-  | readonly Plain[]
-  | { readonly [key: string]: PlainOrNot };
+  string | number | boolean | readonly Plain[] | { readonly [key: string]: PlainOrNot };
 export type PlainOrNot = Plain | undefined;
 
 /** Uses seconds where possible, as people write scenarios: `60s` and not `1m`. */

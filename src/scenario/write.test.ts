@@ -380,13 +380,13 @@ function drawScenario(draw: Draw): Scenario {
 }
 
 describe('writing', () => {
-  it('is read as the same scenario', () => {
+  it('is read as the same scenario', async () => {
     // A function for each draw: for a function it knows already, `gen` compares all earlier values.
     const property = fc.property(fc.gen(), fc.array(fc.string()), (gen, comment) => {
       const scenario = drawScenario((arbitrary) => gen(() => arbitrary));
       expect(readScenario(writeScenario(scenario, comment))).toEqual(scenario);
     });
-    fc.assert(property, { numRuns: isLongRun ? 300 : 50, endOnFailure: true });
+    await fc.assert(property, { numRuns: isLongRun ? 300 : 50, endOnFailure: true });
   });
 
   it('gives a file as people write it', () => {

@@ -139,7 +139,7 @@ function writeDevice({ name, class: deviceClass, diskBytes }: ScenarioDevice): P
 /** Makes one entry with a count of equal VMs `x-1`, `x-2`, ... that follow each other. */
 function grouped(vms: readonly ScenarioVm[], hasCeph: boolean): Plain[] {
   const entries: Plain[] = [];
-  for (let index = 0; index < vms.length; ) {
+  for (let index = 0; index < vms.length;) {
     const vm = vms[index] as ScenarioVm;
     const base = vm.name.endsWith('-1') ? vm.name.slice(0, -2) : null;
     let count = 1;

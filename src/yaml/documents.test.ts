@@ -1,5 +1,5 @@
 import { homedir } from 'node:os';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Type } from 'typebox';
 import { describe, expect, it } from 'vitest';
 import { editableDocument, YamlFile } from './documents.ts';
@@ -169,7 +169,7 @@ describe('a mistake', () => {
     expect(problemsOf(`items: [${'1,'.repeat(1500)}]`).at(-1)).toBe('and at least 900 more errors');
   });
 
-  it('is never an exception, and never a raw control character', () => {
+  it('is never an exception, and never a raw control character', async () => {
     const tokens = ['name', 'items', ': ', '- ', '\n', '  ', '\t', '&a ', '*a', '<<', '? ', '---'];
     const more = [
       ...'[]{},"\'|>#!%~\\\u001b\u009b\u00a0\u2028'.split(''),
@@ -179,7 +179,7 @@ describe('a mistake', () => {
       '007',
     ];
     const texts = fc.array(fc.constantFrom(...tokens, ...more), { maxLength: 25 });
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (parts) => {
         expect(problemsOf(parts.join('')).join('')).not.toMatch(/\p{Cc}/u);
       }),

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 
 it('the check for cycles between folders fails, and names only the imports that form one', () => {
@@ -21,13 +21,9 @@ it('the check for cycles between folders fails, and names only the imports that 
     writeFileSync(join(source, file), text);
   }
 
-  const { status, stderr } = spawnSync(
-    resolve('scripts/node.sh'),
-    ['scripts/folder-cycles.ts', source],
-    {
-      encoding: 'utf8',
-    },
-  );
+  const { status, stderr } = spawnSync(process.execPath, ['scripts/folder-cycles.ts', source], {
+    encoding: 'utf8',
+  });
 
   expect(stderr).toContain(
     [

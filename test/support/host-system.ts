@@ -14,7 +14,7 @@ export function describeMachines(cluster: Cluster, changes: Partial<HostSystem> 
         os: 'Debian GNU/Linux 12 (bookworm)',
         kernel: '6.1.0-28-amd64',
         qemu: '7.2.15',
-        node: '24.11.0',
+        node: '26.15.1',
         configFile: '/var/lib/holdfast/config.yaml',
         dataDir: '/var/lib/holdfast/data',
       }),

@@ -7,6 +7,7 @@ import type { Log } from '../../ports/log.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import { compileCheck, problemsText } from '../../schema/problems.ts';
 import { tokenOf } from './access/callers.ts';
+import { isOwnUpgrade } from './console-upgrade.ts';
 import { assertHeadersSupported } from './conventions/headers.ts';
 import { errorReply } from './error-replies.ts';
 import { createFailureLog } from './failure-log.ts';
@@ -26,7 +27,7 @@ const acceptsPerBudget = 64;
 export function createApp(log: Log, keepAliveMs = 5000): App {
   const app = fastify({
     bodyLimit: maxBodyBytes,
-    http: { maxHeaderSize: maxHeaderBytes },
+    http: { maxHeaderSize: maxHeaderBytes, shouldUpgradeCallback: isOwnUpgrade },
     routerOptions: { maxParamLength: 256 },
     // A path that the router refuses, because it is malformed or too long, bypasses the error handler.
     frameworkErrors: (error, _request, reply) =>

@@ -2,12 +2,12 @@
 // instead of the router. It is routed from there, so that it is validated and refused like any other request.
 
 import { type IncomingMessage, ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import type { FastifyInstance } from 'fastify';
 import { HoldfastError } from '../../model/errors.ts';
 import { nbdProtocol, vncProtocol } from '../../schema/protocol.ts';
-import type { App } from './app.ts';
 
 export const webSocketProtocol = 'websocket';
 const protocols: readonly (string | undefined)[] = [vncProtocol, nbdProtocol, webSocketProtocol];
@@ -15,28 +15,25 @@ const upgrades = new WeakSet<IncomingMessage>();
 
 const offerOf = (request: IncomingMessage) => request.headers.upgrade?.toLowerCase();
 
-export function routeUpgrades(app: App): void {
-  app.server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
-    const isOurs = request.method === 'GET' && protocols.includes(offerOf(request));
-    if (isOurs) return routeUpgrade(app, request, socket, head);
-    // Other offers, such as h2c, are ignored: the request is parsed again as an ordinary one, with its body.
-    socket.on('error', () => socket.destroy());
-    socket.unshift(Buffer.concat([headWithoutUpgrade(request), head]));
-    app.server.emit('connection', socket);
-  });
+/** A request with another offer, such as h2c, is served as an ordinary one, with its body. */
+export const isOwnUpgrade = (request: IncomingMessage): boolean =>
+  request.method === 'GET' && protocols.includes(offerOf(request));
+
+export function routeUpgrades(app: FastifyInstance): void {
+  app.server.on('upgrade', (request, stream, head) => routeUpgrade(app, request, stream, head));
 }
 
-/** Only a GET is routed: Node does not read the body of an upgrade request, and no timeout covers it. */
+/** Only a complete GET is routed. While a body is outstanding, Node gives a stream that is no socket, and no timeout covers it. */
 export function routeUpgrade(
-  app: App,
+  app: FastifyInstance,
   request: IncomingMessage,
-  socket: Socket,
+  socket: Duplex,
   head: Buffer,
   headers = new Map<string, string>(),
 ): void {
   socket.on('error', () => socket.destroy());
   const response = new ServerResponse(request);
-  if (request.method !== 'GET' || !tryAssign(response, socket)) {
+  if (request.method !== 'GET' || !(socket instanceof Socket) || !tryAssign(response, socket)) {
     socket.destroy();
     return;
   }
@@ -56,13 +53,6 @@ function tryAssign(response: ServerResponse, socket: Socket): boolean {
   } catch {
     return false;
   }
-}
-
-function headWithoutUpgrade({ method, url, httpVersion, headers }: IncomingMessage): Buffer {
-  const fields = Object.entries(headers)
-    .filter(([name]) => name !== 'upgrade')
-    .map(([name, value]) => `${name}: ${String(value)}\r\n`);
-  return Buffer.from(`${method} ${url} HTTP/${httpVersion}\r\n${fields.join('')}\r\n`, 'latin1');
 }
 
 export function assertUpgrade(request: IncomingMessage, protocol: string): void {

@@ -118,7 +118,7 @@ class Survey {
 
 async function cleanRanges(bitmap: NbdClient, start: number, end: number) {
   const ranges: { from: number; to: number }[] = [];
-  for (let from = start; from < end; ) {
+  for (let from = start; from < end;) {
     for (const { length, flags } of await bitmap.blockStatus(from, end - from)) {
       if ((flags & dirtyFlag) === 0) ranges.push({ from, to: from + length });
       from += length;

@@ -139,7 +139,7 @@ export class Codec {
   }
 }
 
-/** As `Buffer.copy`, which on Node 20 takes five times as long if either side is shared and they are aligned differently. */
+/** As `Buffer.copy`, but throws if the bytes do not fit. */
 export function copyBytes(source: Buffer, target: Buffer, at = 0): number {
   if (source.length > 0) target.fill(source, at, at + source.length);
   return source.length;

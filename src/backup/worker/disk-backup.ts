@@ -112,7 +112,7 @@ export class DiskBackup {
       const changes = `qemu:dirty-bitmap:${disk.changes?.bitmap}`;
       if (this.#hasParent) bitmap = await connect(disk, job.signal, changes);
       const usedBitmap = bitmap?.hasContext === true;
-      for (let segment = 0; segment * segmentBytes < disk.sizeBytes; ) {
+      for (let segment = 0; segment * segmentBytes < disk.sizeBytes;) {
         await job.step();
         const skipped = await this.#skipEmpty(segment, data, usedBitmap ? bitmap : null);
         if (skipped === 0) await this.#queueSegment(segment, map, data, usedBitmap ? bitmap : null);
@@ -279,7 +279,7 @@ async function chunksWith(
   matches: (flags: number) => boolean,
 ): Promise<boolean[]> {
   const found = filled(Math.ceil((end - start) / chunkBytes), false);
-  for (let at = 0; start + at < end; ) {
+  for (let at = 0; start + at < end;) {
     for (const { length, flags } of await client.blockStatus(start + at, end - start - at)) {
       const last = Math.ceil((at + length) / chunkBytes);
       if (matches(flags)) found.fill(true, Math.floor(at / chunkBytes), last);

@@ -78,7 +78,7 @@ export function mark(path: string): void {
 }
 
 export function append(descriptor: number, data: Uint8Array): void {
-  for (let at = 0; at < data.length; ) at += writeSync(descriptor, data, at);
+  for (let at = 0; at < data.length;) at += writeSync(descriptor, data, at);
 }
 
 export function writeDurably(path: string, data: Uint8Array): void {
@@ -121,7 +121,7 @@ export class InputFile {
   /** The result is shorter where the file ends. */
   read(position: number, length: number): Buffer {
     const target = Buffer.allocUnsafe(length);
-    for (let at = 0; at < target.length; ) {
+    for (let at = 0; at < target.length;) {
       const count = this.#call(() =>
         readSync(this.#descriptor, target, at, target.length - at, position + at),
       );

@@ -8,7 +8,7 @@ const runsInFlight = 8;
 const runsPerThread = 2;
 
 export function* runsOf(wanted: readonly boolean[]): Generator<{ first: number; chunks: number }> {
-  for (let first = wanted.indexOf(true); first >= 0; ) {
+  for (let first = wanted.indexOf(true); first >= 0;) {
     let chunks = 1;
     while (chunks < chunksPerRun && wanted[first + chunks] === true) chunks += 1;
     yield { first, chunks };

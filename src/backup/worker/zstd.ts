@@ -1,4 +1,4 @@
-// Zstandard from the system's libzstd, which Node 20 lacks.
+// Zstandard from the system's libzstd. Node's own cannot write into a given buffer.
 
 import koffi from 'koffi';
 import { HoldfastError } from '../../model/errors.ts';

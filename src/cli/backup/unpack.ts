@@ -90,7 +90,7 @@ export class Unpacker {
       let offset = 0;
       for await (const chunk of content) {
         const isHole = chunk.equals(zeros.subarray(0, chunk.length));
-        for (let at = isHole ? chunk.length : 0; at < chunk.length; ) {
+        for (let at = isHole ? chunk.length : 0; at < chunk.length;) {
           at += (await file.write(chunk, at, chunk.length - at, offset + at)).bytesWritten;
         }
         offset += chunk.length;

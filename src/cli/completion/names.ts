@@ -28,13 +28,7 @@ const listRoutes = {
 
 /** Things that only the cluster knows. */
 export type NameKind =
-  | keyof typeof listRoutes
-  | 'disk'
-  | 'object'
-  | 'snapshot'
-  | 'case'
-  | 'task'
-  | 'pool';
+  keyof typeof listRoutes | 'disk' | 'object' | 'snapshot' | 'case' | 'task' | 'pool';
 
 export async function clusterNames(
   kind: NameKind,

@@ -33,7 +33,7 @@ export async function printLog(session: Session, vm: string, request: LogRequest
     }
     if (page.data === '' && request.lines !== 0) io.err(emptyLogText(page, request));
     await print(page, Buffer.from(page.data, 'base64'));
-    for (let left = page.remainingBytes; left > 0 && page.remainingBytes > 0; ) {
+    for (let left = page.remainingBytes; left > 0 && page.remainingBytes > 0;) {
       const rest = { ...request, cursor: page.cursor, host: page.host ?? undefined };
       page = await consoles.readLog(page.vm, rest);
       const bytes = Buffer.from(page.data, 'base64');

@@ -18,9 +18,9 @@ test.each([
   expect(plain(output)).toBe(text);
 });
 
-test('lets no control character through, wherever the chunks end', () => {
+test('lets no control character through, wherever the chunks end', async () => {
   const byte = fc.oneof(fc.nat(255), fc.constantFrom(...Buffer.from('\u001b[]P\\\r\n\u009b')));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(byte, { size: 'medium' }), (bytes) => {
       const whole = new PlainText().push(Buffer.from(bytes));
       const filter = new PlainText();

@@ -104,7 +104,7 @@ async function untilSettled(session: Session, begun: DeviceDrainReply): Promise<
   const target = { host: begun.host, device: begun.store ?? begun.device };
   let status = begun;
   await withProgressLine(session, async (show) => {
-    for (let blockedPolls = 0; status.state === 'draining' && blockedPolls < maxBlockedPolls; ) {
+    for (let blockedPolls = 0; status.state === 'draining' && blockedPolls < maxBlockedPolls;) {
       // A log gets no bytes, which would fill it.
       const bytes = session.io.errIsTerminal ? `, at most ${roundSize(status.bytesLeft)}` : '';
       show(`draining ${status.device}: ${counted(status.replicas.length, 'replica')} left${bytes}`);

@@ -33,7 +33,7 @@ export async function backingChain(
   const stated = needed.backingFiles.map((one) => (needed.inPackage ? one : resolve(one)));
   const backingFiles: string[] = [];
   const backingFormats: ImageFormat[] = [];
-  for (let [path, format] = [top, topFormat]; ; ) {
+  for (let [path, format] = [top, topFormat]; ;) {
     const backing = await backingOf(path, format);
     if (backing === null) return path === top ? {} : { backingFiles, backingFormats };
     const name = needed.inPackage

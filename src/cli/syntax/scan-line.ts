@@ -27,7 +27,7 @@ export function scanLine(program: CommandUnknownOpts, words: readonly string[]):
   const tokens: Token[] = [];
   let command = program;
   let isLiteral = false;
-  for (let index = 0; index < words.length; ) {
+  for (let index = 0; index < words.length;) {
     const word = words[index] ?? '';
     const inner = command.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
     let token: Token;

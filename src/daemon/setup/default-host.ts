@@ -9,8 +9,7 @@ export const configFileIn = (dir: string): string => join(dir, 'config.yaml');
 
 /** `hidden`: the directory is closed to this user, as a host's directory is. */
 export type HostSearch =
-  | { readonly kind: 'found'; readonly configFile: string }
-  | { readonly kind: 'none' | 'hidden' };
+  { readonly kind: 'found'; readonly configFile: string } | { readonly kind: 'none' | 'hidden' };
 
 /** Looks for a host in `dir`, or in exactly one of its subdirectories: older releases could not use a mount point
  * itself. */

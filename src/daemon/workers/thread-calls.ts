@@ -41,7 +41,7 @@ export type TransferLogLine = [level: LogLevel, message: string, fields: LogFiel
 
 export function channelOn(port: MessagePort): Channel {
   return {
-    post: (message, moved) => port.postMessage(message, moved),
+    post: (message, moved) => port.postMessage(message, moved as ArrayBuffer[]),
     onMessage: (receive) => void port.on('message', receive),
   };
 }

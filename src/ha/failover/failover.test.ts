@@ -778,7 +778,7 @@ test('a host that has refused it has its turn again though another one never say
   expect(starts).toEqual([h1]);
 });
 
-test('property: each candidate is in one stage, no VM has two starts, and in the end all run', () => {
+test('property: each candidate is in one stage, no VM has two starts, and in the end all run', async () => {
   const codes: ErrorCode[] = [
     'no-capacity',
     'lock-held',
@@ -792,7 +792,7 @@ test('property: each candidate is in one stage, no VM has two starts, and in the
     'outcome-unknown',
     'no-master',
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), fc.integer({ min: 1, max: 8 }), (seed, count) => {
       const random = new SeededRandom(seed);
       const it = new Bench();

@@ -111,5 +111,4 @@ export type LockAnswer =
   | { readonly ok: true; readonly status: LockStatus }
   | { readonly ok: false; readonly code: ErrorCode; readonly text: string };
 export type StartResult =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly code: ErrorCode; readonly text: string };
+  { readonly ok: true } | { readonly ok: false; readonly code: ErrorCode; readonly text: string };

@@ -69,7 +69,7 @@ describe('decide', () => {
     expect(decide(view(claim('h1', 'election', 2), linked))).toMatchObject({ kind: 'stand' });
   });
 
-  test('of masters that hear each other exactly one stays', () => {
+  test('of masters that hear each other exactly one stays', async () => {
     const claims = fc.uniqueArray(
       fc.record({
         host: fc.integer({ min: 1, max: 9 }),
@@ -77,7 +77,7 @@ describe('decide', () => {
       }),
       { minLength: 1, selector: (it) => it.host },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(claims, (all) => {
         const masters = all.map((it) => claim(`h${it.host}`, 'master', it.reachable));
         const staying = masters.filter((self) => {

@@ -35,8 +35,8 @@ const step = fc.record({
 });
 
 describe('what a host lists', () => {
-  test('counts as if it were put together anew each time', () => {
-    fc.assert(
+  test('counts as if it were put together anew each time', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const membership = new Membership(self, timings);
         membership.setMembers([self, ...others], 0);

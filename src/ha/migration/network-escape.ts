@@ -18,8 +18,7 @@ import type { MigrationPlanner } from './planner.ts';
 
 /** The hosts that would help, if they can take the VM, and the paths for which it leaves. */
 export type Escape =
-  | { readonly among: readonly HostId[]; readonly due: readonly Path[] }
-  | NetworkStay;
+  { readonly among: readonly HostId[]; readonly due: readonly Path[] } | NetworkStay;
 
 const stay = (cause: NetworkStay['cause'], text: string): NetworkStay => ({ cause, text });
 

@@ -1,6 +1,6 @@
 // Checks the search for contradictions against brute force, and its texts.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { vmId } from '../../model/ids.ts';
@@ -34,9 +34,9 @@ function canHold(vms: readonly DefinedVm[], placed: readonly string[] = []): boo
   return (next.affinity?.hosts ?? hosts).some((it) => suits(it) && canHold(vms, [...placed, it]));
 }
 
-test('property: a VM is refused exactly if its rules make those of the others impossible', () => {
+test('property: a VM is refused exactly if its rules make those of the others impossible', async () => {
   const seen = { accepted: 0, refused: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), (seed) => {
       const random = new SeededRandom(seed);
       const vms: DefinedVm[] = [];

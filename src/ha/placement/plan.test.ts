@@ -1,6 +1,6 @@
 // Checks the planner against brute force on small random cases, and against known answers on large ones.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isLongRun } from '../../../test/support/effort.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
@@ -185,9 +185,9 @@ function randomCase(random: SeededRandom) {
 /** The part of the random cases that is tried. */
 const share = isLongRun ? 1 : 0.2;
 
-test('property: up to 6 VMs on up to 4 hosts are placed as brute force places them', () => {
+test('property: up to 6 VMs on up to 4 hosts are placed as brute force places them', async () => {
   const seen = { allPlaced: 0, someLeft: 0, leftByRules: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), (seed) => {
       const { targets, demands, others } = randomCase(new SeededRandom(seed));
       const hosts = hostsOf(demands, targets, others);
@@ -251,9 +251,9 @@ test('property: rivals by site get different sites, and a VM waits only if no ar
   expect(leftBySite).toBeGreaterThan(30 * share);
 });
 
-test('property: the same holds if some VMs need huge pages', () => {
+test('property: the same holds if some VMs need huge pages', async () => {
   const seen = { placed: 0, left: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer(), (seed) => {
       const random = new SeededRandom(seed);
       const plain = randomCase(random);

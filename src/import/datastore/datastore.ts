@@ -83,7 +83,7 @@ const retryForMs = 130_000;
 export function withRetries(store: Datastore, signal: AbortSignal): Datastore {
   let hasAnswered = false;
   async function retried<Result>(call: () => Promise<Result>): Promise<Result> {
-    for (const retries = new Retries(); ; ) {
+    for (const retries = new Retries(); ;) {
       signal.throwIfAborted();
       try {
         const result = await call();

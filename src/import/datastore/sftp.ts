@@ -207,7 +207,7 @@ export class SftpDatastore implements Datastore {
     // A server may send less than it was asked for.
     const readPiece = async (start: number): Promise<void> => {
       const stop = Math.min(start + pieceBytes, length);
-      for (let at = start; at < Math.min(stop, end); ) {
+      for (let at = start; at < Math.min(stop, end);) {
         const place = [Math.floor((offset + at) / 2 ** 32), (offset + at) % 2 ** 32];
         const reply = await connection.request(packet.read, handle, ...place, stop - at);
         const count = isStatus(reply, statusCode.endOfFile)

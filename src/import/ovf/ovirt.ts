@@ -141,7 +141,7 @@ function formatOf(disk: XmlNode | undefined): string | undefined {
 /** A template's volume has no item, and is linked into the folder of each disk that is based on it. */
 function layersBelow({ items, references }: OvfSystem, top: XmlNode, folder: string): Layer[] {
   const layers = new Map<string, Layer>();
-  for (let item: XmlNode | undefined = top; item !== undefined; ) {
+  for (let item: XmlNode | undefined = top; item !== undefined;) {
     const id = item.value('Parent') ?? '';
     if (!/^[\w-]+$/.test(id) || /^[0-]+$/.test(id) || layers.has(id)) break;
     item = parentOf(item, items);

@@ -35,7 +35,7 @@ export interface Layer {
 export async function readChain(folders: VmFolders, top: string): Promise<Layer[]> {
   const layers: Layer[] = [];
   let wantedId: number | null = null;
-  for (let path = top; ; ) {
+  for (let path = top; ;) {
     const { text, isEmbedded } = await readDescriptor(folders.store, path);
     const value = (key: string): string | undefined =>
       new RegExp(`^[ \\t]*${key}[ \\t]*=[ \\t]*"?([^"\\r\\n]+)`, 'im').exec(text)?.[1];

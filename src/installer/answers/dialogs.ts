@@ -62,7 +62,7 @@ export async function confirm(title: string, text: string, button: string): Prom
 
 /** Asks until the answer keeps the rule. */
 export async function ask(title: string, text: string, given: string, rule: Rule): Promise<string> {
-  for (let answer = given; ; ) {
+  for (let answer = given; ;) {
     answer = orBack(await show(title, ['--inputbox'], text, 1, answer)).trim();
     const problem = rule(answer);
     if (problem === null) return answer;

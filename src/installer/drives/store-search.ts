@@ -10,8 +10,7 @@ import { storeFolder } from '../../storage/devices/open.ts';
 import { type Defer, run, whenSettled, withUndo } from '../tools.ts';
 
 export type Finding =
-  | { readonly isStore: true }
-  | { readonly isStore: false; readonly obstacle: string };
+  { readonly isStore: true } | { readonly isStore: false; readonly obstacle: string };
 
 const MiB = 2 ** 20;
 const maxDepth = 8;

@@ -94,7 +94,7 @@ export function signal(pid: number, name: NodeJS.Signals): void {
 
 export function ownAncestors(): Set<number> {
   const found = new Set<number>();
-  for (let pid = process.pid; pid > 0 && !found.has(pid); ) {
+  for (let pid = process.pid; pid > 0 && !found.has(pid);) {
     found.add(pid);
     pid = readStat(pid)?.parent ?? 0;
   }

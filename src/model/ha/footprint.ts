@@ -18,9 +18,7 @@ import type { HostCapabilities } from '../vm/capabilities.ts';
 import type { VmSize } from '../vm/machine-settings.ts';
 
 type Hypervisor =
-  | Pick<HostCapabilities, 'accelerator' | 'hugepageBytes' | 'poolDevices'>
-  | null
-  | undefined;
+  Pick<HostCapabilities, 'accelerator' | 'hugepageBytes' | 'poolDevices'> | null | undefined;
 
 /** All that a VM's footprint depends on. */
 export interface Sizing extends VmSize, DeviceSettings {

@@ -68,7 +68,7 @@ export function masterOf(layout: HostLayout, name: string): string | undefined {
 export function bottomUp(layout: HostLayout): string[] {
   const placed = new Set<string>();
   const isPlaced = (name: string): boolean => placed.has(name) || !Object.hasOwn(layout, name);
-  for (let before = -1; before < placed.size; ) {
+  for (let before = -1; before < placed.size;) {
     before = placed.size;
     for (const name of Object.keys(layout).sort())
       if (lowersOf(layout[name]).every(isPlaced)) placed.add(name);

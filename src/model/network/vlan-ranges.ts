@@ -22,7 +22,7 @@ export function vlanRanges(ranges: readonly string[], without: readonly string[]
     for (const bounds of list.map(vlanBounds))
       if (bounds) isIn.fill(mark, bounds[0], bounds[1] + 1);
   const joined: string[] = [];
-  for (let first = isIn.indexOf(1); first !== -1; ) {
+  for (let first = isIn.indexOf(1); first !== -1;) {
     const end = isIn.indexOf(0, first);
     joined.push(end === first + 1 ? `${first}` : `${first}-${end - 1}`);
     first = isIn.indexOf(1, end);

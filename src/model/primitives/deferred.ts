@@ -1,4 +1,4 @@
-// A promise that somebody else settles, as `Promise.withResolvers` makes from Node 22 on. Nobody needs to await it.
+// A promise that somebody else settles. Unlike one of `Promise.withResolvers`, nobody needs to await it.
 
 export class Deferred<Value = void> {
   resolve: (value: Value) => void = () => {};

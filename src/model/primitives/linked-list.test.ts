@@ -9,9 +9,9 @@ interface Item extends ListNode {
 const make = (name: number): Item => ({ name, previous: null, next: null });
 
 describe('a line', () => {
-  it('does what a set does', () => {
+  it('does what a set does', async () => {
     const step = fc.record({ isAdded: fc.boolean(), name: fc.nat(8) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const items = Array.from({ length: 9 }, (_, name) => make(name));
         const line = new LinkedList<Item>();

@@ -1,6 +1,6 @@
 // Maps whose values are made on first use, such as a list for each key.
 
-/** As `Map.prototype.getOrInsertComputed`, which Node 24 lacks. */
+/** As `Map.prototype.getOrInsertComputed`, which older browsers lack: the web UI runs this code too. */
 export function getOrInsert<Key, Value>(
   map: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
   key: Key,

@@ -71,7 +71,7 @@ export function withWholeItems(record: NamespaceRecord): NamespaceRecord {
   if (state.items === undefined) return record;
   const spec = specOf(record) as VmSpec;
   let whole = state.items;
-  for (let count = Infinity; whole.length < count; ) {
+  for (let count = Infinity; whole.length < count;) {
     count = whole.length;
     const known = intactSnapshots(spec, state, whole);
     const aside = objectsAside(record, whole);

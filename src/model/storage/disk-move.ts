@@ -18,9 +18,7 @@ export const diskMovesKey = 'diskMoves';
 
 /** The built-in store, a named storage, or a new file. */
 export type MoveDestination =
-  | { readonly policy: StoragePolicy }
-  | { readonly storage: string }
-  | { readonly path: string };
+  { readonly policy: StoragePolicy } | { readonly storage: string } | { readonly path: string };
 
 /** Storage that belongs to the VM, but is none of its disks. */
 export interface SpareDisk {

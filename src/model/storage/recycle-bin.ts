@@ -86,7 +86,7 @@ export function givingWay<Item extends Weighed>(items: readonly Item[], weight: 
     projects.set(item.project, project);
   }
   const chosen: Item[] = [];
-  for (let left = weight; left > 0 && projects.size > 0; ) {
+  for (let left = weight; left > 0 && projects.size > 0;) {
     const [name, most] = [...projects].reduce((a, b) => (goesBefore(b[1], a[1]) ? b : a));
     const item = most.newestFirst.pop() as Item;
     if (most.newestFirst.length === 0) projects.delete(name);

@@ -24,6 +24,8 @@ it.each([
   ['[-1e999]', 'too large'],
 ])('%s is not', (json, why) => expect(inexactNumber(json)).toContain(why));
 
-it('accepts whatever JSON.stringify writes', () => {
-  fc.assert(fc.property(fc.jsonValue(), (value) => inexactNumber(JSON.stringify(value)) === null));
+it('accepts whatever JSON.stringify writes', async () => {
+  await fc.assert(
+    fc.property(fc.jsonValue(), (value) => inexactNumber(JSON.stringify(value)) === null),
+  );
 });

@@ -196,7 +196,7 @@ class SpreadFile implements ScratchFile {
   async #punchAll(): Promise<void> {
     for (const [part, clusters] of this.#discarded) {
       this.#discarded.delete(part);
-      for (let at = 0; at < clusters.length && !this.#isClosed; ) {
+      for (let at = 0; at < clusters.length && !this.#isClosed;) {
         const first = clusters[at] as number;
         let count = 1;
         while (clusters[at + count] === first + count && slotOf(first + count) > 0) count += 1;

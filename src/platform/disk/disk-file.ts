@@ -33,7 +33,7 @@ const maybeHoleBytes = 1024 * 1024;
 const maxAllocating = 64;
 
 /** Closes files that nobody refers to any more, such as those of a device that could only be opened in part. If this
- * was left to Node, it would end the process: before Node 25 if closing fails, from then on always. */
+ * was left to Node, it would end the process. */
 const forgotten = new FinalizationRegistry<FileHandle>((handle) => {
   handle.close().catch(() => undefined);
 });

@@ -31,7 +31,7 @@ import { SyncFailureMarks } from './sync-failure-marks.ts';
 const blockCrcs = loadBlockCrcs();
 /** Unlike `createHash`, this runs in libuv's pool of threads. */
 const strongHash = async (bytes: Uint8Array): Promise<Uint8Array> =>
-  new Uint8Array(await subtle.digest('SHA-256', bytes));
+  new Uint8Array(await subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>));
 
 export interface NodeDisk extends LocalDisk {
   /** Releases the store, so that another daemon may use it. Close its files first. */

@@ -176,8 +176,6 @@ function proxySetting(): object {
   if (!proxy) return {};
   if (!/^https?:\/\/\S+$/.test(proxy) || !URL.canParse(proxy))
     throw new HoldfastError('bad-request', 'HOLDFAST_PROXY is no HTTP or HTTPS URL', { hint: '' });
-  if (!process.allowedNodeEnvironmentFlags.has('--use-env-proxy'))
-    throw new HoldfastError('bad-request', 'HOLDFAST_PROXY needs Node 24.5 or later', { hint: '' });
   return { proxyEnv: { http_proxy: proxy, https_proxy: proxy, no_proxy, NO_PROXY } };
 }
 

@@ -9,19 +9,13 @@ import { setPriority } from 'node:os';
 const maxDataBytes = 2 * 2 ** 30;
 const maxInspectionCpuSeconds = 120;
 const confinement = new AsyncLocalStorage<AbortSignal>();
-let activeCount = 0;
 
 /** The programs that `work` starts have limits, rank below guests, and are killed by `signal`. */
 export function confined<Result>(
   signal: AbortSignal,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  activeCount += 1;
-  return confinement.run(signal, work).finally(() => {
-    activeCount -= 1;
-    if (activeCount === 0) confinement.disable(); // before Node 24, its hooks slow every promise
-    signal.throwIfAborted();
-  });
+  return confinement.run(signal, work).finally(() => signal.throwIfAborted());
 }
 
 /** `readsAll`: its time grows with the image's size. */

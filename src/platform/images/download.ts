@@ -32,7 +32,7 @@ export async function* download(url: string, options: DownloadOptions): AsyncGen
   const { signal, onBytes } = options;
   let first: Version | undefined;
   let doneBytes = 0;
-  for (const retries = new Retries(); ; ) {
+  for (const retries = new Retries(); ;) {
     let response: IncomingMessage | undefined;
     try {
       response = await follow(url, doneBytes, options);

@@ -55,7 +55,7 @@ const textOf = (descriptor: Buffer): string => descriptor.toString('utf8').split
 /** https://www.qemu.org/docs/master/interop/qcow2.html */
 function dataFileOf(head: Buffer): Pick<NamedFiles, 'dataFile'> {
   if (head.readUInt32BE(4) < 3 || (head.readUInt32BE(76) & 4) === 0) return {};
-  for (let at = head.readUInt32BE(100); at + 8 <= head.length && head.readUInt32BE(at) !== 0; ) {
+  for (let at = head.readUInt32BE(100); at + 8 <= head.length && head.readUInt32BE(at) !== 0;) {
     const length = head.readUInt32BE(at + 4);
     if (head.readUInt32BE(at) === dataFileExtension) {
       return { dataFile: head.toString('utf8', at + 8, at + 8 + Math.min(length, 1024)) };

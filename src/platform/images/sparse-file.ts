@@ -45,7 +45,7 @@ export async function writeSparse(
         uncheckedBytes = 0;
       }
       uncheckedBytes += chunk.length;
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         at += (await file.write(chunk, at, chunk.length - at, offset + at)).bytesWritten;
       }
     }

@@ -11,7 +11,7 @@ export function wasKilledForMemory(pid: number, log = '/dev/kmsg'): boolean {
   let file: number | undefined;
   try {
     file = openSync(log, constants.O_RDONLY | constants.O_NONBLOCK);
-    for (let bytes = 1; bytes > 0; ) {
+    for (let bytes = 1; bytes > 0;) {
       bytes = readSync(file, record);
       if (record.subarray(0, bytes).includes(`: Killed process ${pid} (`)) return true;
     }

@@ -30,8 +30,7 @@ export interface HostIdentity {
 }
 
 export type Identity =
-  | HostIdentity
-  | { readonly role: 'join'; readonly serial: string; readonly issuer: HostId };
+  HostIdentity | { readonly role: 'join'; readonly serial: string; readonly issuer: HostId };
 
 export function isOrdinal(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 1;

@@ -31,10 +31,14 @@ export function readSocket(socket: Socket, reader: Pick<StreamEvents, 'data' | '
   // Bytes that have arrived already would be overtaken.
   if (space === undefined || socket.readableLength > 0) return;
   if (internals._handle?.useUserBuffer === undefined) return;
-  const first = space();
-  internals[buffer] = first;
+  let target = space();
+  // Node asks a buffer in this field whether it is detached, and that throws for shared memory. So it only sees that there is one.
+  Object.defineProperty(socket, buffer, {
+    get: () => true,
+    set: (next: Uint8Array) => void (target = next),
+  });
   internals[nextBuffer] = space;
-  internals[onRead] = (length: number, target: Uint8Array) =>
+  internals[onRead] = (length: number) =>
     reader.data(length === target.length ? target : target.subarray(0, length));
-  internals._handle.useUserBuffer(first);
+  internals._handle.useUserBuffer(target);
 }

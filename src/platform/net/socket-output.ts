@@ -90,7 +90,7 @@ function writeDirectly(socket: Socket, bytes: Uint8Array): number {
 /** Replaces each run of short chunks by a pooled buffer, which is also added to `joined`. */
 function joinShort(chunks: readonly Uint8Array[], joined: Uint8Array[]): Uint8Array[] {
   const pieces: Uint8Array[] = [];
-  for (let from = 0; from < chunks.length; ) {
+  for (let from = 0; from < chunks.length;) {
     let to = from;
     let length = 0;
     for (; to < chunks.length && length < highWaterBytes; to += 1) {

@@ -2,8 +2,7 @@
 
 /** An NBD export of this host, whose name is unique within the VM, or a raw file. */
 export type BlockCopyTarget =
-  | { readonly name: string; readonly socket: string }
-  | { readonly path: string };
+  { readonly name: string; readonly socket: string } | { readonly path: string };
 
 export interface BlockCopyProgress {
   readonly copiedBytes: number;

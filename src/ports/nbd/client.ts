@@ -202,7 +202,7 @@ export class NbdClient {
     const isInPlace =
       bytes.buffer === this.#wanted.buffer && bytes.byteOffset === this.#wanted.byteOffset;
     try {
-      for (let at = 0; at < bytes.length && this.#failure === null; ) {
+      for (let at = 0; at < bytes.length && this.#failure === null;) {
         const wanted = this.#wanted;
         const count = Math.min(wanted.length, bytes.length - at);
         if (!isInPlace) wanted.set(bytes.subarray(at, at + count));
@@ -244,7 +244,7 @@ export class NbdClient {
   *#option(code: number, data: readonly Uint8Array[]): Parser<DataView[] | null> {
     const length = data.reduce((sum, part) => sum + part.length, 0);
     this.#stream.write([words(...magic.option, code, length), ...data]);
-    for (const replies: DataView[] = []; ; ) {
+    for (const replies: DataView[] = []; ;) {
       const header = yield* take(20);
       const body = yield* take(header.getUint32(16));
       if (header.getUint32(12) === optionReply.ack) return replies;

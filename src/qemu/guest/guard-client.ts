@@ -11,8 +11,7 @@ export type GuardState = 'running' | 'pausing' | 'paused' | 'exiting' | 'exited'
 
 /** How the guest's process ended. `isFenced`: the guard has killed it in place of a pause. */
 export type GuestExit =
-  | { readonly code: number }
-  | { readonly signal: number; readonly isFenced?: true };
+  { readonly code: number } | { readonly signal: number; readonly isFenced?: true };
 
 export interface GuardStatus {
   readonly vm: string;

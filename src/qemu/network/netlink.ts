@@ -45,7 +45,7 @@ export class NetlinkGroup {
 
   /** Passes on the queued datagrams, each valid only during the call. Returns false if some were lost. */
   drain(onDatagram: (bytes: Buffer) => void): boolean {
-    for (let isComplete = true; ; ) {
+    for (let isComplete = true; ;) {
       const length = Number(recv(this.#fd, datagram, datagram.length, 0));
       if (length >= 0) onDatagram(datagram.subarray(0, length));
       else if (koffi.errno() === koffi.os.errno.ENOBUFS) isComplete = false;

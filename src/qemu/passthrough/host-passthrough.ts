@@ -149,7 +149,7 @@ export class HostPassthrough implements Passthrough {
       throw new HoldfastError('path-unusable', aboutVm(name, error.message));
     });
     const taken = new Set<Claim>();
-    for (let chosen = wanted, failure: string | null = null; ; ) {
+    for (let chosen = wanted, failure: string | null = null; ;) {
       chosen = assign(chosen, this.#free(), this.#reservedAgainst(vm));
       const unmet = chosen.find(({ claim, isOptional }) => claim === null && !isOptional);
       if (unmet !== undefined) {

@@ -18,7 +18,7 @@ export async function withDevices<Guest>(
   // Ceph goes on listing a killed QEMU as a client, which would pass for the proof that it lists the new one.
   const mayRepeat = rbdDisksOf(launch).length === 0;
   const passedOver = new Set<string>();
-  for (let assignments = await passthrough.allocate(launch, wanted); ; ) {
+  for (let assignments = await passthrough.allocate(launch, wanted); ;) {
     const passed = await passedHardware(passthrough.tree, assignments);
     try {
       return await attempt({ ...launch, passed, ...(usbPorts !== undefined && { usbPorts }) });

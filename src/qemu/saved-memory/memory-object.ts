@@ -84,7 +84,7 @@ export class SavedMemoryWriter extends Duplex {
   }
 
   async #append(chunk: Buffer): Promise<void> {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const count = chunk.copy(this.#piece, this.#streamBytes % pieceBytes, at);
       at += count;
       this.#streamBytes += count;
@@ -174,7 +174,7 @@ export class SavedMemoryReader {
 
   async *#pieces(): AsyncGenerator<Buffer> {
     const reads: Promise<Buffer>[] = [];
-    for (let asked = 0; this.#loadedBytes < this.#streamBytes; ) {
+    for (let asked = 0; this.#loadedBytes < this.#streamBytes;) {
       for (; asked < this.#streamBytes && reads.length < piecesInFlight; asked += pieceBytes) {
         const length = inBlocks(Math.min(pieceBytes, this.#streamBytes - asked));
         const read = readFrom(this.#nbd, streamOffset + asked, length);

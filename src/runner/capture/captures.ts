@@ -164,7 +164,7 @@ export class Captures {
   async #settle(entry: LocalVm): Promise<void> {
     const { clock, log } = this.#context;
     const { vms } = this.#parts;
-    for (let failures = 0; !vms.isStopping(entry) && !entry.isLost && vms.isCurrent(entry); ) {
+    for (let failures = 0; !vms.isStopping(entry) && !entry.isLost && vms.isCurrent(entry);) {
       const { guest } = entry;
       const filter = guest?.copyBeforeWrite;
       if (guest === null || guest.state === 'exited' || filter?.isUnsettled !== true) return;

@@ -52,7 +52,7 @@ export class DamagedClusters {
       read: async (offset, length) => {
         if (this.#bytesBefore(offset, length) === length) return rest.read(offset, length);
         const bytes = new Uint8Array(length);
-        for (let done = 0; done < length; ) {
+        for (let done = 0; done < length;) {
           const other = this.#bytesBefore(offset + done, length - done);
           const part =
             other > 0 ? await rest.read(offset + done, other) : this.#restOfBlock(offset + done);

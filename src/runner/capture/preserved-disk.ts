@@ -102,7 +102,7 @@ export class PreservedDisk {
   /** The reader of an image may fail where the guest has written, because the space of a compressed cluster is reused. */
   async #readUnchanged(live: DiskReader, offset: number, length: number): Promise<Uint8Array> {
     const bytes = new Uint8Array(length);
-    for (let at = offset; at < offset + length; ) {
+    for (let at = offset; at < offset + length;) {
       const count = Math.min(clusterBytes - (at % clusterBytes), offset + length - at);
       try {
         bytes.set(await live.read(at, count), at - offset);

@@ -42,7 +42,7 @@ export function* encodeChanges(all: readonly DiskChanges[], label: string): Work
 
 function encodePage(clusters: ClusterSet, start: number, end: number): string {
   const counts: number[] = [];
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const { length, isSet } = clusters.runAt(at, end - at);
     if (isSet && at === start) counts.push(0);
     at += length;

@@ -31,7 +31,7 @@ export class ClusterSet {
   /** Where the clusters of the set begin that the range touches. */
   offsetsIn(start: number, end: number): number[] {
     const offsets: number[] = [];
-    for (let at = start - (start % clusterBytes); start < end && at < end; ) {
+    for (let at = start - (start % clusterBytes); start < end && at < end;) {
       const run = this.runAt(at, end - at);
       if (run.isSet) for (let it = at; it < at + run.length; it += clusterBytes) offsets.push(it);
       at += run.length;
@@ -42,7 +42,7 @@ export class ClusterSet {
   /** Adds each cluster that the range touches. */
   add(offset: number, length: number): void {
     const end = Math.ceil((offset + length) / clusterBytes);
-    for (let at = Math.floor(offset / clusterBytes); at < end; ) {
+    for (let at = Math.floor(offset / clusterBytes); at < end;) {
       const page = (this.#pages[Math.floor(at / clustersPerPage)] ??= new Int32Array(
         clustersPerPage / 32,
       ));

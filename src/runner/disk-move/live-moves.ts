@@ -123,7 +123,7 @@ export class LiveMoves {
   ): Promise<void> {
     move.assertWanted();
     await blockCopy.start(move.source.name, move.id, target, pace?.next(0));
-    for (let isReady = false; !isReady; ) {
+    for (let isReady = false; !isReady;) {
       await pause(this.#context.clock, pollMs);
       move.assertWanted();
       const progress = await blockCopy.progress().catch(ifBusy);

@@ -34,7 +34,7 @@ export async function openBackupBase(
   });
   const ended = job.done.catch((error: unknown) => (loss.cause = asHoldfastError(error).message));
   let client: (DiskReader & { close(): void }) | null = null;
-  for (const endMs = clock.now() + connectTimeoutMs; client === null && clock.now() < endMs; ) {
+  for (const endMs = clock.now() + connectTimeoutMs; client === null && clock.now() < endMs;) {
     if (await settlesWithin(clock, connectEveryMs, ended)) break;
     client = await nbd.connect({ socket, exportName: name }).catch(() => null);
   }

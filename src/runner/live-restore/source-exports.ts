@@ -34,7 +34,7 @@ export class SourceExports {
     const { clock, log, socketPath } = this.#context;
     const onDamage = (damage: string): void => this.#onDamage(vm, damage);
     this.#cancels.set(vm, () => {});
-    for (let failures = 0; this.#wanted.has(vm); ) {
+    for (let failures = 0; this.#wanted.has(vm);) {
       const { at, backup, disks } = this.#wanted.get(vm) as RestoreSource;
       const exports = Object.entries(disks).map(([name, sizeBytes]) => ({
         ...{ name, sizeBytes, exportName: name },

@@ -60,7 +60,7 @@ export class GuestChains {
     const { storage, clock } = this.#context;
     const isThere = () =>
       !this.#vms.isClosed && !entry.isLost && (entry.guest?.state ?? 'exited') !== 'exited';
-    for (let isKnown = isRecordKnown; !isKnown && isThere(); ) {
+    for (let isKnown = isRecordKnown; !isKnown && isThere();) {
       isKnown = (await storage.spareDisks.abandon(entry.vm).catch(() => null)) !== null;
       if (!isKnown) await pause(clock, pollMs);
     }

@@ -178,7 +178,7 @@ class Merge {
   }
 
   async #untilCopied(layers: GuestLayers): Promise<void> {
-    for (let isReady = false; !isReady; ) {
+    for (let isReady = false; !isReady;) {
       await pause(this.#context.clock, pollMs);
       this.#assertWanted();
       const progress = await layers.mergeProgress().catch((error: unknown) => {

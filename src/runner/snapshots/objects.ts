@@ -191,7 +191,7 @@ export class VmObjects {
   async overwrite({ name }: ObjectDisk, bytes: Uint8Array): Promise<void> {
     const io = await this.io(name);
     const { sizeBytes } = await this.growable(name);
-    for (let at = 0; at < sizeBytes; ) {
+    for (let at = 0; at < sizeBytes;) {
       const emptyBytes = await this.unlessOver(io.emptyBytes(at, sizeBytes - at));
       const length = Math.min(wipeBytes, sizeBytes - at);
       if (emptyBytes < length) await this.unlessOver(io.zero(at, length));

@@ -52,8 +52,7 @@ export interface TrialOutcome extends Omit<Outcome, 'backup' | 'createdAt'> {
 
 /** A line of the reply between the first and the last. `png` is the screenshot, in base64. */
 export type TrialNews =
-  | { readonly progress: string }
-  | { readonly tried: TrialOutcome; readonly png: string | null };
+  { readonly progress: string } | { readonly tried: TrialOutcome; readonly png: string | null };
 
 /** The last line. If `removed` is false, the hosts remove the copy as soon as they can. */
 export type TrialEnded = { readonly removed: boolean } | { readonly ended: ErrorReply };

@@ -126,5 +126,4 @@ export type ImportBegun = Infer<typeof ImportBegunSchema>;
 
 /** Its last line. */
 export type ImportEnded<Created = VmReply> =
-  | { readonly created: Created }
-  | { readonly ended: ErrorReply };
+  { readonly created: Created } | { readonly ended: ErrorReply };

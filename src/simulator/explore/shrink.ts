@@ -30,7 +30,7 @@ export function shrink(plan: Plan, fails: Fails, maxRuns: number): Shrunk {
   };
 
   attempt(best); // cuts off what comes after the failure
-  for (let before = Number.POSITIVE_INFINITY; size(best) < before; ) {
+  for (let before = Number.POSITIVE_INFINITY; size(best) < before;) {
     before = size(best);
     reduce(faultsOf(best), (faults) => attempt(withFaults(best, faults)));
     for (const simpler of simplifications) {
@@ -52,10 +52,10 @@ export function shrink(plan: Plan, fails: Fails, maxRuns: number): Shrunk {
  */
 export function reduce<T>(items: readonly T[], attempt: (left: readonly T[]) => boolean): T[] {
   let list = [...items];
-  for (let parts = 2; list.length > 0; ) {
+  for (let parts = 2; list.length > 0;) {
     const length = Math.ceil(list.length / Math.min(parts, list.length));
     let hasShrunk = false;
-    for (let from = 0; from < list.length; ) {
+    for (let from = 0; from < list.length;) {
       const left = [...list.slice(0, from), ...list.slice(from + length)];
       if (attempt(left)) {
         list = left;

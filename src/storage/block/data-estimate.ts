@@ -64,7 +64,7 @@ export async function estimateDataBytes(
   /** A part's turn ends behind its next hole. */
   async function walk(): Promise<void> {
     for (let part = waiting.shift(); part !== undefined; part = waiting.shift()) {
-      for (let isData = true; isData && part.at < part.end; ) {
+      for (let isData = true; isData && part.at < part.end;) {
         isData = await sample(part);
         if (isOver) return;
       }

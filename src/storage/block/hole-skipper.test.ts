@@ -13,7 +13,7 @@ function walk(sizeBytes: number, dataRegions: number) {
     done(offset < dataRegions * MiB ? 4096 : length);
   });
   const regions = new RegionSet(allRegions(sizeBytes));
-  for (let region = 0; regions.has(region); ) {
+  for (let region = 0; regions.has(region);) {
     holes.skipRegions(regions, region, sizeBytes, (count, bytes) => {
       work.skippedBytes += bytes;
       if (count === 0) work.pieces += 1;

@@ -9,8 +9,8 @@ const ascending = fc
   .uniqueArray(fc.oneof(fc.nat(200), fc.nat(1_000_000)))
   .map((regions) => regions.sort((a, b) => a - b));
 
-it('reads regions from any piece of a larger buffer, a Buffer too', () => {
-  fc.assert(
+it('reads regions from any piece of a larger buffer, a Buffer too', async () => {
+  await fc.assert(
     fc.property(ascending, fc.nat(9), fc.nat(9), (regions, before, after) => {
       const encoded = encodeRegions(RegionSet.of(regions));
       const larger = new Uint8Array(before + encoded.length + after).fill(0xee);

@@ -296,7 +296,7 @@ export function encodeRegions(regions: RegionSet): Uint8Array {
     new ArrayBuffer(8 * Math.min(regions.size, Math.ceil(bytes.length / 4))),
   );
   let to = 0;
-  for (let region = regions.next(0); region !== null; ) {
+  for (let region = regions.next(0); region !== null;) {
     let number = region >>> 5;
     for (let word = wordAt(4 * number); word !== 0; word = wordAt(4 * ++number)) {
       encoded.setUint32(to, number);

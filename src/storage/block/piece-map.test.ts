@@ -6,13 +6,13 @@ import { RegionSet } from './region-set.ts';
 const MiB = 2 ** 20;
 const pieceBytes = 64 * 1024;
 
-it('gives exactly the pieces that the writes have touched', () => {
+it('gives exactly the pieces that the writes have touched', async () => {
   const sizeBytes = 3 * MiB + 100 * 1024;
   const write = fc.record({
     offset: fc.nat(sizeBytes - 1),
     most: fc.integer({ min: 1, max: MiB }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { minLength: 1, maxLength: 6 }), (writes) => {
       const [map, regions, touched] = [new PieceMap(), new RegionSet(), new Set<number>()];
       for (const { offset, most } of writes) {

@@ -84,7 +84,7 @@ export class PieceMap {
   /** The same for the regions from `first` up to `end`. */
   bytesOfRun(first: number, end: number, sizeBytes: number): number {
     let bytes = (end - first) * limits.regionBytes - this.#unused(end - 1, sizeBytes);
-    for (let from = first; from < end - 1 && this.#pages.size > 0; ) {
+    for (let from = first; from < end - 1 && this.#pages.size > 0;) {
       const index = Math.floor(from / regionsPerPage);
       const to = Math.min(end - 1, (index + 1) * regionsPerPage);
       if (this.#pages.has(index))

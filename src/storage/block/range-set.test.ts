@@ -1,6 +1,6 @@
 // A `RangeSet` against a plain set of numbers, on random changes.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Range } from './piece-map.ts';
 import { RangeSet } from './range-set.ts';
@@ -24,8 +24,8 @@ function apply(all: readonly [boolean, number, number][], maxRanges: number) {
   return { set, expected: [...plain].sort((a, b) => a - b) };
 }
 
-it('is exact while its list has room', () => {
-  fc.assert(
+it('is exact while its list has room', async () => {
+  await fc.assert(
     fc.property(changes, fc.nat(70), (all, offset) => {
       const { set, expected } = apply(all, 100);
       expect(numbersOf(set.cover(100))).toEqual(expected);
@@ -35,8 +35,8 @@ it('is exact while its list has room', () => {
   );
 });
 
-it('loses nothing in a short list or cover', () => {
-  fc.assert(
+it('loses nothing in a short list or cover', async () => {
+  await fc.assert(
     fc.property(changes, (all) => {
       const { set, expected } = apply(all, 4);
       expect(set.cover(100).length).toBeLessThanOrEqual(4);

@@ -151,7 +151,7 @@ export class RegionSet {
 
   /** The numbers of the pages, of so many regions each, that have a region of the set. */
   *pages(regionsPerPage: number): Generator<number> {
-    for (let region = this.next(0); region !== null; ) {
+    for (let region = this.next(0); region !== null;) {
       const page = Math.floor(region / regionsPerPage);
       yield page;
       region = this.next((page + 1) * regionsPerPage);
@@ -231,7 +231,7 @@ function bitsInWord(word: number): number {
 
 function countOf(bits: Uint8Array): number {
   let count = 0;
-  for (let index = 0; index < bits.length; ) {
+  for (let index = 0; index < bits.length;) {
     const end = endOfBytes(bits, index, bits.length);
     count += (end - index) * bitsIn(bits[index] as number);
     index = end;

@@ -15,12 +15,12 @@ function placeOf(stripes: number, stripeBytes: number, byte: number) {
 }
 
 describe('segments', () => {
-  it('partition the range, each byte in its place', () => {
+  it('partition the range, each byte in its place', async () => {
     const stripes = fc.integer({ min: 1, max: limits.maxStripes });
     const stripeBytes = fc.integer({ min: 1, max: 16 });
     const offset = fc.nat(400);
     const length = fc.nat(300);
-    fc.assert(
+    await fc.assert(
       fc.property(stripes, stripeBytes, offset, length, (count, size, from, bytes) => {
         const found: { stripe: number; offset: number }[] = [];
         for (const segment of segments(count, size, from, bytes)) {
@@ -36,8 +36,8 @@ describe('segments', () => {
     );
   });
 
-  it('put two bytes never into one place', () => {
-    fc.assert(
+  it('put two bytes never into one place', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 12 }),
         fc.integer({ min: 1, max: 9 }),
@@ -62,10 +62,10 @@ describe('segments', () => {
 });
 
 describe('stripe ranges', () => {
-  it('are the places of the same bytes, one range per stripe', () => {
+  it('are the places of the same bytes, one range per stripe', async () => {
     const stripes = fc.integer({ min: 1, max: limits.maxStripes });
     const stripeBytes = fc.integer({ min: 1, max: 16 });
-    fc.assert(
+    await fc.assert(
       fc.property(stripes, stripeBytes, fc.nat(400), fc.nat(300), (count, size, from, bytes) => {
         const places = Array.from({ length: bytes }, (_, at) => placeOf(count, size, from + at));
         const ranges = stripeRanges(count, size, from, bytes);

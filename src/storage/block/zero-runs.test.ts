@@ -5,10 +5,10 @@ import { fc } from '../../../test/support/fast-check.ts';
 import { grainBytes, zeroRuns } from './zero-runs.ts';
 
 describe('zero runs', () => {
-  it('partition the bytes, and a zero run holds nothing else', () => {
+  it('partition the bytes, and a zero run holds nothing else', async () => {
     const place = fc.nat(6 * grainBytes);
     const data = fc.array(fc.tuple(place, fc.constantFrom(1, 5, 9000)), { maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(data, place, place, fc.nat(7), (islands, length, offset, shift) => {
         // Begins anywhere in its buffer, as what comes from the network does.
         const buffer = new Uint8Array(length + shift).fill(0xff, 0, shift);

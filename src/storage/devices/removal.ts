@@ -59,7 +59,7 @@ export class DeviceRemover implements Pick<StorageDevices, 'removeDevice'> {
       if (found !== undefined && found.report().id === store) return found;
       throw new HoldfastError('conflict', `The device ${name} of ${self} has changed meanwhile`);
     };
-    for (const endMs = clock.now() + deletionMs; !force && clock.now() < endMs; ) {
+    for (const endMs = clock.now() + deletionMs; !force && clock.now() < endMs;) {
       if (this.#namedOn(find()) > 0 || this.#filesOn(find()) === 0) break;
       await pause(clock, pollMs);
     }

@@ -38,7 +38,7 @@ function disk(options: {
 }
 
 describe('an object', () => {
-  it('is accessible with a majority of its voters and a copy in sync of every stripe', () => {
+  it('is accessible with a majority of its voters and a copy in sync of every stripe', async () => {
     const arbitrary = fc.record({
       voters: fc.constantFrom(1, 3, 5),
       mirrors: fc.integer({ min: 1, max: 3 }),
@@ -47,7 +47,7 @@ describe('an object', () => {
       down: fc.subarray(names),
       emptied: fc.subarray(names),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, (world) => {
         const all = Array.from({ length: world.mirrors * world.stripes }, (_, index) => {
           return `m${Math.floor(index / world.stripes)}.s${index % world.stripes}`;

@@ -112,10 +112,10 @@ const wholeVms = [0, 1, 2, 3].flatMap((vm): Step[] => {
 });
 
 describe('the index of accessible VMs', () => {
-  it('says after each step what a look at every record says', () => {
+  it('says after each step what a look at every record says', async () => {
     const numRuns = seedCount(30, 150);
     let flips = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { minLength: 1, maxLength: 60, size: 'max' }),
         fc.nat(20),

@@ -259,7 +259,7 @@ export class DirectorySync {
   /** One pass over the buckets, with one small message in flight in each direction. */
   async #catchUpByPages(host: HostId, mode: 'exchange' | 'fetch'): Promise<void> {
     const { directorySyncMs } = this.#options.timings;
-    for (let from = 0; from < bucketCount; ) {
+    for (let from = 0; from < bucketCount;) {
       const answer = await this.#compare(host, { from, objects: far.objectsPerPage });
       if (answer.buckets.length === 0) return;
       const isOlder = answer.sizes === undefined;

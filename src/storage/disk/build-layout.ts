@@ -164,7 +164,7 @@ export class LayoutBuilder {
     const { stripeBytes } = layout.blueprint;
     // A partial write leaves a bad block bad.
     const end = Math.floor((offset + length) / blockBytes) * blockBytes;
-    for (let at = Math.ceil(offset / blockBytes) * blockBytes; at < end; ) {
+    for (let at = Math.ceil(offset / blockBytes) * blockBytes; at < end;) {
       const bytes = Math.min(end - at, stripeBytes - (at % stripeBytes));
       unreadable.delete(offsetOnDisk(layout, stripe, at), bytes);
       at += bytes;

@@ -25,6 +25,7 @@ export class InSyncSet {
   /** Called when there may be a replica to resync. */
   private readonly onAbsent: () => void;
   /** One timer for the retries of all failed changes. */
+  // oxlint-disable-next-line no-unused-private-class-members -- `??=` reads it
   private retry: Timer | null = null;
   private again: (() => void)[] = [];
   /** Replicas that are being probed. Others may be evicted only once these respond. */

@@ -126,7 +126,7 @@ async function readBack(
   const holes = new HoleSkipper((offset, length, done) =>
     mirror.emptyBytes(offset, length, 'source', done),
   );
-  for (let offset = 0; offset < sizeBytes && isWanted() && !isEnough(); ) {
+  for (let offset = 0; offset < sizeBytes && isWanted() && !isEnough();) {
     const region = Math.floor(offset / limits.regionBytes);
     if (regions?.has(region) === false) {
       offset = (regions.next(region) ?? Infinity) * limits.regionBytes;

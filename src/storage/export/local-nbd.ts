@@ -112,7 +112,7 @@ function changesIn(
   wantsOne: boolean,
 ) {
   const extents: Extent[] = [];
-  for (let done = 0; done < length && extents.length < (wantsOne ? 1 : maxExtents); ) {
+  for (let done = 0; done < length && extents.length < (wantsOne ? 1 : maxExtents);) {
     const run = changes.runAt(offset + done, length - done);
     const part = Math.min(run.length, length - done);
     extents.push({ length: part, isZero: false, isDirty: run.isSet });

@@ -6,9 +6,9 @@ import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { DirtyRegions } from './dirty-regions.ts';
 
-it('a set of regions is a set', () => {
+it('a set of regions is a set', async () => {
   const step = fc.record({ region: fc.nat(40), isAdded: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const regions = new RegionSet();
       const expected = new Set<number>();

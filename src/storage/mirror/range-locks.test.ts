@@ -59,7 +59,7 @@ function live(seed: number): void {
     else acquire(0);
     check();
   }
-  for (let active = 1; active > 0; ) {
+  for (let active = 1; active > 0;) {
     const granted = requests.filter((request) => request.release !== null && !request.over);
     for (const request of granted) finish(request);
     active = granted.length;

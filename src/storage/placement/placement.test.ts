@@ -33,8 +33,8 @@ const codeOf = (action: () => unknown) => {
 };
 
 describe('placement', () => {
-  it('gives 2f+1 distinct voters, f+1 of them with room for the data, or says what is missing', () => {
-    fc.assert(
+  it('gives 2f+1 distinct voters, f+1 of them with room for the data, or says what is missing', async () => {
+    await fc.assert(
       fc.property(someHosts, fc.nat(3), fc.integer({ min: 1, max: 100 }), (hosts, f, size) => {
         const policy = { failuresToTolerate: f, stripes: 1 };
         const able = hosts.filter((one) => one.kind === 'full' && one.freeBytes >= size);
@@ -66,12 +66,12 @@ describe('placement', () => {
     expect(names).toEqual(['host-1', 'host-3', 'host-4']);
   });
 
-  it('takes sites in turn, the copies first and then the votes', () => {
+  it('takes sites in turn, the copies first and then the votes', async () => {
     const sites = fc.array(
       fc.record({ site: fc.nat(3), freeBytes: fc.nat(100), isWitness: fc.boolean() }),
       { maxLength: 12 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(sites, fc.integer({ min: 0, max: 3 }), fc.nat(100), (drawn, f, size) => {
         const hosts = drawn.map(({ site, freeBytes, isWitness }, at) => ({
           ...host(at, freeBytes, isWitness ? 'witness' : 'full'),
@@ -228,9 +228,9 @@ describe('placement', () => {
     }
   });
 
-  it('makes components that have room for every byte of the disk', () => {
+  it('makes components that have room for every byte of the disk', async () => {
     const chunk = limits.stripeBytes;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 12 }),
         fc.integer({ min: 1, max: 40 * chunk }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { type HostId, hostId, storeId } from '../../model/ids.ts';
@@ -118,7 +118,7 @@ it.each([true, false])('moves a replica for the majority only beside no older ho
   expect(sites.couldSpread(placement, 'votes')).toBe(false);
 });
 
-it('places objects and moves votes to where neither this release nor an older one moves them again', () => {
+it('places objects and moves votes to where neither this release nor an older one moves them again', async () => {
   const layouts = fc.array(
     fc.tuple(fc.constantFrom('a', 'a', 'b', 'b', 'c'), fc.nat(4), fc.nat(99)),
     {
@@ -166,5 +166,5 @@ it('places objects and moves votes to where neither this release nor an older on
         expect(Math.max(0, ...movable.map(beside))).toBeLessThan(beside(host) + 2);
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

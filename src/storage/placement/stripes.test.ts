@@ -63,9 +63,9 @@ it('prefers the device that has used and provisioned less', () => {
   expect(choice({ freeBytes: 0 }, { freeBytes: 0 })).toEqual(['a-0']);
 });
 
-it('finds the fewest stripes that the data devices can hold, as counting them out does', () => {
+it('finds the fewest stripes that the data devices can hold, as counting them out does', async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, fc.integer({ min: 1, max: 200 }), (data, sizeGiB) => {
       const one = host('a', [5, ...data]);
       const stripeBytes = (count: number) =>

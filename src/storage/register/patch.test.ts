@@ -39,8 +39,8 @@ const record = fc
     return optional === undefined ? made : { ...made, optional: optional.map(objectId) };
   });
 
-test('a patch, sent as text, makes of a record just what it was made for', () => {
-  fc.assert(
+test('a patch, sent as text, makes of a record just what it was made for', async () => {
+  await fc.assert(
     fc.property(record, record, (from, to) => {
       const before = structuredClone(from);
       const patch = difference(from, to) as Patch;
@@ -53,8 +53,8 @@ test('a patch, sent as text, makes of a record just what it was made for', () =>
   );
 });
 
-test('one key that changes takes no more than that key', () => {
-  fc.assert(
+test('one key that changes takes no more than that key', async () => {
+  await fc.assert(
     fc.property(record, value, (from, changed) => {
       const ofService = { ...from.metadata['ha'], protection: changed };
       const to = { ...from, metadata: { ...from.metadata, ha: ofService } };
@@ -64,8 +64,8 @@ test('one key that changes takes no more than that key', () => {
   );
 });
 
-test('a key that would not be one in a patch is not put into one', () => {
-  const [from] = fc.sample(record, 1) as [NamespaceRecord];
+test('a key that would not be one in a patch is not put into one', async () => {
+  const [from] = (await fc.sample(record, 1)) as [NamespaceRecord];
   const metadata = JSON.parse('{"__proto__":{"a":1}}') as Metadata;
   expect(difference(from, { ...from, metadata })).toBe(null);
 });

@@ -180,7 +180,7 @@ export class Relearning {
 
   async #list(host: HostId, wanted: Map<ObjectId, Wanted>): Promise<void> {
     const { store } = this.#options.lost;
-    for (let after = ''; ; ) {
+    for (let after = ''; ;) {
       const request = { store, after };
       const page = await this.#peer.ask(
         host,

@@ -80,7 +80,7 @@ export class MergedReader implements DiskReader {
 
   async copyTo(target: BlockDevice, onProgress: (doneBytes: number) => void): Promise<void> {
     const end = Math.min(this.sizeBytes, target.sizeBytes);
-    for (let offset = await this.zeroBytes(0, end); offset < end; ) {
+    for (let offset = await this.zeroBytes(0, end); offset < end;) {
       const from = offset;
       const bytes = await this.read(from, Math.min(end - from, stripeBytes - (from % stripeBytes)));
       const writes = zeroRuns(bytes, from)
@@ -98,7 +98,7 @@ export class MergedReader implements DiskReader {
   async read(from: number, length: number): Promise<Uint8Array> {
     const lead = from % blockBytes;
     const bytes = new Uint8Array(Math.ceil((lead + length) / blockBytes) * blockBytes);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const offset = from - lead + at;
       const chunk = bytes.subarray(at, at + stripeBytes - (offset % stripeBytes));
       const states = new Uint8Array(chunk.length / sectorBytes);
@@ -140,7 +140,7 @@ export class MergedReader implements DiskReader {
       part.facts === null ||
       (state === 'incomplete' && place.offset >= copiedRegions * regionBytes);
     const end = Math.min(place.offset + chunk.length, component.sizeBytes);
-    for (let offset = place.offset; offset < end; ) {
+    for (let offset = place.offset; offset < end;) {
       const piece = await this.#pieceAt(part, offset);
       const bad = new Set(piece.bad);
       for (; offset < Math.min(end, piece.offset + piece.bytes.length); offset += sectorBytes) {

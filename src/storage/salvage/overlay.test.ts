@@ -24,7 +24,7 @@ async function read(stored: Uint8Array, badOf: Record<string, number[]>) {
     return { offset, bytes, bad, unverifiedBytes: 0 };
   });
   const all = { bytes: new Uint8Array(sizeBytes), bad: [] as number[], unverifiedBytes: 0 };
-  for (let at = 0; at < sizeBytes; ) {
+  for (let at = 0; at < sizeBytes;) {
     const piece = await overlay.piece(at, sizeBytes);
     all.bytes.set(piece.bytes, piece.offset);
     all.bad.push(...piece.bad);

@@ -92,7 +92,7 @@ export class Overlay {
     const start = bitmapsStart(dataBytes);
     const bits = new Uint8Array(pieceBitmapBytes(dataBytes));
     const unknown = new RegionSet();
-    for (let at = start; at < start + bits.length; ) {
+    for (let at = start; at < start + bits.length;) {
       const piece = await this.#read(this.#partial, at, start + bits.length);
       bits.set(piece.bytes, piece.offset - start);
       for (const block of piece.bad) {

@@ -85,7 +85,7 @@ export class SurvivorReader implements DiskReader {
     const lead = from % blockBytes;
     const wholeBytes = Math.ceil((lead + length) / blockBytes) * blockBytes;
     let bytes: Uint8Array | undefined;
-    for (let at = 0; at < wholeBytes; ) {
+    for (let at = 0; at < wholeBytes;) {
       const extent = this.#extentAt(from - lead + at, wholeBytes - at);
       const { stripe, offset } = extent;
       for await (const piece of this.#pieces(stripe, offset, offset + extent.length)) {
@@ -100,7 +100,7 @@ export class SurvivorReader implements DiskReader {
   async zeroBytes(from: number, asked: number): Promise<number> {
     // Stripes take a step for each MiB, and most steps wait for nothing.
     const length = this.#source.stripes.length === 1 ? asked : Math.min(asked, 2 ** 30);
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const extent = this.#extentAt(from + at, length - at);
       const zeros = (await this.#nextData(extent)) - extent.offset;
       if (zeros < extent.length) return at + Math.max(0, zeros);
@@ -136,7 +136,7 @@ export class SurvivorReader implements DiskReader {
     // Only a replica with the same content may stand in for a bad block.
     const spares = others.filter(({ state }) => state === 'current');
     const end = Math.min(to, best.component.sizeBytes);
-    for (let offset = from; offset < end; ) {
+    for (let offset = from; offset < end;) {
       const own = await this.#request(best, offset, end);
       const piece = await withBlocksOfTwins(own, spares, this.#request);
       this.#unverifiedBytes += piece.unverifiedBytes;

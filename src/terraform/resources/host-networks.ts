@@ -100,7 +100,7 @@ async function ended(
   former: string | null,
 ): Promise<NetworkChangeReply> {
   let status = first;
-  for (let heardAtMs = performance.now(); isChanging(status.state); ) {
+  for (let heardAtMs = performance.now(); isChanging(status.state);) {
     if (performance.now() - heardAtMs > updateLimits.awayMs)
       throw new Error('No host says how the change goes on. `holdfast network status` shows it.');
     await sleep(pollMs);

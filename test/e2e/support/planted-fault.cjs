@@ -17,7 +17,7 @@ const faults = {
   },
   heap() {
     const block = Array.from({ length: 10_000 }, () => 0.5);
-    for (const kept = []; ; ) kept.push(block.slice());
+    for (const kept = []; ;) kept.push(block.slice());
   },
   abort: () => process.abort(),
   loop: () => stall(Number.POSITIVE_INFINITY),
@@ -25,7 +25,7 @@ const faults = {
 
 /** @param {number} ms */
 function stall(ms) {
-  for (const untilMs = performance.now() + ms; performance.now() < untilMs; );
+  for (const untilMs = performance.now() + ms; performance.now() < untilMs;);
 }
 
 const [noun, verb, , config = ''] = process.argv.slice(2);

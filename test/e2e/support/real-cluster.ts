@@ -289,7 +289,7 @@ export async function until(
   what: string,
   condition: () => Promise<boolean> | boolean,
 ): Promise<void> {
-  for (let waitedMs = 0; !(await condition()); ) {
+  for (let waitedMs = 0; !(await condition());) {
     if (waitedMs > patienceMs) throw new Error(`still not so: ${what}`);
     // Most conditions ask a daemon, and take CPU time from what they wait for.
     const pauseMs = waitedMs < 1000 ? 50 : 150;

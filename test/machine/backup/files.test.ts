@@ -13,7 +13,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { pack } from 'tar-stream';
 import { expect, it } from 'vitest';
 import { encoded, sessionSocket } from '../../../src/backup/file-channel.ts';
@@ -24,13 +24,13 @@ import { rawOf, splitPath, textOf } from '../../../src/backup/worker/browse/name
 import { Unpacker } from '../../../src/cli/backup/unpack.ts';
 import { temporaryFolder, until } from '../platform/fixture.ts';
 
-it('shows any name as printable text, which names the same bytes', () => {
+it('shows any name as printable text, which names the same bytes', async () => {
   const property = fc.property(fc.uint8Array({ size: 'medium' }), (bytes) => {
     const raw = `${Buffer.from(bytes).toString('latin1')}\\x41`;
     expect(textOf(raw)).not.toMatch(/\p{C}/u);
     expect(rawOf(textOf(raw))).toBe(raw);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
   expect(textOf(rawOf('Grüße\u202e'))).toBe('Grüße\\xe2\\x80\\xae');
   expect(() => splitPath('/disk0/\\x2e./a')).toThrow('must not contain');
 });

@@ -1,7 +1,7 @@
 // Mutation fuzzing. A parser gets valid samples with a few changes, and must accept or cleanly refuse each within a budget
 // of reads and memory. fast-check draws the changes from a seed, and shrinks those that fail.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { patienceMs } from '../patience.ts';
 
@@ -116,7 +116,7 @@ export function fuzz(name: string, target: Target): void {
       expect(await isAccepted(target, Buffer.from(bytes))).toBe(true);
     const outcomes = new Set<boolean>();
     const changes = fc.array(change, { minLength: 1, maxLength: 4 });
-    const property = fc.asyncProperty(fc.nat(samples.length - 1), changes, async (index, drawn) => {
+    const property = fc.property(fc.nat(samples.length - 1), changes, async (index, drawn) => {
       const { bytes, places } = samples[index] as (typeof samples)[number];
       const input = drawn.reduce((before, how) => {
         const at = Math.max(0, (places[how.place % places.length] as number) + how.shift);

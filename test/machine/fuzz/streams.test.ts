@@ -34,7 +34,7 @@ const jsonWords = [
 
 /** Cuts the stream at places that vary with its content. */
 function* piecesOf(input: Buffer): Generator<Buffer> {
-  for (let at = 0; at < input.length; ) yield input.subarray(at, (at += 1 + input.readUInt8(at)));
+  for (let at = 0; at < input.length;) yield input.subarray(at, (at += 1 + input.readUInt8(at)));
 }
 
 const requests = [

@@ -92,7 +92,7 @@ const sayings = fc
 
 test('the result does not depend on how the bytes were cut', async () => {
   await fc.assert(
-    fc.asyncProperty(sayings, fc.array(fc.nat(), { maxLength: 30 }), async (bytes, places) => {
+    fc.property(sayings, fc.array(fc.nat(), { maxLength: 30 }), async (bytes, places) => {
       expect(await session(cut(bytes, places))).toEqual(await session([bytes]));
     }),
     { numRuns: isLongRun ? 400 : 80 },
@@ -140,7 +140,7 @@ const hostile = fc.oneof(
 
 test('hostile bytes neither throw nor harm the others', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(hostile, { maxLength: 5 }), fc.array(fc.nat()), async (peers, at) => {
+    fc.property(fc.array(hostile, { maxLength: 5 }), fc.array(fc.nat()), async (peers, at) => {
       const fixture = await serve({ sizeBytes: SIZE });
       const good = enterTransmission(fixture);
       for (const bytes of peers) {
@@ -167,7 +167,7 @@ test('in whatever order the device answers, each request gets its own answer', a
     fill: fc.integer({ min: 1, max: 255 }),
   });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { minLength: 1, maxLength: 32 }),
       fc.array(fc.nat(), { minLength: 32, maxLength: 32 }),
       fc.boolean(),

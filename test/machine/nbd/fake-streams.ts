@@ -65,7 +65,7 @@ export class FakeStream implements Stream {
   /** The peer sends something; as on a real stream nothing comes in after `destroy`. */
   feed(...chunks: Uint8Array[]): this {
     for (const chunk of chunks) {
-      for (let at = 0; at < chunk.length && !this.destroyed; ) {
+      for (let at = 0; at < chunk.length && !this.destroyed;) {
         const space = this.#space ?? new Uint8Array(chunk.length);
         const part = chunk.subarray(at, at + space.length);
         at += part.length;

@@ -90,7 +90,7 @@ test('whatever clients send and whenever they go, a neighbour is served', async 
   const device = new MemoryDevice(sizeBytes, { record: false });
   const fixture = await serve({ device });
   let seed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(hostile, { minLength: 1, maxLength: 3 }), (clients) => {
       seed += 1;
       for (const { bytes, cuts, slow, goesAfter, holding } of clients) {
@@ -263,7 +263,7 @@ test('multi-conn: a flush on any connection covers what was answered on all of t
     fc.record({ kind: fc.constant('answer' as const), which: fc.nat(99) }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 60 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), async (steps) => {
       const device = new ForgetfulDevice();
       const fixture = await serve({ device });
       const clients = [0, 1, 2, 3].map(() => enterTransmission(fixture));

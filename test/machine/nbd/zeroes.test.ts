@@ -202,7 +202,7 @@ test('any disk, any range: reads give its bytes, block status its zeros', async 
   const islands = fc.array(fc.tuple(place, fc.integer({ min: 1, max: 3 * grain })), {
     maxLength: 4,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(islands, place, fc.nat(12 * grain), (data, offset, wanted) => {
       device.bytes.fill(0);
       for (const [from, length] of data) device.bytes.fill(1, from, from + length);

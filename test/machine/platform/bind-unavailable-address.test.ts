@@ -10,13 +10,10 @@ import { cleanUp, clock, credentialsOf, quietLog, until } from './fixture.ts';
 
 /** Each look-up fails with the next of these codes, then the name is this machine's. */
 function lookUpFails(codes: string[]): void {
-  type Done = (error: Error | null, found?: unknown, family?: number) => void;
-  /** Node 20 asks without options, and so for one address. */
-  const lookup = (...[, options, last]: [string, object | Done, Done?]): void => {
-    const done = last ?? (options as Done);
+  type Done = (error: Error | null, found?: unknown) => void;
+  const lookup = (_name: string, _options: object, done: Done): void => {
     const code = codes.shift();
     if (code !== undefined) setImmediate(done, Object.assign(new Error(code), { code }));
-    else if (last === undefined) setImmediate(done, null, '127.0.0.1', 4);
     else setImmediate(done, null, [{ address: '127.0.0.1', family: 4 }]);
   };
   const spy = vi.spyOn(dns, 'lookup').mockImplementation(lookup);

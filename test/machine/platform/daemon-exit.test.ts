@@ -6,14 +6,14 @@ import { once } from 'node:events';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
-import { cleanUp, compiled, temporaryFolder, withoutHooks } from './fixture.ts';
+import { cleanUp, compiled, temporaryFolder } from './fixture.ts';
 
 async function daemonThat(does: string, env = {}): Promise<ChildProcessWithoutNullStreams> {
   const folder = dirname(await compiled('platform/log.ts'));
   symlinkSync(resolve(import.meta.dirname, '../../../node_modules'), join(folder, 'node_modules'));
   const program = join(folder, 'ended.js');
   writeFileSync(program, `import { leaveProcess } from './log.js';\n${does}`);
-  const child = spawn(process.execPath, [program], { env: { ...withoutHooks, ...env } });
+  const child = spawn(process.execPath, [program], { env: { ...process.env, ...env } });
   cleanUp(() => child.kill('SIGKILL'));
   return child;
 }

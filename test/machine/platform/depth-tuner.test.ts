@@ -5,7 +5,7 @@ import { DepthTuner } from '../../../src/platform/linux/depth-tuner.ts';
 /** Runs a device that serves this many calls at once, in 8 ms each. Returns the depth that was used most. */
 function usualDepth(tuner: DepthTuner, parallel: number, clock: { nowMs: number }): number {
   const msAt = new Map<number, number>();
-  for (const endMs = clock.nowMs + 60_000; clock.nowMs < endMs; ) {
+  for (const endMs = clock.nowMs + 60_000; clock.nowMs < endMs;) {
     const tookMs = 8 / Math.min(parallel, tuner.depth);
     msAt.set(tuner.depth, (msAt.get(tuner.depth) ?? 0) + tookMs);
     clock.nowMs += tookMs;

@@ -174,7 +174,7 @@ describe('a file of the store', () => {
       fc.record({ kind: fc.constant('discard' as const), offset, length: fc.nat(3000) }),
     );
     let count = 0;
-    const run = fc.asyncProperty(fc.array(operation), async (operations) => {
+    const run = fc.property(fc.array(operation), async (operations) => {
       count += 1;
       const file = await disk.open(`f${count}`, { create: true });
       let model = Buffer.alloc(0);
@@ -215,7 +215,7 @@ describe('a file of the store', () => {
     const blocks = 100;
     const request = fc.record({ isWrite: fc.boolean(), at: fc.nat(blocks - 1), fill: fc.nat(255) });
     let count = 0;
-    const run = fc.asyncProperty(
+    const run = fc.property(
       fc.array(fc.uniqueArray(request, { maxLength: 80, selector: ({ at }) => at })),
       async (turns) => {
         count += 1;
@@ -610,7 +610,7 @@ describe('the names of the store', () => {
 describe('the store', () => {
   it('has the checksum that the model has', async () => {
     const disk = await makeDisk();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 5000 }), (bytes) => {
         expect(disk.crc32(bytes)).toBe(crc32(bytes));
       }),

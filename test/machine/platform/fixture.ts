@@ -43,9 +43,6 @@ export async function unmount(place: string): Promise<void> {
   await vi.waitFor(() => execFileSync('umount', [place], { stdio: 'pipe' }), patiently);
 }
 
-/** The environment of a Node that loads no TypeScript, and so needs no thread for the hooks. */
-export const withoutHooks = { ...process.env, NODE_OPTIONS: '' };
-
 /** Compiles a source file and what it imports, for another process; the path of the result. */
 export async function compiled(source: string): Promise<string> {
   const { transformSync } = await import('rolldown/utils'); // few need it

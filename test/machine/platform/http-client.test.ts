@@ -145,7 +145,8 @@ describe('an exchange', () => {
     const stop = new AbortController();
     const client = new HttpClient(await webServer({ silent: () => {}, stalls }));
     const send = (path: string) => client.send({ path, signal: stop.signal });
-    const ends = Promise.allSettled([text(await send('/stalls')), send('/silent')]);
+    const stalled = await send('/stalls');
+    const ends = Promise.allSettled([text(stalled), send('/silent')]);
     stop.abort(new Error('enough'));
     expect(await ends).toMatchObject([
       { reason: stop.signal.reason },
@@ -219,15 +220,6 @@ describe('HOLDFAST_PROXY', () => {
     vi.stubEnv('HOLDFAST_PROXY', 'me:secret@127.0.0.1:1');
     expect(() => new HttpClient('http://127.0.0.1:1')).toThrow(/^HOLDFAST_PROXY is no [\w ]+$/);
   });
-
-  // oxlint-disable-next-line vitest/no-conditional-tests -- each Node has tests of its own, and none counts as skipped
-  if (!process.allowedNodeEnvironmentFlags.has('--use-env-proxy')) {
-    it('is not ignored by a Node that lacks proxies', async () => {
-      await proxy();
-      expect(() => new HttpClient('http://127.0.0.1:1')).toThrow('needs Node 24.5');
-    });
-    return;
-  }
 
   it.each(Object.entries(outsideClients))(
     'carries %s, with the same trust',

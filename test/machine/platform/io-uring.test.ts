@@ -131,7 +131,7 @@ it.each([
     import { openDiskFile } from '${source}';
     const prctl = koffi.load('libc.so.6').func('int prctl(int, long, void *, long, long)');
     // Load the number of the call; if it is this one, return EPERM; allow all others. Calls with the flag
-    // IORING_ENTER_GETEVENTS pass: the libuv of Node 24 has a ring of its own by now, and would abort.
+    // IORING_ENTER_GETEVENTS pass: Node's libuv has a ring of its own by now, and would abort.
     const filter = Uint32Array.of(0x20, 0, 0x03000015, ${number}, 0x20, 40, 0x00010015, 1, 6, 0x50001, 6, 0x7fff0000);
     const program = BigUint64Array.of(6n, koffi.address(filter));
     if (prctl(38, 1, null, 0, 0) || prctl(22, 2, program, 0, 0)) throw new Error('no filter');

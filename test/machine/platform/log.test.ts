@@ -17,7 +17,7 @@ import { createLog } from '../../../src/platform/log.ts';
 import { createRandom } from '../../../src/platform/random.ts';
 import { canMount } from '../../support/can-mount.ts';
 import { patiently } from '../patience.ts';
-import { cleanUp, compiled, temporaryFolder, withoutHooks } from './fixture.ts';
+import { cleanUp, compiled, temporaryFolder } from './fixture.ts';
 
 type Line = Record<string, unknown>;
 
@@ -130,7 +130,7 @@ async function chatterbox(told: {
           `exec '${process.execPath}' ${program}`,
           '/dev/null',
         ])
-      : spawn(process.execPath, [program], { env: withoutHooks });
+      : spawn(process.execPath, [program]);
   cleanUp(() => child.kill('SIGKILL'));
   return child;
 }

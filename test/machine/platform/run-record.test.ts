@@ -62,7 +62,7 @@ it('counts a bug during the start as a crash, and a refusal or a clean stop as n
   await (await open()).close({ error: new HoldfastError('conflict', 'The port is in use') });
   expect(await crashes()).toEqual([]);
   await (await open()).close({ error: new TypeError('a bug\nwith more lines') });
-  const place = expect.stringMatching(/^[^/]*run-record\.test\.ts:\d+:\d+/);
+  const place = expect.stringMatching(/^[^/]*run-record\.test\.ts(\?vitest=\d+)?:\d+:\d+/);
   expect(await crashes()).toEqual([
     { cause: 'error', pid: process.pid, message: 'TypeError: a bug', place },
   ]);

@@ -313,9 +313,9 @@ describe('the listener', () => {
 });
 
 describe('frames on a stream', () => {
-  it('come out as they went in, however the stream is cut', () => {
+  it('come out as they went in, however the stream is cut', async () => {
     const frames = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         frames,
         fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 }),
@@ -338,10 +338,10 @@ describe('frames on a stream', () => {
     );
   });
 
-  it('are not overwritten when later ones are received into the memory of the reader', () => {
+  it('are not overwritten when later ones are received into the memory of the reader', async () => {
     const lengths = fc.array(fc.constantFrom(0, 30, 4200, 16_384, 70_000), { maxLength: 8 });
     const cuts = fc.array(fc.constantFrom(3, 5000, 16_384, 100_000), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(lengths, cuts, (sizes, steps) => {
         const sent = sizes.map((size) => randomBytes(size));
         const stream = Buffer.concat(sent.map((frame) => lengthPrefixed(frame)));

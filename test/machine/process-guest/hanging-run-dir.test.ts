@@ -1,7 +1,7 @@
 // The device with the run directory hangs: what is written there neither ends nor fails. Another host may be able to run the
 // VM, and gets it only when this one says that it does not.
 
-import { closeSync, constants, existsSync, mkdirSync, openSync } from 'node:fs';
+import { closeSync, constants, existsSync, mkdirSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import koffi from 'koffi';
 import { afterEach, expect, test } from 'vitest';
@@ -25,14 +25,17 @@ function hang(runDir: string): void {
   mkdirSync(join(runDir, launch.vm), { recursive: true });
   let isOn = true;
   const keep = () => {
+    if (!isOn) return;
     if (!existsSync(file)) mkfifo(file, 0o600); // what an earlier guest left is cleared away first
-    if (isOn) setImmediate(keep);
+    setImmediate(keep);
   };
   keep();
   letGo = () => {
     letGo = () => {};
     isOn = false;
-    closeSync(openSync(file, constants.O_RDONLY | constants.O_NONBLOCK));
+    const reader = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);
+    rmSync(file); // on a busy machine, the writer may not have reached it yet
+    closeSync(reader);
   };
 }
 

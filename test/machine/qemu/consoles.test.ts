@@ -95,7 +95,7 @@ test('reads a display in chunks up to its end', async () => {
   const channel = await consoles.openVnc('vm');
   cleanUp(() => channel.close());
   const chunks = [];
-  for (let bytes; (bytes = await channel.read(10_000)) !== null; ) chunks.push(bytes);
+  for (let bytes; (bytes = await channel.read(10_000)) !== null;) chunks.push(bytes);
   expect(Math.max(...chunks.map((bytes) => bytes.length))).toBe(10_000);
   expect(Buffer.concat(chunks).equals(sent)).toBe(true);
 });

@@ -7,9 +7,9 @@ import { fc } from '../../support/fast-check.ts';
 
 const maxBytes = 6;
 
-test('lines do not depend on how the bytes arrive', () => {
+test('lines do not depend on how the bytes arrive', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '\n', '\r', 'é'), maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.array(fc.integer({ min: 1, max: 9 })), (whole, cuts) => {
       const reader = new LineReader(maxBytes);
       const lines: string[] = [];

@@ -9,7 +9,7 @@ import { brokenLinks } from '../../../manual/links.ts';
 
 // `make lint` cannot check this, because it does not install the manual's packages.
 it('has no type errors', () => {
-  const command = ['node_modules/typescript-native/bin/tsc', '-p', 'manual'];
+  const command = ['node_modules/typescript/bin/tsc', '-p', 'manual'];
   expect(spawnSync(process.execPath, command, { encoding: 'utf8' })).toMatchObject({
     status: 0,
     stdout: '',

@@ -7,7 +7,6 @@ import type { Ran } from '../../e2e/support/real-cluster.ts';
 import { exampleSheets, workbookOf } from '../../support/import/rvtools.ts';
 import { execute, here, packageFile } from './support/machine.ts';
 
-const tsNode = join(import.meta.dirname, '../../../scripts/node.sh');
 const runtimeScript = join(import.meta.dirname, '../../../packaging/runtime.ts');
 
 it('has no lintian errors or warnings', async () => {
@@ -45,7 +44,12 @@ describe('a runtime that the builder names', () => {
     const folder = await here.sh('mktemp -d');
     try {
       await here.sh(`cd ${folder}; mkdir -p given/bin; ${prepare}`);
-      const ran = await execute(tsNode, runtimeScript, `${folder}/given`, `${folder}/copy`);
+      const ran = await execute(
+        process.execPath,
+        runtimeScript,
+        `${folder}/given`,
+        `${folder}/copy`,
+      );
       return { ...ran, files: (await here.run(`cd ${folder}/copy; find . -type f | sort`)).out };
     } finally {
       await here.sh(`rm -r ${folder}`);
@@ -59,9 +63,14 @@ describe('a runtime that the builder names', () => {
     expect(copied).toMatchObject({ status: 0, files: './bin/node\n./licenses/nodejs.txt\n' });
   });
 
+  const reporting = (release: string) =>
+    `touch given/LICENSE; printf '#!/bin/sh\\necho ${release}' | install /dev/stdin given/bin/node`;
+
   it.each([
     ['has no bin/node', 'touch given/LICENSE'],
     ['has no LICENSE', `ln -s "${process.execPath}" given/bin`],
+    ['has Node v24.11.0', reporting('v24.11.0 Krypton')],
+    ['has Node v27.0.0', reporting('v27.0.0')],
   ])('is refused if it %s', async (reason, prepare) => {
     expect(await copyRuntime(prepare)).toMatchObject({
       status: 1,

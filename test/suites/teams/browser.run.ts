@@ -24,7 +24,7 @@ async function pageOnClient(lab: string, folder: string) {
 
 /** Resolves with the settings for single sign-on. The provider ends with the lab. */
 async function providerOnClient(lab: string) {
-  const script = ['scripts/node.sh', 'test/support/sso/provider-process.ts'];
+  const script = [process.execPath, 'test/support/sso/provider-process.ts'];
   const [program, ...args] = [
     ...besideHosts(lab),
     ...script,

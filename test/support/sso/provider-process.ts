@@ -1,7 +1,7 @@
 // The test provider as a process, for another network namespace. It prints the body for `PATCH /v1/sso` as one line, and
 // ends when its standard input does.
 //
-// Usage: scripts/node.sh test/support/sso/provider-process.ts ADDRESS REDIRECT_URI...
+// Usage: node test/support/sso/provider-process.ts ADDRESS REDIRECT_URI...
 
 import { startProvider } from './provider.ts';
 

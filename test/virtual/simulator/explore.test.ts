@@ -127,8 +127,8 @@ describe('a run', () => {
 });
 
 describe('a plan', () => {
-  it('asks for nothing that can not be', () => {
-    fc.assert(
+  it('asks for nothing that can not be', async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const { scenario, faultPoints, abandoned } = planOf(seed);
         const { cluster, vms, steps, durationMs } = scenario;
@@ -159,8 +159,8 @@ describe('a plan', () => {
     );
   });
 
-  it('lets no two clocks part by the whole safety margin during a lease', () => {
-    fc.assert(
+  it('lets no two clocks part by the whole safety margin during a lease', async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const { drift, options } = planOf(seed).scenario.cluster;
         const lease = options['leaseDuration'] ?? timings.leaseDurationMs;
@@ -173,8 +173,8 @@ describe('a plan', () => {
     );
   });
 
-  it('is a scenario that can be written to a file', () => {
-    fc.assert(
+  it('is a scenario that can be written to a file', async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const { scenario } = planOf(seed);
         expect(readScenario(writeScenario(scenario)).steps.length).toBe(scenario.steps.length);
@@ -294,8 +294,8 @@ describe('shrinking', () => {
     expect(runs).toBeLessThan(200);
   });
 
-  it('ends where no single item can go', () => {
-    fc.assert(
+  it('ends where no single item can go', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.integer({ min: 0, max: 40 }), { minLength: 1 }), (needed) => {
         const items = Array.from({ length: 41 }, (_, index) => index);
         const left = reduce(items, (rest) => needed.every((one) => rest.includes(one)));

@@ -7,7 +7,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import ts from 'typescript';
+import { transformSync } from 'rolldown/utils';
 import type { Coverage } from '../../../src/cli/sim/explore-coverage.ts';
 import type { Patch, PlantedBug } from './patch.ts';
 
@@ -82,7 +82,7 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
     const ignored: Finding[] = [];
     const known = bug.seed === undefined ? undefined : await firstFinding(bug.seed, 1);
     if (known !== undefined && counts(known)) return { found: known, ignored };
-    for (let from = 1; from <= maxSeed && ignored.length < maxIgnored; ) {
+    for (let from = 1; from <= maxSeed && ignored.length < maxIgnored;) {
       const seeds = Math.min(seedsPerBatch, maxSeed - from + 1);
       const found = await firstFinding(from, seeds);
       if (found !== undefined) {
@@ -208,12 +208,11 @@ export function plant({ name, file, find, replace }: Patch, source: string): str
 }
 
 function compileWith(bug: Patch): string {
-  const compilerOptions = {
-    module: ts.ModuleKind.ESNext,
-    target: ts.ScriptTarget.ES2023,
-    verbatimModuleSyntax: true,
-    rewriteRelativeImportExtensions: true,
-  };
   const source = plant(bug, readFileSync(join('src', bug.file), 'utf8'));
-  return ts.transpileModule(source, { compilerOptions }).outputText;
+  const { code, errors } = transformSync(bug.file, source, {
+    tsconfig: false,
+    typescript: { onlyRemoveTypeImports: true, rewriteImportExtensions: true },
+  });
+  if (errors[0] !== undefined) throw new SyntaxError(errors[0].message);
+  return code;
 }

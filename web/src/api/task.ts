@@ -15,7 +15,7 @@ export async function resultOf<Result>(
   onWarning?: (text: string) => void,
 ): Promise<Result> {
   let task: TaskReply = begun;
-  for (let failures = 0; task.state === 'queued' || task.state === 'running'; ) {
+  for (let failures = 0; task.state === 'queued' || task.state === 'running';) {
     await new Promise((resolve) => setTimeout(resolve, pollMs));
     try {
       task = await call('GET /v1/tasks/:id', { id: begun.id });

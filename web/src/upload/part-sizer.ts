@@ -16,7 +16,7 @@ export class PartSizer {
   /** A run of zeros becomes a part without bytes, which only marks the progress. */
   *split({ offset, bytes }: Part): Generator<Part> {
     if (bytes instanceof Blob) {
-      for (let from = 0; from < bytes.size; ) {
+      for (let from = 0; from < bytes.size;) {
         const to = Math.min(
           bytes.size,
           from + Math.ceil(this.#limitBytes / grainBytes) * grainBytes,
@@ -27,7 +27,7 @@ export class PartSizer {
       return;
     }
     const isZero = (at: number): boolean => isAllZero(bytes.subarray(at, at + grainBytes));
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const isHole = isZero(from);
       const end = Math.min(bytes.length, from + this.#limitBytes);
       let to = from + grainBytes;

@@ -282,7 +282,7 @@ export class HttpsListener {
       turns.budget.skipPass(acceptsPerBudget);
       this.connections.add(socket);
     });
-    server.on('upgrade', (request, socket: Socket, head: Buffer) => {
+    server.on('upgrade', (request, socket, head) => {
       routeUpgrade(this.#app, request, socket, head, securityHeaders);
     });
     server.listen(port, this.#options.address);

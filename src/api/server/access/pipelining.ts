@@ -1,5 +1,5 @@
-// Serves pipelined requests one after another. Node 20 never closes the response of one whose turn has not come when its
-// client leaves, so the timers and subscriptions of a request that was begun early would leak.
+// Serves pipelined requests one after another. Node would begin them all at once, and each would hold its timers and
+// subscriptions while it waits for the connection.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

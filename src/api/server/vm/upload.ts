@@ -18,7 +18,7 @@ export class Part {
   length = 0;
 
   append(chunk: Buffer): void {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const piece = (this.pieces[Math.floor(this.length / pieceBytes)] ??= takeBuffer(pieceBytes));
       const count = chunk.copy(piece, this.length % pieceBytes, at);
       at += count;

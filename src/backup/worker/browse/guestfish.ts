@@ -90,7 +90,7 @@ export class Guestfish {
   ): Promise<{ bytes: Buffer; isWhole: boolean }> {
     const chunks: Buffer[] = [];
     let length = 0;
-    for (let tail = ''; tail !== end; ) {
+    for (let tail = ''; tail !== end;) {
       const next = await source.next();
       if (next.done === true) return { bytes: Buffer.concat(chunks), isWhole: false };
       chunks.push(next.value);

@@ -113,7 +113,7 @@ export class Fill {
   /** Holes are left out: the object is new, and nothing else writes to it. */
   async *#segmentsIn(map: MapReader, gaps: readonly Gap[]): AsyncIterable<Segment> {
     for (const [start, end] of gaps) {
-      for (let at = start; at < end; ) {
+      for (let at = start; at < end;) {
         const first = Math.floor(at / segmentBytes);
         try {
           const index = await map.nextWithData(first);

@@ -28,7 +28,7 @@ export class PacedReads implements Pick<Store, 'isRemote' | 'read'> {
   async read(file: string, position: number, length: number, scratch?: Buffer): Promise<Buffer> {
     const slices: Promise<Buffer>[] = [];
     await this.#turns.run(async () => {
-      for (let at = 0; at < length; ) {
+      for (let at = 0; at < length;) {
         while (this.#inFlightBytes >= this.#windowBytes)
           await new Promise<void>((resolve) => (this.#onRoom = resolve));
         await this.#job.step();

@@ -121,7 +121,7 @@ export class Bucket {
 
   async *#pages(selection: Record<string, string>): AsyncGenerator<Element> {
     const kind: Record<string, string> = this.isVersioned ? { versions: '' } : { 'list-type': '2' };
-    for (let position: Record<string, string> = {}; ; ) {
+    for (let position: Record<string, string> = {}; ;) {
       const query = { ...kind, ...selection, ...position };
       const page = this.client.xml(
         await this.client.send({ method: 'GET', query }),

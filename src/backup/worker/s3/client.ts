@@ -130,7 +130,7 @@ export class S3Client {
   }
 
   async #retrying(request: Request): Promise<HttpReply> {
-    for (const retries = new Retries(); ; ) {
+    for (const retries = new Retries(); ;) {
       this.#assertWanted();
       const outcome = await this.#exchange(request).catch((error: Error) => error);
       if ('status' in outcome) {

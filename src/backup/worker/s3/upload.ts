@@ -31,7 +31,7 @@ export class Upload implements Output {
   }
 
   async append(data: Buffer): Promise<void> {
-    for (let at = 0; at < data.length; ) {
+    for (let at = 0; at < data.length;) {
       if (this.#bytes === partBytes) await this.#sendPart();
       const count = data.copy(this.#buffer, this.#bytes, at);
       at += count;

@@ -27,7 +27,7 @@ export async function* intactSegments(scan: Scan): AsyncGenerator<Segment> {
   );
   const longest = 4 + frameBytes(sizeBytes, 0) + maxOverheadBytes;
   let last = { number: -1, index: -1, end: 0 };
-  for (let position = 0; last.number < frames - 1 && position < frames * longest; ) {
+  for (let position = 0; last.number < frames - 1 && position < frames * longest;) {
     await scan.job.step();
     const window = await scan.read(position, 2 * longest);
     if (window.length === 0) break;

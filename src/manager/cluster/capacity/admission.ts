@@ -219,7 +219,7 @@ export class AdmissionControl {
     const problem = yield* this.#problem(reserve, pools, { vm, host: best });
     if (problem === null || place === undefined || (yield* this.#problem(reserve, pools)) !== null)
       return { host: best, problem };
-    for (const tried = [best]; tried.length <= maxAlternatives; ) {
+    for (const tried = [best]; tried.length <= maxAlternatives;) {
       const host = place(tried);
       if (host === null) break;
       if ((yield* this.#problem(reserve, pools, { vm, host })) === null)

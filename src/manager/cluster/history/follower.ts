@@ -85,7 +85,7 @@ export class Follower {
   async #catchUp(host: HostId, source: Source): Promise<void> {
     const { clock, network } = this.#options;
     source.isAsked = true;
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       // The margin covers the time that the request takes.
       const forMs = clock.now() - this.#beganMs + historyLimits.followIntervalMs;
       const answer = await network

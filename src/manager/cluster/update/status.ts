@@ -22,8 +22,7 @@ export type UpdateStatus = Readonly<Phase> & {
 
 /** What the current host does. */
 type Turn =
-  | { readonly is: 'idle' | 'working' }
-  | { readonly is: 'stuck'; readonly problem: string };
+  { readonly is: 'idle' | 'working' } | { readonly is: 'stuck'; readonly problem: string };
 
 /** The state of an update, by the user's order and the turn of the current host. */
 const states = {

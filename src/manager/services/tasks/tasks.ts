@@ -113,7 +113,7 @@ export class Tasks {
   async resultOf(first: Task, onState?: (task: Task) => void): Promise<unknown> {
     const { clock } = this.#context;
     let task = first;
-    for (let answeredAtMs = clock.now(); !hasTaskEnded(task); ) {
+    for (let answeredAtMs = clock.now(); !hasTaskEnded(task);) {
       onState?.(task);
       await this.pause();
       try {

@@ -202,7 +202,7 @@ export class TemporaryVms {
     if (channel === null) return null;
     const png = new Uint8Array(maxScreenshotBytes);
     try {
-      for (let length = 0; ; ) {
+      for (let length = 0; ;) {
         const bytes = await channel.read(chunkBytes);
         if (bytes === null) return png.slice(0, length);
         png.set(bytes, length); // throws if it is too large

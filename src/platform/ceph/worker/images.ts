@@ -152,7 +152,7 @@ export function watchersOf(image: Handle): Promise<string[]> {
 
 export async function metadataOf(image: Handle, prefix: string): Promise<Record<string, string>> {
   const entries: [string, string][] = [];
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const page = await withRoom('read the metadata of an image', async (bytes) => {
       const [keys, values] = [Buffer.alloc(bytes), Buffer.alloc(bytes)];
       const [keysBytes, valuesBytes]: [[number], [number]] = [[bytes], [bytes]];

@@ -43,7 +43,7 @@ function anyOf(spans: readonly Span[], spell: (value: bigint) => string): Altern
   const text = (first: bigint, last: bigint): string =>
     first === last ? spell(first) : `${spell(first)}-${spell(last)}`;
   const alternatives: string[][] = [];
-  for (const rest = merged(spans); rest.length > 0; ) {
+  for (const rest = merged(spans); rest.length > 0;) {
     const [head, ...tail] = rest.splice(0, spansPerRule) as [Span, ...Span[]];
     const gaps = tail.map(
       ({ first }, at) => `!= ${text((tail[at - 1] ?? head).last + 1n, first - 1n)}`,

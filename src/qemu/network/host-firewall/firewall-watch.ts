@@ -22,7 +22,7 @@ const ipFamilies = [1, 2, 10];
 const headerBytes = 16;
 
 function isAboutIp(datagram: Buffer): boolean {
-  for (let at = 0; at + headerBytes < datagram.length; ) {
+  for (let at = 0; at + headerBytes < datagram.length;) {
     if (ipFamilies.includes(datagram.readUInt8(at + headerBytes))) return true;
     at += Math.max(headerBytes, (datagram.readUInt32LE(at) + 3) & ~3);
   }

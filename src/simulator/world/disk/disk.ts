@@ -509,7 +509,7 @@ export class VirtualDisk implements Device {
     const pieces: Change[] = [];
     if (change.kind === 'discard') {
       const end = change.offset + change.length;
-      for (let offset = change.offset; offset < end; ) {
+      for (let offset = change.offset; offset < end;) {
         const drawn = random.pick([512, 4096, Math.ceil(change.length / 4)]);
         const length = Math.min(end - offset, this.#wholeSectors(name, offset, drawn));
         if (random.chance(0.5)) pieces.push({ ...change, offset, length });
@@ -517,7 +517,7 @@ export class VirtualDisk implements Device {
       }
       return pieces;
     }
-    for (let from = 0; from < change.bytes.length; ) {
+    for (let from = 0; from < change.bytes.length;) {
       const drawn = this.#wholeSectors(name, change.offset + from, random.pick([1, 7, 512, 4096]));
       const length = Math.min(change.bytes.length - from, Math.max(drawn, 1));
       const bytes = change.bytes.subarray(from, from + length);

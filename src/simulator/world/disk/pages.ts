@@ -19,7 +19,7 @@ export class Pages {
   /** How many bytes of a write fit if it may allocate at most `roomBytes` more. */
   fitting(offset: number, length: number, roomBytes: number): number {
     let room = roomBytes;
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const within = (offset + done) % pageBytes;
       if (!this.#pages.has((offset + done - within) / pageBytes)) {
         room -= pageBytes;
@@ -32,7 +32,7 @@ export class Pages {
 
   /** What lies beyond the end, or was never written, reads as zeros. */
   read(offset: number, target: Uint8Array): void {
-    for (let done = 0; done < target.length; ) {
+    for (let done = 0; done < target.length;) {
       const at = offset + done;
       const within = at % pageBytes;
       const count = Math.min(pageBytes - within, target.length - done);
@@ -62,7 +62,7 @@ export class Pages {
   /** Writes the bytes, and adds the pages that changed to `touched`. The bytes are kept, and must not change any
    * more. */
   write(offset: number, bytes: Uint8Array, touched?: Set<number>): void {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const at = offset + done;
       const within = at % pageBytes;
       const count = Math.min(pageBytes - within, bytes.length - done);
@@ -82,7 +82,7 @@ export class Pages {
   /** Makes the range read as zeros, and frees the pages that lie wholly within it. */
   discard(offset: number, length: number, touched?: Set<number>): void {
     const end = Math.min(offset + length, this.sizeBytes);
-    for (let at = offset; at < end; ) {
+    for (let at = offset; at < end;) {
       const within = at % pageBytes;
       const count = Math.min(pageBytes - within, end - at);
       const index = (at - within) / pageBytes;

@@ -117,7 +117,7 @@ export class HeldHoles {
     if (!this.#searched.has(zone) || (before === undefined && this.#zones.size >= maxZones)) return;
     const [first, end] = this.#boundsOf(zone);
     const runs: [number, number][] = [];
-    for (let at = this.#known.next(first, end); at !== null; ) {
+    for (let at = this.#known.next(first, end); at !== null;) {
       const runEnd = at + this.#known.runLength(at, end - at);
       runs.push([at, runEnd]);
       at = this.#known.next(runEnd, end);

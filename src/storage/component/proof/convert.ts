@@ -32,7 +32,7 @@ export async function readAllPages(
   blocks: number,
   onProgress: () => void,
 ): Promise<void> {
-  for (let block = await sums.nextStored(0, blocks); block < blocks; ) {
+  for (let block = await sums.nextStored(0, blocks); block < blocks;) {
     const [first, end] = [block, Math.min(blocks, block + blocksPerStep)];
     await promised((done) => sums.load(first, end - 1, done));
     onProgress();

@@ -23,7 +23,7 @@ export function emptyPieces(component: Component, offset: number): Promise<numbe
 export async function countPieces(component: Component, from: number): Promise<number> {
   const { sizeBytes } = component.meta;
   let count = 0;
-  for (let offset = from; offset < sizeBytes; ) {
+  for (let offset = from; offset < sizeBytes;) {
     const stride = 1 + Math.floor(count / exactPieces);
     const empty = await emptyPieces(component, offset);
     if (empty === 0) count += Math.min(stride, Math.ceil((sizeBytes - offset) / pieceBytes));

@@ -79,7 +79,7 @@ export function encodeSection({ index, entries, digest, changed }: PageChange): 
 
 export function applySection(sections: Uint32Array, from: number, entries: Uint32Array): void {
   const end = from + wordsOf(sections, from);
-  for (let word = from + sectionHeaderWords; word < end; ) {
+  for (let word = from + sectionHeaderWords; word < end;) {
     const run = sections[word++] as number;
     for (let position = run >>> 16, left = run & 0xffff; left > 0; left -= 1)
       entries[position++] = sections[word++] as number;

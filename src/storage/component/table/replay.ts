@@ -113,7 +113,7 @@ export class LogReader {
     let newer: LogRecord[] | null = null;
     let hasGaps = false;
     let lastStart = start;
-    for (let end = start; ; ) {
+    for (let end = start; ;) {
       if (isSamePosition(end, vouched)) newer = [];
       // The next generation comes first: a write that has failed may have left a record at the end of this one.
       const places = end.generation === start.generation ? [nextSegment(end), end] : [end];
@@ -138,7 +138,7 @@ export class LogReader {
   recordsBeyond({ start, end, version }: Proof): LogRecord[] {
     const limit = { generation: start.generation + 2, offset: 0, link: 0 };
     const records: LogRecord[] = [];
-    for (let place = this.#nextWhole(end, limit); place !== undefined; ) {
+    for (let place = this.#nextWhole(end, limit); place !== undefined;) {
       const record = this.#recordAt(place) as LogRecord;
       // An earlier crash may have left a stale record.
       if (record.version > version) records.push(record);
@@ -166,7 +166,7 @@ export class LogReader {
   }
 
   #nextWhole(from: LogPosition, limit: LogPosition): LogPosition | undefined {
-    for (let place = from; isBefore(place, limit); ) {
+    for (let place = from; isBefore(place, limit);) {
       if (this.#recordAt(place) !== null) return place;
       const offset = place.offset + 4;
       place = offset < this.#segments[0].byteLength ? { ...place, offset } : nextSegment(place);

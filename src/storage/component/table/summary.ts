@@ -63,7 +63,7 @@ export class Summary {
 
   /** The first page from `from` on that is not blank; `end` if there is none before that. */
   next(from: number, end: number): number {
-    for (let index = from; index < end; ) {
+    for (let index = from; index < end;) {
       const digests = this.#pages.get(Math.floor(index / entriesPerPage));
       if (digests === undefined) index += entriesPerPage - (index % entriesPerPage);
       else if (digests[index % entriesPerPage] === 0) index += 1;

@@ -63,7 +63,7 @@ async function comparePage(
 ): Promise<boolean> {
   const tables = await askAll(replicas, (replica) => replica.upkeep.entries(page));
   if (tables === null) return false;
-  for (const suspects = differences(tables); suspects.length > 0; ) {
+  for (const suspects = differences(tables); suspects.length > 0;) {
     const indices = suspects.splice(0, options.maxBlocks);
     if (!options.isWanted() || !(await compareLocked(stripe, replicas, page, indices, options)))
       return false;

@@ -50,7 +50,7 @@ export class PieceBitmap {
   /** The numbers of all pieces. */
   async load(): Promise<RegionSet> {
     const bits = new Uint8Array(this.#bytes);
-    for (let at = 0; at < bits.length; ) {
+    for (let at = 0; at < bits.length;) {
       const empty = await this.#store.emptyBytes(this.#start + at, bits.length - at);
       at += empty - (empty % blockBytes);
       const length = Math.min(limits.regionBytes, bits.length - at);
@@ -77,7 +77,7 @@ export class PieceBitmap {
 
   async #set({ offset, length }: Range, changed: Map<number, Uint8Array>): Promise<void> {
     const end = Math.floor((offset + length) / pieceBytes());
-    for (let piece = Math.ceil(offset / pieceBytes()); piece < end; ) {
+    for (let piece = Math.ceil(offset / pieceBytes()); piece < end;) {
       const index = Math.floor(piece / piecesPerBlock);
       const bits =
         this.#blocks.get(index) ??

@@ -109,7 +109,7 @@ export async function* regionsWithData(
 ): AsyncGenerator<number> {
   const holes = new HoleSkipper((...query) => replica.emptyBytes(...query));
   const end = Math.ceil(dataBytes / limits.regionBytes);
-  for (let region = regions.next(0, end); region !== null; ) {
+  for (let region = regions.next(0, end); region !== null;) {
     const first: number = region;
     const skipped = await new Promise<number>((done) =>
       holes.skipRegions(regions, first, dataBytes, done),

@@ -104,7 +104,7 @@ export class BalanceRunner {
     const { disk, from } = order;
     const host = this.#responsibleFor(disk);
     await peer.ask(host, 'storage.moveReplica', order, timings.componentTimeoutMs);
-    for (let endedPolls = 0; endedPolls < lagPolls; ) {
+    for (let endedPolls = 0; endedPolls < lagPolls;) {
       await pause(clock, timings.repairIntervalMs / 2);
       if (jobs.isStopped) throw new HoldfastError('stopped', 'the daemon is stopping');
       const record = directory.disk(disk);

@@ -36,6 +36,21 @@ it('closes a connection on which too many requests wait', async () => {
   await vi.waitFor(() => expect(socket.destroyed).toBe(true), patiently);
 });
 
+it.each(['Content-Length: 5', 'Transfer-Encoding: chunked'])(
+  'closes an upgrade request whose body is outstanding, with %s',
+  async (announcement) => {
+    const { url, ca, call } = await remoteHost();
+    const port = Number(new URL(url).port);
+    const socket = connect({ host: '127.0.0.1', port, ca, servername: 'host-1' });
+    onTestFinished(() => void socket.destroy());
+    const headers = ['Host: host-1', 'Connection: Upgrade', 'Upgrade: rfb', announcement];
+    socket.on('error', () => {}).resume();
+    socket.write(`GET /v1/vms/web/vnc HTTP/1.1\r\n${headers.join('\r\n')}\r\n\r\n`);
+    await vi.waitFor(() => expect(socket.destroyed).toBe(true), patiently);
+    expect((await call('GET /v1/vms', 'no token')).status).toBe(401);
+  },
+);
+
 it('lets no pongs pile up on a WebSocket', async () => {
   const { send, manager, tokenOf } = await remoteHost();
   const display = { read: () => new Promise(() => {}), close() {} };

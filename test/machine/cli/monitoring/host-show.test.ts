@@ -15,7 +15,7 @@ it('shows addresses, uptime and versions, which the status leaves out', async ()
   const { out } = await run('host show host-2');
   expect(out).toMatch(/^Addresses +host-2:1 \(storage\)\n +host-2:2 \(HA\)$/m);
   expect(out).toMatch(/^Uptime +41 days; the daemon \d+ s$/m);
-  expect(out).toMatch(/^QEMU +7\.2\.15\nSystem +Debian.*\nKernel +6\.1\.0.*\nNode\.js +24/m);
+  expect(out).toMatch(/^QEMU +7\.2\.15\nSystem +Debian.*\nKernel +6\.1\.0.*\nNode\.js +26/m);
   expect(out).toMatch(/^Drive of nvme +SAMSUNG \S+, serial number S64HNE0R201 \(nvme1n1\)$/m);
   expect((await run('host list')).out).toMatch(/UPTIME.*\nhost-1 .* 41 days/);
   expect(JSON.stringify(await json('cluster status'))).not.toMatch(/S64HNE|Debian|host-2:1/);

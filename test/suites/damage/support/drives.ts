@@ -47,7 +47,7 @@ export class Drive {
 
   fillUntilNextMount(): void {
     const filler = join(this.#folder, 'filler');
-    for (let offset = 0, length = 2 ** 30; length >= 4096; ) {
+    for (let offset = 0, length = 2 ** 30; length >= 4096;) {
       const { status } = spawnSync('fallocate', ['-o', `${offset}`, '-l', `${length}`, filler]);
       if (status === 0) offset += length;
       else length /= 2;

@@ -74,7 +74,7 @@ export class VmAttempts {
   async run(): Promise<Restored> {
     const { slots, control } = this.#shared;
     try {
-      for (let failure: HoldfastError | null = null; ; ) {
+      for (let failure: HoldfastError | null = null; ;) {
         await this.#untilNameIsSettled();
         const found = this.#found();
         if (found !== null) return found;

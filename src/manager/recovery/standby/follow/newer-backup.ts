@@ -41,7 +41,7 @@ export class NewerBackups {
   }
 
   async goOn(refill: Refill, cause: unknown): Promise<void> {
-    for (let idle = 0; idle < maxIdleAttempts; ) {
+    for (let idle = 0; idle < maxIdleAttempts;) {
       const listing = await this.#context.listings.read({ path: this.#settings.repository });
       const { backup } = newestOf(lineageIn(listing, this.backup.origin).line, listing.now);
       if (backup === null || backup.id === this.backup.id) break;

@@ -30,7 +30,7 @@ export class History {
     const steps = Object.entries(this.#steps()).flatMap(([name, [weight, step]]) =>
       Array.from({ length: weight }, () => [name, step] as const),
     );
-    for (let left = 8 + random.below(24); left > 0; ) {
+    for (let left = 8 + random.below(24); left > 0;) {
       const [site, [name, step]] = [random.pick(sites.both), random.pick(steps)];
       if (!site.isOn) await this.#note(site, 'power on', () => site.powerOn());
       else if ((await this.#note(site, name, () => step(site))) === undefined) continue;
