@@ -35,7 +35,9 @@ export function readSocket(socket: Socket, reader: Pick<StreamEvents, 'data' | '
   // Node asks a buffer in this field whether it is detached, and that throws for shared memory. So it only sees that there is one.
   Object.defineProperty(socket, buffer, {
     get: () => true,
-    set: (next: Uint8Array) => void (target = next),
+    set(next: Uint8Array) {
+      target = next;
+    },
   });
   internals[nextBuffer] = space;
   internals[onRead] = (length: number) =>
