@@ -1,6 +1,5 @@
 // Serves the provider as a plugin: gRPC with mutual TLS on a Unix socket, which one line on standard output announces.
 
-import 'reflect-metadata';
 import { KeyObject, webcrypto } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -8,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
-import * as x509 from '@peculiar/x509';
+import type { X509Certificate } from '@peculiar/x509';
 import { controllerService, type Handlers, providerService } from './messages.ts';
 
 interface Parent {
@@ -56,7 +55,10 @@ function unary(handler: (request: never) => object): handleUnaryCall<unknown, ob
 }
 
 /** Terraform trusts the certificate that is announced, for the name `localhost`. */
-async function selfSigned(): Promise<{ certificate: x509.X509Certificate; key: Buffer }> {
+async function selfSigned(): Promise<{ certificate: X509Certificate; key: Buffer }> {
+  // The library needs this polyfill first, and the bundler may reorder static imports.
+  await import('reflect-metadata');
+  const x509 = await import('@peculiar/x509');
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
