@@ -15,7 +15,7 @@ const upgrades = new WeakSet<IncomingMessage>();
 
 const offerOf = (request: IncomingMessage) => request.headers.upgrade?.toLowerCase();
 
-/** A request with another offer, such as h2c, is served as an ordinary one, with its body. */
+/** Whether the request asks for a protocol that the API speaks. Node serves any other upgrade, such as h2c, as an ordinary request. */
 export const isOwnUpgrade = (request: IncomingMessage): boolean =>
   request.method === 'GET' && protocols.includes(offerOf(request));
 
@@ -23,7 +23,8 @@ export function routeUpgrades(app: FastifyInstance): void {
   app.server.on('upgrade', (request, stream, head) => routeUpgrade(app, request, stream, head));
 }
 
-/** Only a complete GET is routed. While a body is outstanding, Node gives a stream that is no socket, and no timeout covers it. */
+/** Routes an upgrade request, or closes its connection if it is not a GET or its body has not fully arrived. For an
+ * unfinished body, Node passes a wrapper instead of the socket, and the routes need the socket. */
 export function routeUpgrade(
   app: FastifyInstance,
   request: IncomingMessage,

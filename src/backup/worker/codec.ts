@@ -139,7 +139,7 @@ export class Codec {
   }
 }
 
-/** As `Buffer.copy`, but throws if the bytes do not fit. */
+/** Copies all of `source` into `target`, and returns the number of bytes. Throws if they do not fit. */
 export function copyBytes(source: Buffer, target: Buffer, at = 0): number {
   if (source.length > 0) target.fill(source, at, at + source.length);
   return source.length;

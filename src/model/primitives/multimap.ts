@@ -1,6 +1,7 @@
 // Maps whose values are made on first use, such as a list for each key.
 
-/** As `Map.prototype.getOrInsertComputed`, which older browsers lack: the web UI runs this code too. */
+/** Returns the key's value, which `make` creates if there is none. The web UI runs this code too, and older browsers
+ * lack the built-in `getOrInsertComputed`. */
 export function getOrInsert<Key, Value>(
   map: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
   key: Key,

@@ -32,7 +32,8 @@ export function readSocket(socket: Socket, reader: Pick<StreamEvents, 'data' | '
   if (space === undefined || socket.readableLength > 0) return;
   if (internals._handle?.useUserBuffer === undefined) return;
   let target = space();
-  // Node asks a buffer in this field whether it is detached, and that throws for shared memory. So it only sees that there is one.
+  // After each read, Node checks whether the buffer in this field is detached, and that check throws for shared memory.
+  // So the field only reports `true`, and the buffer is kept in `target`.
   Object.defineProperty(socket, buffer, {
     get: () => true,
     set(next: Uint8Array) {
