@@ -87,10 +87,11 @@ export function waitFor(
   condition: () => boolean | Promise<boolean>,
   child: Child | null = null,
   everyMs = 20,
+  timeoutMs = 120_000,
 ): Promise<void> {
   const signal = child?.exited ?? new AbortController().signal;
   const missing = async () => ((await condition()) ? null : what);
-  return waitUntil('waiting', missing, { timeoutMs: 120_000, signal, everyMs });
+  return waitUntil('waiting', missing, { timeoutMs, signal, everyMs });
 }
 
 export async function inParallel<Item>(

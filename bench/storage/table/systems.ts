@@ -25,6 +25,8 @@ export const [ours, other, ceph, limit] = [
 const mainBytes = Number(options.size ?? (options.quick ? 64 : 4096)) * MiB;
 /** The large disk has one block of 4 KiB in each step. */
 export const largeStepBytes = 4 * MiB;
+/** The first resync of the large disk can take minutes. */
+const resyncMs = 900_000;
 export const cachedBytes = Math.min(mainBytes, 256 * MiB);
 export const diskBytes = {
   main: mainBytes,
@@ -147,7 +149,7 @@ async function holdfastDisk(daemons: ServedDisks, kind: DiskKind): Promise<Disk>
           () => true,
           () => false,
         );
-      await waitFor('the replicas are in sync', isWhole, daemons.startHost(host), 500);
+      await waitFor('the replicas are in sync', isWhole, daemons.startHost(host), 500, resyncMs);
       return ms;
     },
   };
