@@ -54,7 +54,7 @@ export function sizesPage(): string {
     '## Clusters',
     'Holdfast is designed for these sizes. Beyond them nothing is refused, and HA still restarts every VM, but a daemon may react to a failure so slowly that guests are paused. The status then has the warning `beyond-size`, and `vm create` warns of too many VMs.',
     table(['Item', 'Size'], Object.entries(clusterSizes)),
-    'A simulated cluster with 12 drives in each host is [measured](../performance.md#does-a-failure-stall-a-daemon) for such stalls: with 64 hosts and 8,000 VMs in the loss, rebuild and return of a host. The loss of a room, a whole cold start, updates and backups are measured only in smaller clusters. It runs the code of the daemons, without real drives, networks or guests. [Limits](../limits.md#sizes) says which clusters of real daemons were tested.',
+    'A simulated cluster with 12 drives in each host is [measured](../performance.md#does-a-failure-stall-a-daemon) for such stalls: with 64 hosts and 8,000 VMs in the loss, rebuild and return of a host. The loss of a room, a cold start, updates and backups are measured only in smaller clusters. It runs the code of the daemons, without real drives, networks or guests. [Limits](../limits.md#sizes) says which clusters of real daemons were tested.',
     ...apiLimitsSection(),
   ]);
 }
