@@ -25,7 +25,7 @@ import { median, round, spread } from './harness/statistics.ts';
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    release: { type: 'string', default: '0b117d693' },
+    release: { type: 'string', default: 'fb666b244' },
     checkout: { type: 'string' },
     alone: { type: 'boolean', default: false },
     defined: { type: 'string', default: '2000' },

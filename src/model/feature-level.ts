@@ -15,7 +15,7 @@ import { snapshotsNeed } from './vm/snapshot.ts';
 import { scratchNeed } from './vm/vm.ts';
 
 /** The highest level that this build supports. */
-export const supportedLevel = 7;
+export const supportedLevel = 8;
 
 /** The entries of a record's `needs` that this build understands. */
 export const knownNeeds: readonly string[] = [

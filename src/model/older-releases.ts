@@ -178,6 +178,8 @@ export const features = {
     level: 7,
     subject: 'Restarting a VM whose record an older release has let fill up',
   },
+
+  // Release 0.9.0
 } as const;
 
 export type Feature = keyof typeof features;

@@ -1,3 +1,3 @@
 // The release that this build is. A test keeps package.json equal to it.
 
-export const version = '0.8.0';
+export const version = '0.9.0';

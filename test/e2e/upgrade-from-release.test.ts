@@ -6,4 +6,4 @@
 import { isLongRun } from '../support/effort.ts';
 import { testUpgradeFrom } from './support/upgrade-steps.ts';
 
-testUpgradeFrom({ commit: '0b117d693', version: '0.7.0', level: 6 }, { isSample: !isLongRun });
+testUpgradeFrom({ commit: 'fb666b244', version: '0.8.0', level: 7 }, { isSample: !isLongRun });

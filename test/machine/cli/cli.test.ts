@@ -82,7 +82,7 @@ describe('exit status 2, one line what, one line what to do', () => {
     const { status, out, err } = await alone('vm create --help');
     expect({ status, err }).toEqual({ status: 0, err: '' });
     expect(out).toMatch(/--memory <size>/);
-    expect(await alone('--version')).toMatchObject({ status: 0, out: '0.8.0\n' });
+    expect(await alone('--version')).toMatchObject({ status: 0, out: '0.9.0\n' });
   });
 });
 

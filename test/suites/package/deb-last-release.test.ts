@@ -35,7 +35,7 @@ const status = () =>
     .catch(() => null);
 
 beforeAll(async () => {
-  copyFileSync(await buildReleasePackage('0b117d693', '0.7.0'), join(containers.shared, 'old.deb'));
+  copyFileSync(await buildReleasePackage('fb666b244', '0.8.0'), join(containers.shared, 'old.deb'));
   await here.sh(`cd ${containers.shared}; mkdir archive; cp ${packageFile} archive; cd archive
     dpkg-scanpackages . >Packages`);
   await containers.bootAll();
@@ -61,7 +61,7 @@ afterAll(async () => {
 
 it('updates every host, and the guest does not notice', async () => {
   expect(await onEach('holdfast --version')).toEqual(
-    hosts.map(() => expect.stringContaining('0.7.0')),
+    hosts.map(() => expect.stringContaining('0.8.0')),
   );
   const before = await askGuest();
   const client = ['netns', 'exec', containers.switch, process.execPath, '-e', slowRequest, guest];
