@@ -75,7 +75,8 @@ export const eventTypes = {
   'ha.armed': 'HA was armed again, by `ha arm` or because the disarm expired.',
   'ha.timingChanged': 'A host has switched to another timing profile.',
   'backup.pruned': 'Backups were removed from a repository.',
-  'backup.damaged': '`backup verify` or a live restore found corrupt or missing data.',
+  'backup.damaged':
+    'A backup, a copy, `backup verify` or a live restore found corrupt or missing data.',
   'backup.incomplete': 'A new backup lacks blocks that no replica could read.',
   'backup.restoreCancelled':
     "A live restore over a VM's disks was cancelled, and the VM has its former disks.",

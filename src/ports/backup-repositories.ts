@@ -66,6 +66,8 @@ export interface BackupSource {
   readonly disks: readonly SourceDisk[];
   /** A block whose read gets an I/O error is listed in the backup's `lacks`, instead of failing it. */
   readonly skipUnreadable?: boolean;
+  /** It is one of many in quick succession, so it reads back only what the time since the last one calls for. */
+  readonly isFrequent?: boolean;
 }
 
 /** `doneBytes` includes what was skipped. */
@@ -81,7 +83,7 @@ export interface RepositoryJob<Result> {
   cancel(): void;
 }
 
-export interface CopyStep {
+export interface CopyStep extends Pick<BackupSource, 'isFrequent'> {
   readonly backup: string;
   /** From `newBackupId`, with the time of the backup. */
   readonly copy: string;
@@ -95,7 +97,8 @@ export interface BackupRepositories {
    * address has a key file. No other call creates anything. */
   open(at: RepositoryAddress, options: { readonly create: boolean }): Promise<RepositoryInfo>;
   /** The backup is listed only once it is complete and durable. `confirm` is called when all is read, and prevents that
-   * by rejecting. What a failed call has stored is reused by the next one for that VM, on any host. */
+   * by rejecting. What a failed call has stored is reused by the next one for that VM, on any host. It reads back a slice
+   * of what it reuses, and rejects with `backup-damaged` if it finds damage too late to avoid it. The next call avoids it. */
   write(
     at: RepositoryAddress,
     source: BackupSource,

@@ -31,11 +31,20 @@ export interface StoredDisk {
   readonly landmarks?: readonly Landmark[];
 }
 
+/** When a backup has read a slice of its predecessor back, and where the next slice begins. */
+export interface ReadBackMark {
+  readonly at: number;
+  readonly disk: string;
+  readonly offsetBytes: number;
+}
+
 export interface Manifest extends Omit<Backup, 'damaged' | 'disks'> {
   readonly disks: readonly StoredDisk[];
   /** The size of the chunks that were new. */
   readonly changedBytes: number;
   readonly definition: JsonValue;
+  /** Absent before release 0.9.0. */
+  readonly readBack?: ReadBackMark;
 }
 
 export interface PackUse {
@@ -81,6 +90,7 @@ function isManifest(one: Manifest): boolean {
     one.disks.length <= maxDisks &&
     one.disks.every(isDisk) &&
     (one.lacks === undefined || areLosses(one.lacks)) &&
+    (one.readBack === undefined || [one.readBack?.at, one.readBack?.offsetBytes].every(isCount)) &&
     one.definition !== undefined
   );
 }

@@ -25,6 +25,8 @@ export class Packs {
   readonly #offered = new Map<string, number>();
   readonly #referenced = new Map<string, PackUse>();
   readonly #refused: Set<string>;
+  /** The packs that this backup has found damaged itself. */
+  readonly #failed = new Set<string>();
   readonly #unwritten = Buffer.allocUnsafe(writeBytes);
   #unwrittenBytes = 0;
   #open: OpenPack | null = null;
@@ -56,6 +58,12 @@ export class Packs {
     }
   }
 
+  /** For a pack that is damaged. If the backup uses it already, `finish` fails. */
+  refuse(pack: string): void {
+    this.#refused.add(pack);
+    this.#failed.add(pack);
+  }
+
   /** After the last offer. */
   reserve(job: Job): Promise<void> {
     return this.#draft.reserve([...this.#offered.keys()], job);
@@ -68,6 +76,7 @@ export class Packs {
 
   /** Whether `acquire` is likely to succeed. This call makes no reference to the pack. */
   mayAcquire(pack: string): boolean {
+    if (this.#failed.has(pack)) return false;
     return this.#referenced.has(pack) || (this.#offered.has(pack) && !this.#refused.has(pack));
   }
 
@@ -149,7 +158,7 @@ export class Packs {
   async finish(): Promise<PackUse[]> {
     await this.rotate(0);
     await Promise.all(this.#syncing);
-    for (const id of await this.#repository.store.damagedPacks()) {
+    for (const id of [...this.#failed, ...(await this.#repository.store.damagedPacks())]) {
       if (!this.#referenced.has(id)) continue;
       const text = `packs/${id}, which this backup reuses, was found to be damaged`;
       throw new HoldfastError('backup-damaged', text, { hint: 'Run the backup again.' });

@@ -1,8 +1,9 @@
 // Writes a backup as a draft, and publishes it when everything is durable. After a failure, the next attempt reuses its work.
 
-import type { WrittenBackup } from '../../model/backup/backup.ts';
+import { readBackLimits, type WrittenBackup } from '../../model/backup/backup.ts';
 import { isError } from '../../model/errors.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import type { BackupSource } from '../../ports/backup-repositories.ts';
 import { UnreadableRanges } from '../../ports/nbd/unreadable-ranges.ts';
 import { Catalog, type CatalogEntry } from './catalog.ts';
@@ -28,6 +29,7 @@ import {
 } from './manifest.ts';
 import { connectDisk } from './nbd-disk.ts';
 import { Packs } from './packs.ts';
+import { type Previous, ReadBack } from './read-back.ts';
 import type { Repository } from './repository.ts';
 import { dropAllCheckpoints, EarlierAttempts } from './resume/earlier-attempts.ts';
 import { ResumableDraft } from './resume/resumable-draft.ts';
@@ -56,12 +58,17 @@ export async function writeBackup(
   const packs = new Packs(repository, draft, damaged);
   packs.offer([...earlier.packs.values()].map((pack) => ({ ...pack, usedBytes: 0 })));
   try {
-    const manifest = await writeFiles({ repository, draft, packs, job: alive }, source, connect);
+    const destination = { repository, draft, packs, job: alive };
+    const { manifest, damage } = await writeFiles(destination, source, connect);
     await draft.settle();
     await begun.publish(sealJson(repository, id, 'manifest', manifest), alive);
     await earlier.drop(job);
     const { reusedBytes } = draft;
-    return { ...summaryOf(manifest, false), ...(reusedBytes > 0 && { reusedBytes }) };
+    return {
+      ...summaryOf(manifest, false),
+      ...(reusedBytes > 0 && { reusedBytes }),
+      ...(damage && { avoidedDamage: damage.message }),
+    };
   } catch (error) {
     await packs.settle();
     await draft.settle();
@@ -96,9 +103,9 @@ function touching(draft: StoreDraft, job: Job): Job {
 
 async function writeFiles(
   destination: Destination,
-  { header, definition, disks, skipUnreadable = false }: BackupSource,
+  { header, definition, disks, skipUnreadable = false, isFrequent }: BackupSource,
   connect: Connect,
-): Promise<Manifest> {
+): Promise<{ manifest: Manifest; damage: Damage | null }> {
   const { repository, draft, packs, job } = destination;
   const totalBytes = disks.reduce((sum, disk) => sum + disk.sizeBytes, 0);
   const totals: Totals = { totalBytes, doneBytes: 0, readBytes: 0, changedBytes: 0, mapBytes: 0 };
@@ -115,6 +122,8 @@ async function writeFiles(
     unreadable,
     recent: new RecentChunks(),
   };
+  const slice = bases.previous && new ReadBack(bases.previous, packs, context.job);
+  const readBack = await slice?.run(isFrequent ? 0 : readBackLimits.leastBytes);
   const stored: StoredDisk[] = [];
   let incremental = false;
   for (const [index, disk] of disks.entries()) {
@@ -127,7 +136,7 @@ async function writeFiles(
   await output.append(list);
   await output.finish();
   const { lacks } = unreadable;
-  return {
+  const manifest = {
     ...header,
     ...(lacks && { lacks }),
     createdAt: Math.floor(header.createdAt),
@@ -137,7 +146,9 @@ async function writeFiles(
     changedBytes: totals.changedBytes + draft.reusedBytes,
     storedBytes: packs.storedBytes + totals.mapBytes + list.length,
     definition: definition as unknown as JsonValue,
+    readBack: readBack ?? { at: Date.now(), disk: '', offsetBytes: 0 },
   };
+  return { manifest, damage: slice?.damage ?? null };
 }
 
 /** Finds the backups whose chunks the new one may reuse, and offers their packs. */
@@ -146,12 +157,18 @@ async function findBases(
   { header, disks }: BackupSource,
   packs: Packs,
   job: Job,
-): Promise<Bases> {
+): Promise<Bases & { readonly previous?: Previous }> {
+  const usedBytes = new Map<StoredBackup, number>();
+  function withOwn(own: readonly StoredBackup[]): Bases & { readonly previous: Previous } {
+    const backup = own[0] as StoredBackup;
+    return { own, others: [], previous: { backup, usedBytes: usedBytes.get(backup) ?? 0 } };
+  }
   async function open(id: string): Promise<StoredBackup[]> {
     try {
       const base = await StoredBackup.open(repository, id);
       const list = await readPackList(repository, id);
       packs.offer(list);
+      usedBytes.set(base, sum(list.map((pack) => pack.usedBytes)));
       if (base.manifest.vm === header.vm) packs.retireSparse(list, base.manifest.changedBytes);
       return [base];
     } catch (error) {
@@ -163,12 +180,12 @@ async function findBases(
     (await Promise.all(ids.map(open))).flat();
   const named = new Set(disks.flatMap(({ changes }) => changes?.parent ?? []));
   const parents = (await openAll([...named])).filter(({ manifest }) => manifest.vm === header.vm);
-  if (parents.length > 0) return { own: parents, others: [] };
+  if (parents.length > 0) return withOwn(parents);
   const catalog = await Catalog.read(repository, job);
   const { backups } = await catalog.lineageOf(header.vm, job);
   const previous = backups.findLast(({ vm }) => vm === header.vm);
   const own = previous === undefined ? [] : await open(previous.id);
-  if (own.length > 0) return { own, others: [] };
+  if (own.length > 0) return withOwn(own);
   const newest = new Map<string, CatalogEntry>();
   for (const entry of catalog.entries.toReversed()) {
     if (!newest.has(entry.vm)) newest.set(entry.vm, entry);

@@ -11,6 +11,9 @@ import type { Losses } from './losses.ts';
 /** The unit of deduplication, and the best granularity for a dirty bitmap. */
 export const chunkBytes = 64 * 1024;
 
+/** Backups read back the data that they reuse: all of it within so many days. Downloads from a bucket often cost money. */
+export const readBackLimits = { days: { directory: 7, bucket: 30 }, leastBytes: 64 * 2 ** 20 };
+
 export const backupIdPattern = '^[0-9]{8}-[0-9]{6}-[0-9a-f]{8}$';
 
 /** `randomHex` has at least 8 digits. Ids sort by time, and one is never used twice, even after a failure. */
@@ -103,6 +106,8 @@ export type Backup = BackupHeader & {
 export type WrittenBackup = Backup & {
   /** What interrupted attempts had stored already. It is no part of `storedBytes`. Absent: nothing. */
   readonly reusedBytes?: number;
+  /** What it found damaged in the VM's previous backup, and so has not reused. Absent: nothing. */
+  readonly avoidedDamage?: string;
 };
 
 /** The definition is a `VmSpec`, but untrusted. */

@@ -54,7 +54,7 @@ export async function copyBackup(
     const confirm = () => assertNoCopy(target, header);
     return writeBackup(
       target,
-      { header, definition, disks },
+      { header, definition, disks, isFrequent: args.isFrequent === true },
       { ...job, confirm },
       disksOf(backup, parent, fail),
     );

@@ -16,6 +16,8 @@ export type BackupOrder = {
   /** Unreadable blocks do not fail the backup, if the cluster has the feature level for that. Absent: the command
    * that orders it has no such option. */
   readonly skipUnreadable?: boolean;
+  /** See `BackupSource`. */
+  readonly isFrequent?: boolean;
   /** The outcome that a frequent schedule has reported lately, which is no event again. A job's summary reports `both`. */
   readonly reported?: 'success' | 'failure' | 'both';
 };

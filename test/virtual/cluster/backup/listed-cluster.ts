@@ -21,6 +21,8 @@ export class ListedCluster {
   /** What a verification finds. */
   corrupt: string[] = [];
   verifications = 0;
+  /** What the next writes find when they read back: damage that they avoid, or that fails them. */
+  findings: ('avoided' | 'too late')[] = [];
 
   /** `web` is off, and has one backup. */
   async start(): Promise<this> {
@@ -62,6 +64,11 @@ export class ListedCluster {
         });
       },
       write: (_at, { header, definition, disks }) => {
+        const finding = this.findings.shift();
+        if (finding === 'too late') {
+          const done = Promise.reject(new HoldfastError('backup-damaged', 'A pack is corrupt'));
+          return { done, cancel() {} };
+        }
         const backup = {
           ...header,
           disks,
@@ -72,7 +79,7 @@ export class ListedCluster {
         };
         this.definition = definition;
         this.backups.push(backup);
-        return finished(backup);
+        return finished({ ...backup, ...(finding && { avoidedDamage: 'A pack is corrupt' }) });
       },
       handovers: async () => [],
       news: async () => ({ added: [], removed: [] }),

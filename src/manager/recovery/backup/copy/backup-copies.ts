@@ -11,6 +11,7 @@ import { refreshStatus } from '../../../services/records/backup-status.ts';
 import { addressOf, requireRepositories } from '../../../services/repositories/requests.ts';
 import type { StartedTask } from '../../../services/tasks/registry.ts';
 import type { VmContext } from '../../../services/vm/context.ts';
+import { followUpDamage } from '../repository/damage.ts';
 import { selected } from '../repository/selection.ts';
 import { openTarget } from '../target.ts';
 import { CopyJob, type CopyOrder, type ListedRepository } from './copy-job.ts';
@@ -85,6 +86,9 @@ export class BackupCopies {
           throw error;
         } finally {
           forget();
+          for (const { vm, vmName, avoidedDamage: damage } of job.copies)
+            if (damage !== undefined)
+              task.warn(followUpDamage(context, to.at, { vm, vmName }, damage));
         }
       },
     );

@@ -35,6 +35,8 @@ export interface CopyOrder {
   readonly ids: readonly string[];
   /** All the backups are of this VM. */
   readonly vm?: VmId;
+  /** See `BackupSource`. */
+  readonly isFrequent?: boolean;
 }
 
 /** The result of a task must be small. */
@@ -62,6 +64,11 @@ export class CopyJob {
     this.#order = order;
     this.#originals = intactIn(order.from);
     this.#there = new Map(intactIn(order.to).map((one) => [originOf(one), one.id]));
+  }
+
+  /** The copies that were made so far. */
+  get copies(): WrittenBackup[] {
+    return this.#made.map(({ copy }) => copy);
   }
 
   async run(control: Control): Promise<CopyTaskResult> {
@@ -130,12 +137,13 @@ export class CopyJob {
 
   /** One backup's damage does not stop the others. */
   async #copy(original: Backup, reached: (bytes: number) => void): Promise<void> {
-    const { from, to } = this.#order;
+    const { from, to, isFrequent } = this.#order;
     const { id: backup, createdAt } = original;
     const step = {
       backup,
       copy: newBackupId(createdAt, this.#random.id()),
       parent: this.#parentOf(original),
+      isFrequent: isFrequent || this.#made.some(({ copy }) => copy.vm === original.vm),
     };
     try {
       this.#running = this.#repositories.copy(from.at, to.at, step, (done) =>

@@ -26,12 +26,15 @@ import { requireRepositories } from '../../../services/repositories/requests.ts'
 import type { TaskControl } from '../../../services/tasks/registry.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import type { BackupOrder } from '../order.ts';
+import { followUpDamage } from '../repository/damage.ts';
 import { schedulesToSave } from '../restore/saved-schedules.ts';
 
 export class BackupJob {
   readonly #context: ManagerContext;
   readonly #order: BackupOrder;
   #reason: HoldfastError | null = null;
+  /** What was found damaged in the data that the backup would have reused. */
+  #damage: string | undefined;
   #writing: RepositoryJob<WrittenBackup> | null = null;
 
   constructor(context: ManagerContext, order: BackupOrder) {
@@ -45,11 +48,27 @@ export class BackupJob {
   }
 
   async run(task: TaskControl): Promise<CreatedBackupReply> {
+    const { vm } = this.#order;
+    task.control.onCancel((reason) => this.#abort(reason));
+    await this.#checkRepository();
+    try {
+      return await this.#attempt(task).catch((error: unknown) => {
+        if (!isError(error, 'backup-damaged')) throw error;
+        // The capture has released data that the damaged pack was to supply, so only a new capture has it.
+        this.#damage = error.message;
+        return this.#attempt(task);
+      });
+    } finally {
+      const subject = { vm, vmName: this.#context.storage.vm(vm)?.name ?? vm };
+      if (this.#damage !== undefined)
+        task.warn(followUpDamage(this.#context, this.#address, subject, this.#damage));
+    }
+  }
+
+  async #attempt(task: TaskControl): Promise<CreatedBackupReply> {
     const { vm, directory, repositoryId: trackFor } = this.#order;
     const { views, captures } = this.#context;
     const { control } = task;
-    control.onCancel((reason) => this.#abort(reason));
-    await this.#checkRepository();
     const capture = await captures.open(views.find(vm), {
       purpose: 'backed up',
       isReadOnce: true,
@@ -60,6 +79,7 @@ export class BackupJob {
       await capture.close();
       throw this.#reason ?? (isError(error, 'stopped') ? error : this.#explained(error));
     });
+    this.#damage ??= backup.avoidedDamage;
     await capture.close(backup.id);
     const status = readStatuses(this.#context, [vm]).get(vm) ?? noStatus;
     const fullReads = fullReadsOf(capture, backup, statusIn(status, trackFor));
@@ -152,6 +172,7 @@ export class BackupJob {
       disks: capture.disks.map(sourceOf),
       // An older release would take the zeros for data, and build on them.
       skipUnreadable: this.#order.skipUnreadable === true && upgrade.has('incompleteCopy'),
+      isFrequent: this.#order.isFrequent === true,
     };
     const onProgress: OnProgress = (done) =>
       task.control.reportBytes(done.doneBytes, done.totalBytes);

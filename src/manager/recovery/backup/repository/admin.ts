@@ -27,16 +27,16 @@ import {
   repositoriesOf,
 } from '../../../services/repositories/requests.ts';
 import type { TaskControl, TaskSpec } from '../../../services/tasks/registry.ts';
-import type { ManagerContext } from '../../../shared-context.ts';
+import type { VmContext } from '../../../services/vm/context.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
 
 /** The result of a task must be small. */
 const maxListedIds = 1000;
 
 export class RepositoryTasks {
-  readonly #context: ManagerContext;
+  readonly #context: VmContext;
 
-  constructor(context: ManagerContext) {
+  constructor(context: VmContext) {
     this.#context = context;
   }
 
@@ -73,7 +73,16 @@ export class RepositoryTasks {
       request.vm === undefined ? undefined : this.#context.storage.vm(request.vm as VmId)?.vm;
     const list = await this.#repositories.list(addressOf(request), vm && { vm });
     const at = { ...addressOf(request), id: list.repository.id };
-    const ids = selected(this.#context, list, request);
+    return this.verifyIds(at, selected(this.#context, list, request), user, vm);
+  }
+
+  /** With `vm`, all the backups are of that VM. */
+  verifyIds(
+    at: RepositoryAddress,
+    ids: readonly string[],
+    user: string | null,
+    vm?: VmId,
+  ): Promise<Task<VerifyTaskResult>> {
     const title = `Verify ${counted(ids.length, 'backup')} in ${at.path}`;
     return this.#start(
       { kind: 'backup.verify', title, user, bytesVerb: 'verified' },

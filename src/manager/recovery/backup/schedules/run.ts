@@ -6,6 +6,7 @@ import { isSummarised, settled } from '../../../../model/backup/job.ts';
 import { expiredBackups } from '../../../../model/backup/retention.ts';
 import {
   finished,
+  isFrequent,
   isSameRun,
   type RunResult,
   runInSamePeriod,
@@ -98,6 +99,7 @@ async function attempt(context: ScheduleContext, run: Run): Promise<void> {
       schedule: name,
       user: null,
       skipUnreadable: true,
+      isFrequent: isFrequent(schedule),
     };
     made = await context
       .runBackup(reported === undefined ? order : { ...order, reported })

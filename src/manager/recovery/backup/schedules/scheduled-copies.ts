@@ -4,7 +4,12 @@ import type { Backup, RepositoryAddress } from '../../../../model/backup/backup.
 import { originOf } from '../../../../model/backup/copy.ts';
 import { compareInCopy } from '../../../../model/backup/lineage.ts';
 import { expiredBackups } from '../../../../model/backup/retention.ts';
-import { isDue, type Schedule, type ScheduleSettings } from '../../../../model/backup/schedule.ts';
+import {
+  isDue,
+  isFrequent,
+  type Schedule,
+  type ScheduleSettings,
+} from '../../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../../model/calendar/calendar.ts';
 import { asHoldfastError, HoldfastError } from '../../../../model/errors.ts';
 import { pause } from '../../../../ports/clock.ts';
@@ -96,7 +101,7 @@ export class ScheduledCopies {
     const to = await backupCopies.listed(subject.to, subject.view.vm);
     if (subject.isStopped()) throw new HoldfastError('stopped', 'The daemon is stopping');
     const ids = wanted(subject, from.list.backups, to.list.backups);
-    return { from, to, ids, vm: subject.view.vm };
+    return { from, to, ids, vm: subject.view.vm, isFrequent: isFrequent(subject.schedule) };
   }
 }
 
