@@ -24,6 +24,7 @@ export function createManagerContext(host: HostContext) {
   return {
     ...context,
     hosts: (): HostInfo[] => hostInfos(context),
+    reportedHosts: (): HostInfo[] => hostInfos(context, context.containment),
     groupCopies,
     admission,
     survivals: new Survivals(context),

@@ -32,6 +32,12 @@ export function atOnce<Result>(work: Work<Result>): Result {
   }
 }
 
+/** For work that has no place to be interrupted: other work may run before it. */
+export function* inOneStep<Result>(compute: () => Result): Work<Result> {
+  yield;
+  return compute();
+}
+
 /** For a loop whose steps are asynchronous, but may never wait: await the returned function between them. */
 export function pacing(clock: SliceClock): () => Promise<void> {
   let endMs = clock.now() + firstSliceMs(clock);

@@ -5,7 +5,7 @@ import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import { type VmId } from '../../model/ids.ts';
 import { timingProfileOf } from '../../model/settings/timing-profile.ts';
 import { type Warning } from '../../model/warnings.ts';
-import { collect, type Work } from '../../ports/slices.ts';
+import { atOnce, collect, inOneStep, type Work } from '../../ports/slices.ts';
 import { capacityTotals } from '../cluster/capacity/totals.ts';
 import { hostAccess, stateOf } from '../data/ceph/storage-views.ts';
 import { outlookOf } from '../data/disk/repairs.ts';
@@ -35,7 +35,12 @@ function waiting(context: ManagerContext, only?: VmId): ClusterStatus['waiting']
   const all = ha.waiting().filter(({ vm }) => only === undefined || vm === only);
   return all.map((one) => {
     const view = storage.vm(one.vm);
-    return { ...one, ...(view && { subjects: boundTo(view) }), causes: causesOf(context, one.vm) };
+    const details = () => ({
+      ...(view && { subjects: boundTo(view) }),
+      causes: causesOf(context, one.vm),
+    });
+    const named = { id: one.vm, name: one.name };
+    return { ...one, causes: [], ...context.containment.attempt('the wait', details, named) };
   });
 }
 
@@ -43,15 +48,23 @@ export function clusterSummary(
   context: ManagerContext,
   vms: readonly VmInfo[],
 ): Omit<ClusterStatus, 'warnings'> {
-  const { self, ha } = context;
-  const all = context.hosts();
+  const { self, ha, containment } = context;
+  const all = context.reportedHosts();
   const profile = timingProfileOf(context.settings);
-  const storages = [...context.settings.all('storage').keys()].map((name) => ({
-    name,
-    state: stateOf(hostAccess(name, all)),
-  }));
-  const address = addressStatus(context);
-  const lostLinks = ha.lostLinks();
+  const storages = [...context.settings.all('storage').keys()].flatMap(
+    (name) =>
+      containment.attempt(`storage ${name}`, () => ({
+        name,
+        state: stateOf(hostAccess(name, all)),
+      })) ?? [],
+  );
+  const address = containment.attempt('the cluster address', () => addressStatus(context));
+  const lostLinks = containment.attempt('the links of the sites', () => ha.lostLinks()) ?? [];
+  const capacity = atOnce(
+    containment.over('the capacity', { vms, hosts: all }, (some) =>
+      inOneStep(() => capacityTotals(some.hosts, some.vms, context.isWitness)),
+    ),
+  );
   const paused = new Set(vms.flatMap(({ id, power }) => (power === 'paused' ? id : [])));
   return {
     cluster: context.cluster,
@@ -69,11 +82,15 @@ export function clusterSummary(
       protected: vms.filter((vm) => vm.protection.status === 'protected').length,
       degraded: vms.filter((vm) => vm.redundancy.state === 'degraded').length,
     },
-    capacity: capacityTotals(all, vms, context.isWitness),
+    ...(capacity && { capacity }),
     waiting: waiting(context).map((one) => (paused.has(one.vm) ? { ...one, isPaused: true } : one)),
     migrations: ha.migrations.active(),
     ...(storages.length === 0 ? {} : { storages }),
   };
+}
+
+function* repairOutlook({ storage }: ManagerContext) {
+  return outlookOf(yield* storage.repairs());
 }
 
 /** Run it with `inSlices`, so that other work runs in between, or with `atOnce`. */
@@ -82,8 +99,8 @@ export function* clusterStatus(
   vms: readonly VmInfo[],
 ): Work<ClusterStatus> {
   const summary = clusterSummary(context, vms);
-  const repair = outlookOf(yield* context.storage.repairs());
-  const status = repair.disks === 0 ? summary : { ...summary, repair };
+  const repair = yield* context.containment.whole('the repairs', repairOutlook(context));
+  const status = repair?.disks ? { ...summary, repair } : summary;
   yield;
   const warnings = yield* clusterWarnings(context, status, vms, causesOf.bind(null, context));
   return { ...status, hosts: status.hosts.map(withoutCpu), warnings };
@@ -95,7 +112,7 @@ export function* warningsOfVm(context: ManagerContext, vm: VmInfo): Work<Warning
   const status = {
     answeredBy: self,
     master: ha.master(),
-    hosts: context.hosts(),
+    hosts: context.reportedHosts(),
     waiting: waiting(context, vm.id),
     repair: outlookOf(context.storage.vmOutlooks()(vm.id)?.disks ?? []),
   };
@@ -105,7 +122,7 @@ export function* warningsOfVm(context: ManagerContext, vm: VmInfo): Work<Warning
 
 /** The warnings of the status that are about this host. `host` may be its own report, which is newer than its heartbeats. */
 export function* warningsOfHost(context: ManagerContext, host: HostInfo): Work<Warning[]> {
-  const hosts = context.hosts().map((one) => (one.name === host.name ? host : one));
+  const hosts = context.reportedHosts().map((one) => (one.name === host.name ? host : one));
   const status = { answeredBy: context.self, master: context.ha.master(), hosts, waiting: [] };
   const vms = yield* collect(context.views.eachInfo());
   const all = yield* clusterWarnings(context, status, vms, () => []);

@@ -29,7 +29,7 @@ export interface ObjectTotals {
   readonly resyncing: number;
   readonly resyncBytesLeft: number;
   readonly resyncBytesPerSecond: number;
-  readonly unreadableBytes: number;
+  readonly unreadableBytes: number | null;
 }
 
 /** Something that has ended on this host, and whose duration belongs in a histogram. */
@@ -47,12 +47,12 @@ export interface Snapshot {
   readonly onHaNetwork: ReadonlySet<HostId>;
   /** Null: the forecast was not finished in time. */
   readonly toleratedHostFailures: number | null;
-  readonly readiness: Readiness;
+  readonly readiness: Readiness | null;
   readonly vmsByPower: Counts<string>;
   readonly vmsByProtection: Counts<string>;
   readonly vmsByRedundancy: Counts<string>;
   readonly objects: ObjectTotals;
-  readonly bin: { readonly items: number; readonly sizeBytes: number };
+  readonly bin: { readonly items: number; readonly sizeBytes: number } | null;
   /** Those of this host. */
   readonly guests: readonly GuestMeasurement[];
   /** The events of this host since its daemon started. */

@@ -5,11 +5,13 @@ import type { VmId } from '../../model/ids.ts';
 import { tally } from '../../model/primitives/totals.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { within } from '../../ports/clock.ts';
-import { forEachOf, inSlices, type Work } from '../../ports/slices.ts';
+import { forEachOf, inOneStep, inSlices, type Work } from '../../ports/slices.ts';
+import type { RunningVm } from '../../runner/api.ts';
 import type { Capacity } from '../cluster/capacity/capacity.ts';
-import { readinessOf } from '../diagnosis/readiness/readiness.ts';
+import { reportedReadiness } from '../diagnosis/readiness/readiness.ts';
 import { clusterStatus } from '../diagnosis/status.ts';
 import { usedFaults } from '../diagnosis/warnings/networks.ts';
+import type { Containment } from '../services/containment.ts';
 import { binTotals } from '../services/vm/bin-items.ts';
 import type { VmInfo } from '../services/vm/info.ts';
 import { isOnHaNetwork } from '../services/vm/views.ts';
@@ -21,6 +23,8 @@ import { Observations } from './observations.ts';
 const partTimeoutMs = 3000;
 
 export class HostMonitoring {
+  /** For the parts of the metrics that the API adds. */
+  readonly containment: Containment;
   readonly #context: ManagerContext;
   readonly #capacity: Capacity;
   readonly #observations: Observations;
@@ -30,6 +34,7 @@ export class HostMonitoring {
   #directory: 'unknown' | 'catchingUp' | 'current' = 'unknown';
 
   constructor(context: ManagerContext, capacity: Capacity) {
+    this.containment = context.containment;
     this.#capacity = capacity;
     this.#context = context;
     this.#observations = new Observations(context);
@@ -67,20 +72,24 @@ export class HostMonitoring {
   }
 
   async #takeSnapshot(): Promise<Snapshot> {
-    const { ha, settings, clock, timings } = this.#context;
+    const { ha, settings, clock, timings, containment } = this.#context;
     const [forecast, guests] = await Promise.all([
-      within(clock, partTimeoutMs, this.#capacity.forecast()),
+      within(clock, partTimeoutMs, containment.awaited('the forecast', this.#capacity.forecast)),
       this.#measureGuests(),
     ]);
     const vms: VmInfo[] = [];
     const objects = await inSlices(clock, this.#visitVms(vms));
-    const status = await inSlices(this.#context.clock, clusterStatus(this.#context, vms));
-    const judged = readinessOf(this.#context, vms, { tolerance: forecast?.tolerance });
-    const readiness = await inSlices(clock, judged);
+    const judged = reportedReadiness(this.#context, vms, { tolerance: forecast?.tolerance });
+    const readiness = (await inSlices(clock, judged)) ?? null;
+    const bin = containment.attempt('the recycle bin', () => binTotals(this.#context)) ?? null;
+    const status = await inSlices(clock, clusterStatus(this.#context, vms));
+    const faults = containment.over('the network faults', { vms, hosts: status.hosts }, (some) =>
+      inOneStep(() => usedFaults(some.hosts, some.vms)),
+    );
     const reached = ha.hosts().filter((host) => isOnHaNetwork(host, timings));
     return {
       status: { ...status, warnings: [...status.warnings, ...(forecast?.warnings ?? [])] },
-      networkFaults: usedFaults(status.hosts, vms),
+      networkFaults: (await inSlices(clock, faults)) ?? [],
       isArmed: !isDisarmed(settings, clock.wallTime()),
       featureLevel: this.#context.upgrade.level,
       onHaNetwork: new Set(reached.map(({ host }) => host)),
@@ -92,7 +101,7 @@ export class HostMonitoring {
       ),
       vmsByRedundancy: tally(vms.map(({ redundancy }) => redundancy.state)),
       objects,
-      bin: binTotals(this.#context),
+      bin,
       guests,
       events: new Map(this.#observations.events),
       jobFailures: this.#context.jobs.failures.totals,
@@ -103,9 +112,11 @@ export class HostMonitoring {
   *#visitVms(vms: VmInfo[]): Work<ObjectTotals> {
     const byState = new Map<'compliant' | 'noncompliant' | 'inaccessible', number>();
     const totals = { byState, resyncing: 0, resyncBytesLeft: 0, resyncBytesPerSecond: 0 };
-    yield* forEachOf(this.#context.views.eachInfo(), (vm) => {
+    const { views, storage, containment } = this.#context;
+    yield* forEachOf(views.eachInfo(), (vm) => {
       vms.push(vm);
-      for (const { accessible, problems, resync } of this.#context.storage.storedObjects(vm.id)) {
+      const objects = containment.attempt('the objects', () => storage.storedObjects(vm.id), vm);
+      for (const { accessible, problems, resync } of objects ?? []) {
         const compliance = problems.length === 0 ? 'compliant' : 'noncompliant';
         const state = accessible.accessible ? compliance : 'inaccessible';
         byState.set(state, (byState.get(state) ?? 0) + 1);
@@ -115,30 +126,37 @@ export class HostMonitoring {
         totals.resyncBytesPerSecond += resync.bytesPerSecond;
       }
     });
-    const damaged = this.#context.storage.damagedDisks();
-    return { ...totals, unreadableBytes: damaged.reduce((sum, { bytes }) => sum + bytes, 0) };
+    const damaged = containment.attempt('the unreadable data', () => storage.damagedDisks());
+    const unreadableBytes = damaged?.reduce((sum, { bytes }) => sum + bytes, 0) ?? null;
+    return { ...totals, unreadableBytes };
   }
 
-  #measureGuests(): Promise<GuestMeasurement[]> {
+  async #measureGuests(): Promise<GuestMeasurement[]> {
+    const { runner, containment } = this.#context;
+    const all = runner.running().map((guest) => {
+      const named = { id: guest.vm, name: guest.name };
+      return containment.awaited('the usage', () => this.#measure(guest), named);
+    });
+    return (await Promise.all(all)).filter((one) => one !== undefined);
+  }
+
+  async #measure(guest: RunningVm): Promise<GuestMeasurement> {
     const { runner, clock } = this.#context;
-    return Promise.all(
-      runner.running().map(async ({ vm, name, cpus, memoryBytes, ready, service }) => {
-        const [usage, direct] = await Promise.all([
-          within(clock, partTimeoutMs, this.#readUsage(vm)),
-          within(clock, partTimeoutMs, runner.directIo(vm)),
-        ]);
-        return {
-          vm,
-          name,
-          cpus,
-          memoryBytes,
-          isReady: ready,
-          service,
-          usage,
-          disks: [...runner.diskIo(vm), ...(direct ?? [])],
-        };
-      }),
-    );
+    const { vm, name, cpus, memoryBytes, ready, service } = guest;
+    const [usage, direct] = await Promise.all([
+      within(clock, partTimeoutMs, this.#readUsage(vm)),
+      within(clock, partTimeoutMs, runner.directIo(vm)),
+    ]);
+    return {
+      vm,
+      name,
+      cpus,
+      memoryBytes,
+      isReady: ready,
+      service,
+      usage,
+      disks: [...runner.diskIo(vm), ...(direct ?? [])],
+    };
   }
 
   async #readUsage(vm: VmId): Promise<GuestMeasurement['usage']> {

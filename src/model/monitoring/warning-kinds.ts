@@ -118,6 +118,11 @@ const kinds = {
   'qemu-defect': { host: 'qemu-defect', vm: 'qemu-defect', clause: 'its QEMU has a known defect' },
   'ldap-unavailable': { host: 'ldap-unavailable' },
   'beyond-size': { host: 'beyond-size' },
+  'report-failed': {
+    host: 'report-failed',
+    vm: 'report-failed',
+    clause: 'a part of its state cannot be reported',
+  },
 
   // About VMs
   'disk-too-large': {

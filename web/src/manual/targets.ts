@@ -107,6 +107,7 @@ export const problemTargets: Readonly<Record<WarningCode | 'no-failover', string
   'qemu-defect': 'reference/qemu.md',
   'raid-degraded': 'operating/host-os.md#software-raid',
   'repair-lacks-space': 'operating/repair.md#how-long-a-repair-takes-and-what-it-waits-for',
+  'report-failed': 'reference/daemon.md#a-part-of-the-status-that-fails',
   'reserve-broken': 'operating/capacity.md#admission-control',
   'restore-damaged': 'operating/live-restore.md#if-the-backup-is-damaged',
   'restore-stalled': 'operating/live-restore.md#if-the-repository-fails',

@@ -4,7 +4,7 @@ import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Observation } from '../../../manager/monitoring/api.ts';
 import { migrationReasons } from '../../../model/ha/migration.ts';
 import type { Scope } from '../projects/scope.ts';
-import { type State, stateMetrics } from './state-metrics.ts';
+import { type State, type StateMetric, stateMetrics } from './state-metrics.ts';
 
 export class Metrics {
   /** What accumulates between scrapes. */
@@ -49,18 +49,28 @@ export class Metrics {
    * the series of its VMs. */
   render(state: State, scope?: Scope): Promise<string> {
     const registry = scope ? new Registry() : Registry.merge([this.#observed]);
-    for (const { name, help, labelNames, read } of stateMetrics) {
-      const vmAt = labelNames.indexOf('vm_id');
-      if (scope && vmAt < 0) continue;
-      const samples = read(state).filter(
-        ([labels, value]) => value !== null && (scope?.hasVm(labels[vmAt] ?? '') ?? true),
+    for (const metric of stateMetrics)
+      state.containment.attempt(`the metric ${metric.name}`, () =>
+        register(metric, state, registry, scope),
       );
-      // prom-client would report a metric without labels as 0.
-      if (samples.length === 0 && labelNames.length === 0) continue;
-      const options = { name, help, labelNames, registers: [registry] };
-      const metric = name.endsWith('_total') ? new Counter(options) : new Gauge(options);
-      for (const [labelValues, value] of samples) metric.labels(...labelValues).inc(Number(value));
-    }
     return registry.metrics();
   }
+}
+
+function register(
+  { name, help, labelNames, read }: StateMetric,
+  state: State,
+  registry: Registry,
+  scope: Scope | undefined,
+): void {
+  const vmAt = labelNames.indexOf('vm_id');
+  if (scope && vmAt < 0) return;
+  const samples = read(state).filter(
+    ([labels, value]) => value !== null && (scope?.hasVm(labels[vmAt] ?? '') ?? true),
+  );
+  // prom-client would report a metric without labels as 0.
+  if (samples.length === 0 && labelNames.length === 0) return;
+  const options = { name, help, labelNames, registers: [registry] };
+  const metric = name.endsWith('_total') ? new Counter(options) : new Gauge(options);
+  for (const [labelValues, value] of samples) metric.labels(...labelValues).inc(Number(value));
 }

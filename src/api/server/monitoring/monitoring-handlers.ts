@@ -9,6 +9,7 @@ import type { App } from '../app.ts';
 import type { Handlers } from '../handlers.ts';
 import { scopes } from '../projects/scope.ts';
 import { Metrics } from './metrics.ts';
+import type { State } from './state-metrics.ts';
 
 export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof monitoringRoutes> {
   const metrics = new Metrics();
@@ -20,24 +21,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
   let description: Promise<Buffer> | undefined;
   return {
     'GET /metrics': async (_request, reply) => {
-      const snapshot = await manager.monitoring.snapshot();
-      const all = snapshot.status.storages === undefined ? [] : await manager.storages.list();
-      const storages = all.filter(({ type }) => type === 'ceph');
-      const text = await metrics.render(
-        {
-          ...snapshot,
-          storages,
-          webhooks: manager.webhooks.list(),
-          emails: manager.email.list(),
-          schedules: manager.backupSchedules.own(),
-          jobs: manager.backupJobs.known(),
-          backupAges: manager.backupAges(),
-          standbys: manager.standbys.own(),
-          pools: manager.pools.counts(),
-          requests: app.admission.queue,
-        },
-        scopes.get(reply.request),
-      );
+      const text = await metrics.render(await stateOf(manager, app), scopes.get(reply.request));
       return reply.type(prometheusContentType).send(text);
     },
     'GET /healthz': (_request, reply) => probeReply(reply, true),
@@ -53,6 +37,27 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
       return reply.type('application/json; charset=utf-8').send(await description);
     },
   };
+}
+
+async function stateOf(manager: Manager, app: App): Promise<State> {
+  const { containment } = manager.monitoring;
+  const listed = <Item>(part: string, list: () => readonly Item[]): readonly Item[] =>
+    containment.attempt(`the metrics of ${part}`, list) ?? [];
+  const lists = {
+    webhooks: listed('webhooks', () => manager.webhooks.list()),
+    emails: listed('notifications', () => manager.email.list()),
+    schedules: listed('backup schedules', () => manager.backupSchedules.own()),
+    jobs: listed('backup jobs', () => manager.backupJobs.known()),
+    backupAges: listed('backups', () => manager.backupAges()),
+    standbys: listed('standby VMs', () => manager.standbys.own()),
+    pools: listed('device pools', () => manager.pools.counts()),
+  };
+  const snapshot = await manager.monitoring.snapshot();
+  const all =
+    snapshot.status.storages &&
+    (await containment.awaited('the metrics of storages', () => manager.storages.list()));
+  const storages = all?.filter(({ type }) => type === 'ceph') ?? [];
+  return { ...snapshot, ...lists, storages, requests: app.admission.queue, containment };
 }
 
 /** No details, because probes need no login. */

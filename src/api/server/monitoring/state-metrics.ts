@@ -6,6 +6,7 @@ import type { HostInfo, Snapshot } from '../../../manager/api.ts';
 import type { PoolCount } from '../../../manager/cluster/pools/members.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
 import type { DeliveryStatus } from '../../../manager/monitoring/delivery-queue.ts';
+import type { Containment } from '../../../manager/services/containment.ts';
 import type { ScheduleInfo, VmAges } from '../../../manager/services/records/schedule-info.ts';
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
@@ -33,6 +34,7 @@ export interface State extends Snapshot {
   readonly requests: Pick<RequestQueue, 'waiting' | 'shed'>;
   /** Only those on Ceph. */
   readonly storages: readonly StorageReply[];
+  readonly containment: Pick<Containment, 'attempt'>;
 }
 
 /** Null: unknown, so the series is left out. */
@@ -56,7 +58,11 @@ function per<Item>(
     name: `holdfast_${name}`,
     help,
     labelNames,
-    read: (state) => items(state).map(([labels, item]) => [labels, value(item)]),
+    read: (state) =>
+      items(state).map(([labels, item]) => [
+        labels,
+        state.containment.attempt(`the metric holdfast_${name}`, () => value(item)) ?? null,
+      ]),
   });
 }
 
@@ -64,11 +70,11 @@ function counted(
   name: string,
   help: string,
   [label, keys]: readonly [string, readonly string[]],
-  counts: (state: State) => Counts<string>,
+  counts: (state: State) => Counts<string> | null,
 ): StateMetric {
   const read = (state: State): Sample[] => {
     const known = counts(state);
-    return keys.map((key) => [[key], known.get(key) ?? 0]);
+    return keys.map((key) => [[key], known && (known.get(key) ?? 0)]);
   };
   return { name: `holdfast_${name}`, help, labelNames: [label], read };
 }
@@ -131,14 +137,15 @@ const clusterMetrics: readonly StateMetric[] = [
   single(
     'ready_for_next_failure',
     'Whether all mirrored VMs would survive the loss of any one host or device. Absent while that is unknown.',
-    ({ readiness: { isReady }, toleratedHostFailures }) =>
-      isReady && toleratedHostFailures === null ? null : isReady,
+    ({ readiness, toleratedHostFailures }) =>
+      readiness?.isReady && toleratedHostFailures === null ? null : (readiness?.isReady ?? null),
   ),
   counted(
     'vms_at_risk',
     'VMs by the worst that the loss of one more host or device would cost them.',
     ['cost', failureCosts],
-    (it) => new Map(failureCosts.map((cost) => [cost, it.readiness.vms[cost]])),
+    ({ readiness }) =>
+      readiness && new Map(failureCosts.map((cost) => [cost, readiness.vms[cost]])),
   ),
   {
     name: 'holdfast_warning_active',
@@ -305,11 +312,11 @@ const vmMetrics: readonly StateMetric[] = [
     'Data of all disks that no replica can read.',
     (it) => it.objects.unreadableBytes,
   ),
-  single('recycle_bin_items', 'Items in the recycle bin.', (it) => it.bin.items),
+  single('recycle_bin_items', 'Items in the recycle bin.', (it) => it.bin?.items ?? null),
   single(
     'recycle_bin_bytes',
     'The size of the disks of the items in the recycle bin.',
-    (it) => it.bin.sizeBytes,
+    (it) => it.bin?.sizeBytes ?? null,
   ),
   single(
     'resync_objects',

@@ -273,7 +273,8 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
   });
   const { health } = scope.manager;
   const readiness = await health.readinessOf(vms, { hidesDevices: true });
-  return { ...own, readiness, problems: await health.problemsOf({ ...own, hosts }, vms) };
+  const problems = await health.problemsOf({ ...own, hosts }, vms);
+  return { ...own, ...(readiness && { readiness }), problems };
 }
 
 const asFullHosts = ({ length }: readonly unknown[]) => ({ all: length, full: length });

@@ -41,18 +41,24 @@ export class Survivals {
     this.#context = context;
   }
 
-  async addTo<Vm extends VmInfo>(vm: Vm): Promise<Vm & { survival: Survival }> {
-    const losses = await this.#lossesOn([vm]);
-    return { ...vm, survival: survivalOf(vm, this.#haState(), losses.get(vm.id)) };
+  async addTo<Vm extends VmInfo>(vm: Vm): Promise<Vm> {
+    const [judged] = await this.addToAll([vm]);
+    return { ...vm, ...judged };
   }
 
+  /** A VM whose survival cannot be judged has none. */
   async addToAll(vms: readonly VmInfo[]): Promise<VmInfo[]> {
-    const losses = await this.#lossesOn(vms);
+    const { containment, clock } = this.#context;
+    const part = 'the outcome of a host failure';
+    const losses = await containment.awaited(part, () => this.#lossesOn(vms));
+    if (losses === undefined) return [...vms];
     const ha = this.#haState();
     const all: VmInfo[] = [];
-    const add = (vm: VmInfo) =>
-      all.push({ ...vm, survival: survivalOf(vm, ha, losses.get(vm.id)) });
-    await inSlices(this.#context.clock, forEachOf(vms, add));
+    const add = (vm: VmInfo) => {
+      const survival = containment.attempt(part, () => survivalOf(vm, ha, losses.get(vm.id)), vm);
+      all.push(survival ? { ...vm, survival } : vm);
+    };
+    await inSlices(clock, forEachOf(vms, add));
     return all;
   }
 

@@ -14,13 +14,18 @@ import type { VmInfo } from '../../services/vm/info.ts';
 import { staleGuests } from '../../services/vm/stale-guests.ts';
 import { isOnline } from '../../services/vm/views.ts';
 import type { ManagerContext } from '../../shared-context.ts';
-import { type ReadinessOptions, readinessOf } from '../readiness/readiness.ts';
+import { type ReadinessOptions, reportedReadiness } from '../readiness/readiness.ts';
 import { clusterStatus } from '../status.ts';
 import { unabridged } from '../warnings/vms.ts';
 import { Outages } from './outages.ts';
-import { problemsOf } from './problems.ts';
+import { problemsOf, ungrouped } from './problems.ts';
 
 const maxJudgedVms = 1000;
+
+type Facts = Pick<
+  ClusterReply,
+  'answeredBy' | 'hosts' | 'waiting' | 'warnings' | 'tolerance' | 'migrations'
+>;
 
 export class ClusterHealth {
   readonly #context: ManagerContext;
@@ -35,25 +40,41 @@ export class ClusterHealth {
 
   async hosts(): Promise<(HostInfo & Pick<HostReply, 'outage'>)[]> {
     await this.#outages.prepare();
-    return this.#outages.addTo(this.#context.hosts(), this.#context.views.infos);
+    const { views, reportedHosts } = this.#context;
+    return this.#withOutages(reportedHosts(), () => [...views.eachInfo()]);
+  }
+
+  #withOutages(hosts: readonly HostInfo[], vms: () => readonly VmInfo[]) {
+    return (
+      this.#context.containment.attempt('the outages', () => this.#outages.addTo(hosts, vms)) ??
+      hosts.map((host) => ({ ...host, outage: null }))
+    );
   }
 
   async status(): Promise<ClusterReply> {
+    const { containment, runner, clock } = this.#context;
     await this.#outages.prepare();
-    const { tolerance, warnings } = await this.#capacity.forecast();
-    const vms = await this.#vms();
-    const status = await inSlices(this.#context.clock, clusterStatus(this.#context, vms));
-    const hosts = this.#outages.addTo(status.hosts, () => vms);
     // A removed host would forecast failures of a cluster that it no longer sees.
-    if (this.#context.runner.hasLeft)
-      return { ...status, hosts, problems: await this.problemsOf({ ...status, hosts }, vms) };
-    const whole = { ...status, hosts, tolerance, warnings: [...status.warnings, ...warnings] };
-    const readiness = await this.readinessOf(vms, { tolerance });
-    return { ...whole, readiness, problems: await this.problemsOf(whole, vms) };
+    const looksAhead = !runner.hasLeft;
+    const forecast = looksAhead
+      ? await containment.awaited('the forecast', this.#capacity.forecast)
+      : undefined;
+    const { tolerance, warnings = [] } = forecast ?? {};
+    const vms = await this.#vms();
+    const readiness = looksAhead && (await this.readinessOf(vms, { tolerance }));
+    const status = await inSlices(clock, clusterStatus(this.#context, vms));
+    const whole = {
+      ...status,
+      hosts: this.#withOutages(status.hosts, () => vms),
+      ...(tolerance && { tolerance }),
+      warnings: [...status.warnings, ...warnings],
+      ...(readiness && { readiness }),
+    };
+    return { ...whole, problems: await this.problemsOf(whole, vms) };
   }
 
-  readinessOf(vms: readonly VmInfo[], options: ReadinessOptions): Promise<Readiness> {
-    return inSlices(this.#context.clock, readinessOf(this.#context, vms, options));
+  readinessOf(vms: readonly VmInfo[], options: ReadinessOptions): Promise<Readiness | undefined> {
+    return inSlices(this.#context.clock, reportedReadiness(this.#context, vms, options));
   }
 
   /** While a host is down, with what another failure would do to each. That is too costly for each poll of a large cluster. */
@@ -69,13 +90,13 @@ export class ClusterHealth {
   }
 
   /** Names only VMs of `vms`, if the status does. */
-  async problemsOf(
-    status: Pick<
-      ClusterReply,
-      'answeredBy' | 'hosts' | 'waiting' | 'warnings' | 'tolerance' | 'migrations'
-    >,
-    vms: readonly VmInfo[],
-  ): Promise<ProblemReply[]> {
+  async problemsOf(status: Facts, vms: readonly VmInfo[]): Promise<ProblemReply[]> {
+    const grouped = () => this.#problemsOf(status, vms);
+    const problems = await this.#context.containment.awaited('the causes of the warnings', grouped);
+    return problems ?? ungrouped(status.warnings);
+  }
+
+  async #problemsOf(status: Facts, vms: readonly VmInfo[]): Promise<ProblemReply[]> {
     const { storage, ha, clock, timings, settings } = this.#context;
     const damaged = new Map<string, string[]>();
     const problems = problemsOf({

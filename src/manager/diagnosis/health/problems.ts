@@ -102,21 +102,29 @@ export function* problemsOf(now: ClusterFacts): Work<ProblemReply[]> {
   return problems.sort((a, b) => rank(a) - rank(b));
 }
 
+/** One problem for each warning, for when their causes cannot be found. */
+export function ungrouped(warnings: readonly WarningReply[]): ProblemReply[] {
+  return warnings.map((one) => {
+    const account = { ...ofWarning(one), of: placeOf(one) };
+    return problemOf(null, account, [one]);
+  });
+}
+
 function problemOf(
-  now: ClusterFacts,
+  now: ClusterFacts | null,
   account: ProblemText,
   warnings: readonly WarningReply[],
 ): ProblemReply {
   const { code, of = [], title, since = null, effects = [], risk = null, fix, subjects } = account;
   const isDown = (one: WarningReply): boolean =>
-    kindOf(one.code).isCritical === true && !runsElsewhere(now, one);
+    kindOf(one.code).isCritical === true && !(now && runsElsewhere(now, one));
   return {
     key: [code, ...of].join(':'),
     code,
     severity: account.isCritical === true || warnings.some(isDown) ? 'critical' : 'warning',
     title,
     since,
-    forMs: since === null ? null : Math.max(0, Math.round(now.wallTimeMs - since)),
+    forMs: since === null || now === null ? null : Math.max(0, Math.round(now.wallTimeMs - since)),
     effects,
     risk,
     fix: fix.hint,

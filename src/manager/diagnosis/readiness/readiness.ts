@@ -37,6 +37,15 @@ export function failoverLimit(tolerance: Tolerance | undefined): string | null {
   return tolerance?.hostFailures === 0 && tolerance.isIdle !== true ? tolerance.limit : null;
 }
 
+/** For the status and the metrics. Undefined if it cannot be judged: a VM that was left out might be the one at risk. */
+export function reportedReadiness(
+  context: ManagerContext,
+  vms: readonly VmInfo[],
+  options: ReadinessOptions,
+): Work<Readiness | undefined> {
+  return context.containment.whole('the readiness', readinessOf(context, vms, options));
+}
+
 /** The result tells nothing about other VMs than `vms`. */
 export function* readinessOf(
   context: Pick<ManagerContext, 'storage' | 'isWitness' | 'caKeyHolders'>,

@@ -3,6 +3,7 @@
 import { vmSubject } from '../../../model/facts/subject.ts';
 import { type Warning, warning } from '../../../model/warnings.ts';
 import { flatMapOf, forEachOf, type Work } from '../../../ports/slices.ts';
+import type { StorageCatalog } from '../../../storage/api/storage.ts';
 import {
   addressValuesOf,
   isAddressValue,
@@ -12,13 +13,15 @@ import { identityOf, identityText, isMac } from '../../services/identity/identit
 import type { VmInfo } from '../../services/vm/info.ts';
 import { firstFew } from './vms.ts';
 
+type Catalog = Pick<StorageCatalog, 'vm'>;
+
 const code = 'vm-duplicate-identity';
 
-export function* duplicateWarnings(vms: readonly VmInfo[]): Work<Warning[]> {
+export function* duplicateWarnings(storage: Catalog, vms: readonly VmInfo[]): Work<Warning[]> {
   const owners = new Map<string, VmInfo>();
   const warnings: Warning[] = [];
   yield* forEachOf(vms, (vm) => {
-    for (const value of valuesOf(vm)) {
+    for (const value of valuesOf(vm, storage)) {
       const owner = owners.get(value);
       if (owner === undefined) owners.set(value, vm);
       else warnings.push(warningOf(value, owner, vm));
@@ -48,15 +51,15 @@ function* addressWarnings(vms: readonly VmInfo[]): Work<Warning[]> {
   });
 }
 
-function valuesOf({ id, spec, pending }: VmInfo): Iterable<string> {
-  if (pending.length === 0) return identityOf(spec, id);
-  const started = Object.fromEntries(pending.map(({ field, active }) => [field, active]));
-  return new Set([...identityOf(spec, id), ...identityOf({ ...spec, ...started }, id)]);
+function valuesOf({ id, spec, pending }: VmInfo, storage: Catalog): Iterable<string> {
+  const active = pending.length === 0 ? undefined : storage.vm(id)?.activeSpec;
+  if (active === undefined) return identityOf(spec, id);
+  return new Set([...identityOf(spec, id), ...identityOf(active, id)]);
 }
 
 function warningOf(value: string, a: VmInfo, b: VmInfo): Warning {
   const names = (a.name === b.name ? [a.id, b.id] : [a.name, b.name]).sort();
-  const option = isMac(value) ? '--nic nicN,bridge=BRIDGE,mac=MAC' : '--uuid UUID';
+  const option = isMac(value) ? '--nic nicN,mac=MAC' : '--uuid UUID';
   return warning(
     code,
     `VMs ${names.join(' and ')} have the same ${identityText(value)}`,

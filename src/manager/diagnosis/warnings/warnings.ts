@@ -15,8 +15,9 @@ import { updateWarnings } from '../../cluster/update/status.ts';
 import { conversionWarnings } from '../../data/disk/conversion.ts';
 import { repairWarnings } from '../../data/disk/repairs.ts';
 import { followedTags } from '../../recovery/standby/follow/gaps.ts';
-import type { ClusterStatus } from '../../replies.ts';
+import type { ClusterStatus, HostInfo } from '../../replies.ts';
 import { addressWarnings } from '../../services/address/status.ts';
+import type { Items } from '../../services/containment.ts';
 import { ownedBy } from '../../services/identity/identity.ts';
 import { jobInfos } from '../../services/records/backup-jobs.ts';
 import { scheduleInfos } from '../../services/records/backup-schedules.ts';
@@ -50,89 +51,120 @@ import { settingWarnings } from './settings.ts';
 import { standbyWarnings, supersededWarnings } from './standbys.ts';
 import { storageWarnings } from './storages.ts';
 import { unreadableWarnings } from './unreadable.ts';
-import { maxVmsPerCode, vmWarnings } from './vms.ts';
+import { firstFew, maxVmsPerCode, vmWarnings } from './vms.ts';
 
-/** Causes come before their effects. With `only`, `vms` has just that VM, and its warnings are worded as if no other VM
- * had them. Warnings about anything else are then incomplete. */
+type Status = Pick<
+  ClusterStatus,
+  'master' | 'answeredBy' | 'hosts' | 'lostLinks' | 'waiting' | 'repair'
+>;
+
+type Source = (items: Items<VmInfo, HostInfo>) => readonly Warning[] | Work<readonly Warning[]>;
+
+/** With `only`, `vms` has just that VM, and its warnings are worded as if no other VM had them. Warnings about anything
+ * else are then incomplete. */
 export function* clusterWarnings(
   context: ManagerContext,
-  status: Pick<
-    ClusterStatus,
-    'master' | 'answeredBy' | 'hosts' | 'lostLinks' | 'waiting' | 'repair'
-  >,
+  status: Status,
   vms: readonly VmInfo[],
   causesOf: (vm: VmId) => Subject[],
   only?: VmId,
 ): Work<Warning[]> {
-  const { self, settings, storage, ha, clock } = context;
-  const { hosts, waiting } = status;
+  const { self, containment } = context;
   if (context.runner.hasLeft) return [removedWarning(self)];
-  const isWanted = ({ vm }: { readonly vm: string }) => only === undefined || vm === only;
-  const ofCluster = (source: () => readonly Warning[]) => step(only ? () => [] : source);
-  const damaged = storage.damagedDisks().filter(isWanted);
-  const standbys = standbyViews(context)
-    .filter(isWanted)
-    .map((view) => standbyInfo(context, view));
-  const jobs = yield* jobInfos(context, only && [only]);
-  const staysOn = (host: string) =>
-    staysOf(
-      vms.filter((vm) => vm.host === host),
-      ha.migrations,
+  const all: (readonly Warning[])[] = [];
+  for (const [name, source] of Object.entries(sourcesOf(context, status, causesOf, only))) {
+    const found = yield* containment.over(
+      `the ${name} warnings`,
+      { vms, hosts: status.hosts },
+      function* (items) {
+        yield;
+        const result = source(items);
+        return 'next' in result ? yield* result : result;
+      },
     );
-  const hostsForVms = context.members().filter((host) => !context.isWitness(host)).length;
-  const isReady = (vm: VmId) => storage.vm(vm)?.lifecycle === 'ready';
-  yield;
-  return [
-    ...settingWarnings(settings, self, clock.wallTime()),
-    ...supersededWarnings(context, only && [only]),
-    ...downtimeWarnings(hosts, settings.get('shutdown') !== null),
-    ...hostFaultWarnings(storage.hosts()),
-    ...hostWarnings(status, settings, damaged, staysOn),
-    ...lostWriteWarnings(context),
-    ...encryptionWarnings(storage.hosts()),
-    ...networkWarnings(hosts, vms, ha.migrations),
-    ...clockWarnings(hosts),
-    ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
-    ...liveRestoreWarnings(vms),
-    ...importWarnings(vms),
-    ...placementWarnings(yield* storage.misplacedDisks(only), storage.hosts()),
-    ...foundWarnings(storage.hosts()),
-    ...repairWarnings(status.repair, only && vms[0] && vmSubject(vms[0])),
-    ...(yield* ofCluster(() => conversionWarnings(context))),
-    ...(yield* step(() => processorWarnings(hosts, vms))),
-    ...(yield* step(() => qemuWarnings(hosts, vms))),
-    ...(yield* step(() => storageWarnings(hosts, vms, isReady))),
-    ...(yield* step(() => poolWarnings(context, vms))),
-    ...(yield* step(() => lostVoteWarnings(storage, vms))),
-    ...(yield* vmWarnings(
-      vms,
-      waiting,
-      causesOf,
-      countHosts(context.members(), context.isWitness),
-      hostsInService(context),
-    )),
-    ...(yield* duplicateWarnings(only ? [...vms, ...clashingWith(context, only)] : vms)),
-    ...(yield* projectWarnings(settings, vms)),
-    ...ruleWarnings(ha.migrations.violations().filter(isWanted)),
-    ...(yield* ofCluster(() => emptySiteWarnings(context))),
-    ...firewallWarnings(context.groupCopies.lagging().filter(isWanted)),
-    ...backupWarnings(scheduleInfos(context, isWanted)),
-    ...ldapWarnings(settings, hosts),
-    ...caKeyWarnings(context, hosts.length),
-    ...caRotationWarnings(context),
-    ...jobWarnings(jobs),
-    ...updateWarnings(context),
-    ...networkChangeWarnings(context),
-    ...addressWarnings(context),
-    ...standbyWarnings(standbys, only ? [] : followedTags(context)),
-    ...(yield* step(() => sizeWarnings(hostsForVms, vms))),
-  ];
+    all.push(found ?? []);
+  }
+  return [...all.flat(), ...firstFew('report-failed', containment.warnings())];
 }
 
-/** For a source that goes through all VMs without a break. */
-function* step(source: () => readonly Warning[]): Work<readonly Warning[]> {
-  yield;
-  return source();
+/** Causes come before their effects. */
+function sourcesOf(
+  context: ManagerContext,
+  status: Status,
+  causesOf: (vm: VmId) => Subject[],
+  only: VmId | undefined,
+): Record<string, Source> {
+  const { self, settings, storage, ha, clock } = context;
+  const isWanted = ({ vm }: { readonly vm: string }) => only === undefined || vm === only;
+  let damagedDisks: DamagedDisk[] | undefined;
+  const damaged = () => (damagedDisks ??= storage.damagedDisks().filter(isWanted));
+  const isReady = (vm: VmId) => storage.vm(vm)?.lifecycle === 'ready';
+  return {
+    setting: () => settingWarnings(settings, self, clock.wallTime()),
+    ownership: () => supersededWarnings(context, only && [only]),
+    downtime: ({ hosts }) => downtimeWarnings(hosts, settings.get('shutdown') !== null),
+    daemon: ({ hosts }) =>
+      hostFaultWarnings(storage.hosts().filter((it) => hosts.some(({ name }) => name === it.host))),
+    host: ({ hosts, vms }) =>
+      hostWarnings({ ...status, hosts }, settings, damaged(), (host) =>
+        staysOf(
+          vms.filter((vm) => vm.host === host),
+          ha.migrations,
+        ),
+      ),
+    'lost write': () => lostWriteWarnings(context),
+    encryption: () => encryptionWarnings(storage.hosts()),
+    network: ({ hosts, vms }) => networkWarnings(hosts, vms, ha.migrations),
+    clock: ({ hosts }) => clockWarnings(hosts),
+    'unreadable data': () =>
+      unreadableWarnings(damaged().map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
+    'live restore': ({ vms }) => liveRestoreWarnings(vms),
+    import: ({ vms }) => importWarnings(vms),
+    *placement() {
+      return placementWarnings(yield* storage.misplacedDisks(only), storage.hosts());
+    },
+    'found replica': () => foundWarnings(storage.hosts()),
+    repair: ({ vms }) => repairWarnings(status.repair, only && vms[0] && vmSubject(vms[0])),
+    conversion: () => (only ? [] : conversionWarnings(context)),
+    processor: ({ hosts, vms }) => processorWarnings(hosts, vms),
+    QEMU: ({ hosts, vms }) => qemuWarnings(hosts, vms),
+    storage: ({ hosts, vms }) => storageWarnings(hosts, vms, isReady),
+    'device pool': ({ vms }) => poolWarnings(context, vms),
+    'lost vote': ({ vms }) => lostVoteWarnings(storage, vms),
+    VM: ({ vms }) =>
+      vmWarnings(
+        vms,
+        status.waiting,
+        causesOf,
+        countHosts(context.members(), context.isWitness),
+        hostsInService(context),
+      ),
+    identity: ({ vms }) =>
+      duplicateWarnings(storage, only ? [...vms, ...clashingWith(context, only)] : vms),
+    project: ({ vms }) => projectWarnings(settings, vms),
+    rule: () => ruleWarnings(ha.migrations.violations().filter(isWanted)),
+    site: () => (only ? [] : emptySiteWarnings(context)),
+    firewall: () => firewallWarnings(context.groupCopies.lagging().filter(isWanted)),
+    backup: () => backupWarnings(scheduleInfos(context, isWanted)),
+    LDAP: ({ hosts }) => ldapWarnings(settings, hosts),
+    'CA key': () => caKeyWarnings(context, status.hosts.length),
+    'CA rotation': () => caRotationWarnings(context),
+    *'backup job'() {
+      return jobWarnings(yield* jobInfos(context, only && [only]));
+    },
+    update: () => updateWarnings(context),
+    'network change': () => networkChangeWarnings(context),
+    address: () => addressWarnings(context),
+    standby: () =>
+      standbyWarnings(
+        standbyViews(context)
+          .filter(isWanted)
+          .map((view) => standbyInfo(context, view)),
+        only ? [] : followedTags(context),
+      ),
+    size: ({ vms }) =>
+      sizeWarnings(context.members().filter((host) => !context.isWitness(host)).length, vms),
+  };
 }
 
 /** The other VMs that may have a UUID or an address of this one. */

@@ -139,7 +139,7 @@ export async function vmFacts(
     hostCount: countHosts(context.members(), context.isWitness),
     inService: hostsInService(context),
     targets,
-    info: { ...info, survival },
+    info: { ...info, ...(survival && { survival }) },
     ref,
     warnings,
     stuck: ha.stuckGuestOf(view),

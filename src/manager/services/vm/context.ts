@@ -1,6 +1,7 @@
 // The context of the parts that look at VMs.
 
 import { type HostContext, loggingAs } from '../../context/host.ts';
+import { Containment } from '../containment.ts';
 import { DiskServices } from '../export/disk-services.ts';
 import { IdentityClaims } from '../identity/claims.ts';
 import { resolvingNames } from '../repositories/resolving.ts';
@@ -13,10 +14,12 @@ export type VmContext = ReturnType<typeof createVmContext>;
 
 export function createVmContext(host: HostContext) {
   const diskServices = new DiskServices(loggingAs(host, 'disks'));
-  const views = createVmViews(host, diskServices);
+  const containment = new Containment(host);
+  const views = createVmViews(host, diskServices, containment);
   return {
     ...host,
     ...(host.repositories && { repositories: resolvingNames(host.repositories, host.settings) }),
+    containment,
     diskServices,
     views,
     inUse: createInUseChecks(host, views),

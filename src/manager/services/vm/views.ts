@@ -25,6 +25,7 @@ import type { PendingChange } from '../../../schema/vm/vm.ts';
 import type { Accessibility, VmView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 import { sightOf } from '../../context/sight.ts';
+import type { Containment } from '../containment.ts';
 import type { DiskServices } from '../export/disk-services.ts';
 import { backupAges } from '../records/backup-status.ts';
 import { guestFaults } from './guest-faults.ts';
@@ -58,8 +59,10 @@ export interface VmViews {
   info(view: VmView): VmInfo;
   /** Returns the VM's current state. Throws `unknown-vm`. */
   again(vm: VmId): VmInfo;
+  /** For decisions: it throws if the state of one VM cannot be computed. */
   infos(): VmInfo[];
-  /** Like `infos`, for a caller that pauses in between. VMs that are removed meanwhile are skipped. */
+  /** For reports, which pause in between. VMs that are removed meanwhile are skipped. One whose state cannot be computed
+   * is `unknown`. */
   eachInfo(): Iterable<VmInfo>;
   /** Returns the power state of a VM that runs nowhere, as far as is known. */
   powerWhenNotRunning(view: VmView): PowerState;
@@ -67,7 +70,11 @@ export interface VmViews {
   servedBy(view: VmView): string | null;
 }
 
-export function createVmViews(context: HostContext, diskServices: DiskServices): VmViews {
+export function createVmViews(
+  context: HostContext,
+  diskServices: DiskServices,
+  containment: Containment,
+): VmViews {
   const { storage } = context;
 
   const haSnapshot = (): HaSnapshot => snapshotOf(context);
@@ -88,7 +95,9 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     const infoOf = infoOfMany();
     for (const vm of storage.vmIds()) {
       const view = storage.vm(vm);
-      if (view !== null) yield infoOf(view);
+      if (view === null) continue;
+      const named = { id: vm, name: view.name };
+      yield containment.attempt('the state', () => infoOf(view), named) ?? unknownInfo(view);
     }
   }
 
@@ -165,6 +174,27 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     eachInfo,
     powerWhenNotRunning: (view) => powerOf(context, view, null, haSnapshot()),
     servedBy,
+  };
+}
+
+function unknownInfo({ vm, name, spec, lock, accessible }: VmView): VmInfo {
+  const note = 'its state cannot be reported';
+  return {
+    id: vm,
+    name,
+    power: 'unknown',
+    host: lock.holder,
+    ready: false,
+    protection: { status: 'unknown', reason: note },
+    accessible: accessible.accessible,
+    redundancy: { state: 'degraded', tolerates: 0, text: note },
+    spec,
+    epoch: lock.epoch,
+    note,
+    subjects: [],
+    detached: [],
+    addresses: [],
+    pending: [],
   };
 }
 
