@@ -300,7 +300,7 @@ export type AuditRecord = {
   readonly path: string;
   /** Some fields of the body, which hold no secrets. */
   readonly fields: Readonly<Record<string, string | number | boolean>>;
-  /** `ok`, `opened` for a console or stream, or the error code. */
+  /** `ok`, the error code, or `opened` for a console, a stream or a task that has only begun. */
   readonly result: string;
 };
 

@@ -5,7 +5,7 @@
 // @coveredBy test/machine/qemu/consoles.test.ts
 // @coveredBy test/e2e/web-ui.test.ts
 
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -102,6 +102,9 @@ it('stays connected when the host of the VM and of the commands dies', async () 
   await shows(vnc, /:\d+\./);
   const port = Number(/:(\d+)\./.exec(vnc.text)[1]);
   const first = await vncViewer(port);
+  const greeting = ['-c', `head -c 12 </dev/tcp/127.0.0.1/${port}`];
+  const stranger = spawnSync('bash', greeting, { uid: 65_534, cwd: '/', encoding: 'utf8' });
+  expect([stranger.status, stranger.stdout]).toEqual([0, '']);
 
   // The guest's terminal echoes input, and nothing else that it prints has these characters.
   const piped = background(process.execPath, [

@@ -161,6 +161,11 @@ async function trustedCa(io: Io, urls: readonly string[], wanted?: string): Prom
       todo: hint,
     });
   }
+  if (!root.verify(root.publicKey))
+    throw new UsageError(
+      `This machine does not trust the certificate of ${url}: it is for another name, has expired, or comes from an unknown CA.`,
+      'Use the name in the certificate. If the CA is your own, install it on this machine, or name its file in SSL_CERT_FILE.',
+    );
   const check = `Compare it with ${statusCommand} on a host`;
   if (!isInteractive(io)) throw new UsageError(`${found}.`, `${check}, and give --fingerprint.`);
   if (await confirm(io, `${found}.\n${check}. Is it the same?`)) return root.toString();

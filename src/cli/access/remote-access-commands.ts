@@ -64,12 +64,19 @@ function statusText(io: Io, status: RemoteAccessReply): string {
     const other = clusterUrl ? `\nThe cluster address is ${clusterUrl}.` : '';
     return `Remote access is on, but ${io.style('red', `${host} cannot listen`)}: ${problem}${other}`;
   }
-  const login = (at: string): string =>
-    `  holdfast login ${at} --fingerprint ${fingerprint}${revoked ? ` --revoked ${revoked}` : ''}`;
+  // A login that pinned an intermediate CA, or the host's own certificate, would end at a renewal.
+  const isIssued = status.isRootCa === false;
+  const pin = `--fingerprint ${fingerprint}${revoked ? ` --revoked ${revoked}` : ''}`;
+  const login = (at: string): string => `  holdfast login ${at}${isIssued ? '' : ` ${pin}`}`;
   return [
     `Remote access is on. To log in at ${clusterUrl ? 'the cluster address' : host} as a user from \`holdfast user list\`, run:`,
     ...(clusterUrl ? [login(clusterUrl), `Or at ${host} alone:`] : []),
     login(url),
+    ...(isIssued
+      ? [
+          "The client's machine must trust the root CA of this host's certificate, or name that CA's file in SSL_CERT_FILE.",
+        ]
+      : []),
     ...(problem === null ? [] : [io.style('red', `${host} ${problem}`)]),
   ].join('\n');
 }

@@ -82,7 +82,9 @@ function addVnc(vm: Command, session: Session): void {
       'port on 127.0.0.1, or 0 for any (default: the first free one from 5900)',
       wholeNumber(0, 65_535),
     )
-    .note('The port has no password: every user of this machine can connect.')
+    .note(
+      'Only your own viewers can connect, and those of root. Other users of this machine are refused.',
+    )
     .examples('holdfast vm vnc web --port 5901')
     .action((name, { port }) => serveVnc(session, name, port));
 }

@@ -1,4 +1,4 @@
-// `holdfast vm vnc`: a TCP port on loopback for any VNC viewer. Each connection goes to where the VM runs at that
+// `holdfast vm vnc`: a TCP port on loopback for the caller's own VNC viewers. Each connection goes to where the VM runs at that
 // moment, so a viewer only has to reconnect after a failover.
 
 import { once, setMaxListeners } from 'node:events';
@@ -7,6 +7,7 @@ import { addAbortSignal } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ConsoleClient } from '../../api/client/console.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { peerUid } from '../../platform/linux/socket-owner.ts';
 import { describeError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
@@ -23,7 +24,11 @@ export async function serveVnc(session: Session, nameOrId: string, port?: number
   const { vm, name } = await consoles.check(nameOrId, 'display');
   const server = createServer({ noDelay: true }, (viewer) => {
     addAbortSignal(ended.signal, viewer).on('error', () => viewer.destroy());
-    relay(viewer, () => consoles.vnc(vm)).catch((error: unknown) => {
+    const connect = async (): Promise<Socket> => {
+      await assertOwnViewer(viewer, session.io.env['SUDO_UID']);
+      return consoles.vnc(vm);
+    };
+    relay(viewer, connect).catch((error: unknown) => {
       if (!ended.signal.aborted)
         session.io.err(`Refused a viewer: ${describeError(error).message}\n`);
     });
@@ -40,7 +45,16 @@ export async function serveVnc(session: Session, nameOrId: string, port?: number
   ended.abort();
 }
 
-/** Rejects only if the display cannot be reached. */
+/** VNC has no login here, so the port serves only the user of this command, the one who has run it with sudo, and root. */
+async function assertOwnViewer(viewer: Socket, sudoUid: string | undefined): Promise<void> {
+  const uid = await peerUid(viewer);
+  if (uid === null)
+    throw new HoldfastError('forbidden', 'Linux does not say whose connection it is');
+  if (uid !== 0 && uid !== process.getuid?.() && String(uid) !== sudoUid)
+    throw new HoldfastError('forbidden', `It belongs to another user of this machine (uid ${uid})`);
+}
+
+/** Rejects only if the viewer is refused, or the display cannot be reached. */
 async function relay(viewer: Socket, connect: () => Promise<Socket>): Promise<void> {
   try {
     const display = await connect();

@@ -135,6 +135,9 @@ const remoteAccess = {
   host: text('The host that answered. The following fields describe it.'),
   url: textOrNull('Where it listens.'),
   fingerprint: textOrNull('SHA-256 of the last certificate in its chain, normally the CA.'),
+  isRootCa: boolean(
+    'That certificate is self-signed. Any other may change at a renewal, so clients should not pin it.',
+  ),
   certificateFingerprint: textOrNull('SHA-256 of its own certificate, which a browser shows.'),
   revoked: text('The revoked certificates that it knows, for `holdfast login --revoked`.'),
   problem: textOrNull(

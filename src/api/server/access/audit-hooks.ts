@@ -7,13 +7,14 @@ import type { AuditedVm, AuditKind } from '../../../manager/access/audit.ts';
 import type { Manager } from '../../../manager/api.ts';
 import type { AuditRecord } from '../../../model/events.ts';
 import type { App } from '../app.ts';
+import { workAfterReply } from '../conventions/task-replies.ts';
 import { errorReply } from '../error-replies.ts';
 import { loginText, requestText } from './audit-text.ts';
 import { isLocal, sourceOf, tokenOf } from './callers.ts';
 
-/** Only these are copied from a body or query: any other key may hold a secret. */
+/** Only these are copied from a body or query, and each flag that is set: any other key may hold a secret. */
 const recordedKeys =
-  'name user group project role enabled host site address port vm disk on to force boot policy protected program path image profile required ejected vms disks issuer clientId bindDn baseDn dryRun live discardWrites lostBytes fingerprint without disruptive pullPower'.split(
+  'name user group project role enabled host site address port vm disk on to force boot policy protected program path image profile required ejected vms disks issuer clientId bindDn baseDn dryRun live discardWrites lostBytes fingerprint without disruptive pullPower identity removalLock'.split(
     ' ',
   );
 const maxTextLength = 200;
@@ -88,9 +89,15 @@ export function addAuditHooks(
   app.addHook('onError', async (request, _reply, error) => {
     errors.set(request, errorReply(error).body.code);
   });
-  app.addHook('onSend', async (request, reply) =>
-    record(request, errors.get(request) ?? 'ok', reply.statusCode === 202),
-  );
+  app.addHook('onSend', async (request, reply) => {
+    const work = workAfterReply.get(request);
+    const result = errors.get(request) ?? (work === undefined ? 'ok' : 'opened');
+    record(request, result, reply.statusCode === 202);
+    void work?.then(
+      () => record(request, 'ok'),
+      (error: Error) => record(request, errorReply(error).body.code),
+    );
+  });
 }
 
 /** The daemon's user. Nobody else but root can open the socket. */
@@ -156,7 +163,12 @@ function fieldsOf({ query, body, routeOptions }: FastifyRequest): AuditRecord['f
   // Only what a schema has checked is the request's meaning.
   const { schema } = routeOptions;
   const given = (schema?.body === undefined ? schema?.querystring && query : body) ?? {};
-  for (const key of recordedKeys) {
+  const isSet = ([, value]: [string, unknown]): boolean =>
+    value === true || (value === 'true' && given === query);
+  const flags = Object.entries(given)
+    .filter(isSet)
+    .map(([key]) => key);
+  for (const key of [...recordedKeys, ...flags]) {
     const value = (given as Record<string, unknown>)[key];
     if (typeof value === 'string') fields[key] = value.slice(0, maxTextLength);
     if (typeof value === 'number' || typeof value === 'boolean') fields[key] = value;

@@ -46,7 +46,7 @@ export function requestText(who: string, request: AuditedRequest): string {
   const { result, isAccepted } = request;
   const action = actionOf(request);
   // The event is recorded before the outcome is known.
-  if (result === 'opened') return `${who} asked to ${action}`;
+  if (result === 'opened') return `${who} ${isAccepted ? 'began' : 'asked'} to ${action}`;
   if (result === 'forbidden') return `${who} was not allowed to ${action}`;
   if (result !== 'ok') return `${who} failed to ${action}: ${result}`;
   if (isAccepted) return `${who} began to ${action}`;

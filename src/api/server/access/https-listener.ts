@@ -53,7 +53,7 @@ interface Credentials {
 
 export type ListenerStatus = Pick<
   RemoteAccessReply,
-  'url' | 'fingerprint' | 'certificateFingerprint' | 'problem'
+  'url' | 'fingerprint' | 'isRootCa' | 'certificateFingerprint' | 'problem'
 >;
 
 /** Fewer than on the Unix socket, because anybody may connect, and each handshake takes a millisecond. */
@@ -85,6 +85,7 @@ const securityHeaders = new Map([
 const closedStatus: ListenerStatus = {
   url: null,
   fingerprint: null,
+  isRootCa: false,
   certificateFingerprint: null,
   problem: null,
 };
@@ -95,9 +96,12 @@ function fingerprintsOf({ chain, key }: Credentials) {
   if (!own.checkPrivateKey(createPrivateKey(key))) {
     throw new Error('the key does not belong to the certificate');
   }
-  const last = chain.slice(Math.max(0, chain.lastIndexOf('-----BEGIN CERTIFICATE-----')));
+  const last = new X509Certificate(
+    chain.slice(Math.max(0, chain.lastIndexOf('-----BEGIN CERTIFICATE-----'))),
+  );
   return {
-    fingerprint: new X509Certificate(last).fingerprint256,
+    fingerprint: last.fingerprint256,
+    isRootCa: last.verify(last.publicKey),
     certificateFingerprint: own.fingerprint256,
   };
 }

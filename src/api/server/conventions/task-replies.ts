@@ -1,7 +1,7 @@
 // Links a request with its task: the reply names the task in a header, and with `Prefer: respond-async` (RFC 7240) it
 // is the task itself, at once.
 
-import type { FastifyReply } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Manager, VmInfo } from '../../../manager/api.ts';
 import { vmActionTask } from '../../../manager/request-tasks/vm-tasks.ts';
 import type { StartedTask } from '../../../manager/services/tasks/registry.ts';
@@ -12,6 +12,9 @@ import { prefersAsync } from './headers.ts';
 
 /** Begins an operation as a task of this user. */
 type Begin<Started> = (user: string | null) => Started;
+
+/** The work of each request whose reply was its task. */
+export const workAfterReply = new WeakMap<FastifyRequest, Promise<unknown>>();
 
 export function namingTask<Started extends { readonly id: string }>(
   reply: FastifyReply,
@@ -56,6 +59,7 @@ export function replyWithTask<Result>(
     throw new HoldfastError('rate-limited', text, { hint: 'Wait until some have ended.' });
   }
   const started = namingTask(reply, begin);
+  workAfterReply.set(reply.request, started.done);
   reply.code(202).headers({ location: `/v1/tasks/${started.id}` });
   return tasks.stateOf(started);
 }

@@ -273,6 +273,27 @@ it('records who changed what, from where, and the result', async () => {
   expect(events.at(-1)?.text).toBe('admin at 127.0.0.1 removed VM web');
 });
 
+it('records each flag that is set, and the outcome of a task', async () => {
+  const { call, tokenOf, events } = await remoteHost();
+  const admin = await tokenOf('admin');
+  const create = async (count) => {
+    await call('POST /v1/vms', admin, vm, { prefer: 'respond-async' });
+    await vi.waitFor(() => expect(events).toHaveLength(count), patiently);
+  };
+  await create(2);
+  await create(4);
+  await call('DELETE /v1/vms/web?purge=true', admin);
+  expect(
+    events.map(({ audit, text }) => `${audit.result}: ${text.split(' 127.0.0.1 ')[1]}`),
+  ).toEqual([
+    'opened: began to create VM web',
+    'ok: created VM web',
+    'opened: began to create VM web',
+    'name-in-use: failed to create VM web: name-in-use',
+    'ok: removed VM web (purge)',
+  ]);
+});
+
 it('lets no viewer flood the audit log', async () => {
   const { call, tokenOf, events } = await remoteHost();
   const viewer = await tokenOf('viewer');

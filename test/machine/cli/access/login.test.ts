@@ -23,6 +23,16 @@ async function laptop() {
   return { ...host, run, login, file: join(host.folder, '.config/holdfast/login.json') };
 }
 
+it('offers no pin that a renewal would break', async () => {
+  const { chain, ca, key } = await hostCredentials();
+  const credentials = async () => ({ key, chain: chain.replace(ca, '') });
+  const { socketPath, url, folder } = await remoteHost({ credentials });
+  const run = (line) => runCaptured(line.split(' '), { env: { HOME: folder } });
+  const status = await run(`--socket ${socketPath} cluster remote-access status`);
+  expect(status.out).toContain(`holdfast login ${url}\n`);
+  expect((await run(`login ${url} --user ann`)).err).toContain('SSL_CERT_FILE');
+});
+
 it('logs in, keeps the token private, and revokes it at logout', async () => {
   const { run, login, file, call } = await laptop();
   expect((await login()).out).toBe('Logged in as ann (admin) until 2026-02-01 00:00 UTC.\n');
