@@ -155,28 +155,33 @@ class Disk implements OpenDisk {
     probe.reached({ at: 'disk.opened', object, epoch, hasClient: !state.options.isOnlyRepair });
   }
 
-  /** A stripe without a usable in-sync replica may have a partial one. See `Partials.mergeBeforeOpening`. */
+  /** A stripe without a usable in-sync replica may have a partial one. See `Partials.mergeBeforeOpening`.
+   * A damaged replica is mended only if no merge is possible, because mending may lose blocks. */
   private async openStripes(record: DiskRecord): Promise<OpenedReplicas[] | 'again' | 'lost'> {
     const { state, partials } = this;
     const { mirrors, options, isProven } = state;
     if (record.partials === undefined)
       return Promise.all(mirrors.map((mirror) => openReplicas(mirror, options, isProven)));
     await partials.open(record);
-    const outcomes = await Promise.allSettled(
-      mirrors.map(async (mirror, stripe) => {
-        const opened = await openReplicas(mirror, options, isProven);
-        partials.assertNotNewer(stripe);
-        return opened;
-      }),
-    );
+    const open = async (stripe: number, isOutranked: boolean): Promise<OpenedReplicas> => {
+      const mirror = state.mirror(stripe);
+      for (const replica of mirror.replicas) replica.isOutranked = isOutranked;
+      const opened = await openReplicas(mirror, options, isProven).finally(() => {
+        for (const replica of mirror.replicas) replica.isOutranked = false;
+      });
+      partials.assertNotNewer(stripe);
+      return opened;
+    };
+    const outcomes = await Promise.allSettled(mirrors.map((_, stripe) => open(stripe, true)));
     const results: OpenedReplicas[] = [];
     for (const [stripe, outcome] of outcomes.entries()) {
       if (outcome.status === 'fulfilled') results.push(outcome.value);
       else if (!isError(outcome.reason, 'inaccessible')) throw outcome.reason;
       else {
         const merge = await partials.mergeBeforeOpening(stripe);
-        if (merge === 'impossible') throw outcome.reason;
-        return merge;
+        if (merge !== 'impossible') return merge;
+        if (!isDamage(outcome.reason)) throw outcome.reason;
+        results.push(await open(stripe, false));
       }
     }
     return results;

@@ -6,19 +6,23 @@ import { crc32 } from '../../model/primitives/crc32.ts';
 import { EntryMaker, entriesPerPage, knownBad, type Remains } from '../block/entries.ts';
 import type { Range } from '../block/piece-map.ts';
 import { isAllZero } from '../block/zero-runs.ts';
+import type { PartialCopy } from './partial/partial-copy.ts';
 import { type HeldBlock, laidOver } from './partial/sectors.ts';
-import type { Replica } from './replica.ts';
+import type { ReadKind, Replica } from './replica.ts';
 import { isBlockError } from './replica-errors.ts';
 import { toAll } from './to-all.ts';
 
 const { blockBytes } = limits;
 const maker = new EntryMaker({ crc32 });
 
-export function hasEntry(bytes: Uint8Array, entry: number | undefined): boolean {
-  if (entry === undefined) return false;
+function entryOf(bytes: Uint8Array): number {
   const whole = new Uint8Array(blockBytes);
   whole.set(bytes);
-  return maker.of(whole)[0] === entry;
+  return maker.of(whole)[0] as number;
+}
+
+export function hasEntry(bytes: Uint8Array, entry: number | undefined): boolean {
+  return entry !== undefined && entryOf(bytes) === entry;
 }
 
 /** The partial replicas of a stripe, in use or retired. */
@@ -81,6 +85,21 @@ export class BadBlockQuery {
     return bytes === undefined ? null : { bytes, entry };
   }
 
+  /** The block as a merge would give it. A complete partial replica and its base have the content, so this needs no expected checksum. */
+  async fromBase(
+    block: Range,
+    partial: PartialCopy,
+    base: Replica,
+  ): Promise<Required<Remains> | null> {
+    const held = await partial.held(block);
+    if (held === null) return null;
+    const isWhole = held.runs[0]?.length === block.length;
+    const below = isWhole ? held.bytes : await this.bytesOn(base, block, 'plain');
+    if (below === undefined) return null;
+    const bytes = laidOver(below, held);
+    return { bytes, entry: entryOf(bytes) };
+  }
+
   /** Zeros are the last choice, because they may only stand for missing bytes. */
   async remains(block: Range): Promise<Remains> {
     const entry = await this.expected(block);
@@ -91,12 +110,16 @@ export class BadBlockQuery {
     return { ...(bytes && { bytes }), ...(entry !== undefined && { entry }) };
   }
 
-  /** The bytes, whatever their checksum says. Undefined: they cannot be read. */
-  bytesOn(replica: Replica, { offset, length }: Range): Promise<Uint8Array | undefined> {
+  /** The bytes, by default whatever their checksum says. Undefined: they cannot be read. */
+  bytesOn(
+    replica: Replica,
+    { offset, length }: Range,
+    kind: ReadKind = 'unchecked',
+  ): Promise<Uint8Array | undefined> {
     this.isIncomplete ||= !replica.isReady;
     return new Promise((resolve) => {
       if (!replica.isReady) return resolve(undefined);
-      replica.read(offset, length, 'unchecked', (error, bytes) => {
+      replica.read(offset, length, kind, (error, bytes) => {
         this.isIncomplete ||= error !== null && !isBlockError(error);
         resolve(error === null ? new Uint8Array(bytes) : undefined);
       });

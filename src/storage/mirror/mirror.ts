@@ -124,6 +124,7 @@ export class Mirror {
       closed: this.closed,
       canUnmap: this.canUnmap,
       hasPartials: () => !partials.isEmpty(),
+      partial: () => this.partial,
       sizeBytes: () => this.sizeBytes,
       source: () => this.source(null),
       read: ({ offset, length }, sources, done) => this.readLocked(offset, length, sources, done),

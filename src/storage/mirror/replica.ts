@@ -88,6 +88,8 @@ export class Replica {
   wasMended = false;
   /** Damaged files are mended when it is opened for a resync. */
   mayBeMended = false;
+  /** A partial replica and its base may have all of its data, so damaged files are not mended yet. */
+  isOutranked = false;
   /** Its files have been damaged since it last joined, so a resync reads all of it. */
   isSuspect = false;
   /** Its files have gone back since it last joined, so it may lack writes that no mark names. */
@@ -311,7 +313,7 @@ export class Replica {
     const { isLast, isThick } = this.options;
     if (this.state === 'absent')
       return this.mayBeMended ? { mendAs: isThick === true ? 'thick' : 'thin' } : {};
-    if (!isLast(this)) return {};
+    if (!isLast(this) || (this.isOutranked && !this.isAccepted)) return {};
     const { sizeBytes, grown } = this.component;
     return {
       isLast: true,

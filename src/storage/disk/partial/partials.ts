@@ -193,8 +193,13 @@ export class Partials {
     if (!one.isSettled) return this.remove(one.entry.id, 'its base is back');
     if (one.isBusy) throw this.#context.state.conflict('its partial replica is being changed');
     one.isBusy = true;
+    one.copy.checkedBase = null;
     try {
-      if (await one.fits(base, marks)) return await one.allowWritesTo(base);
+      if (await one.fits(base, marks)) {
+        await one.allowWritesTo(base);
+        one.copy.checkedBase = base;
+        return;
+      }
     } finally {
       one.isBusy = false;
     }

@@ -20,7 +20,10 @@ export async function copyBadBlocks(
   for (const block of blocks) {
     const own = await query.bytesOn(target, block);
     const source = await query.remains(block);
-    planned.set(block, remainsFor(target, own, source, stripe.hasPartials()));
+    const partial = stripe.partial();
+    const isBase = source.entry === undefined && partial?.checkedBase === target;
+    const merged = isBase ? await query.fromBase(block, partial, target) : null;
+    planned.set(block, merged ?? remainsFor(target, own, source, stripe.hasPartials()));
     if (query.isIncomplete || !isBehind(target.state)) return null;
   }
   const left: Range[] = [];

@@ -5,6 +5,7 @@ import type { Remains } from '../../block/entries.ts';
 import type { Range } from '../../block/piece-map.ts';
 import type { ClosedRegions } from '../closed-regions.ts';
 import type { DirtyRegions } from '../dirty-regions.ts';
+import type { PartialCopy } from '../partial/partial-copy.ts';
 import type { BadBlock, ReadSources } from '../read-repair.ts';
 import type { Replica } from '../replica.ts';
 
@@ -18,6 +19,8 @@ export interface Stripe {
   readonly canUnmap: boolean;
   /** Whether its disk has a partial replica, in use or retired. */
   readonly hasPartials: () => boolean;
+  /** The partial replica in use. */
+  readonly partial: () => PartialCopy | null;
   readonly sizeBytes: () => number;
   /** The replica that `read` would use now. */
   readonly source: () => Replica | undefined;

@@ -13,7 +13,7 @@ import type { ReadKind, Replica } from '../replica.ts';
 import { isBlockError } from '../replica-errors.ts';
 import { toAll } from '../to-all.ts';
 import { type BitmapStore, PieceBitmap, pieceBitmapBytes } from './piece-bitmap.ts';
-import { encodeSectors, markerOf, sectorBytes } from './sectors.ts';
+import { decodeSectors, encodeSectors, type HeldBlock, markerOf, sectorBytes } from './sectors.ts';
 import { SkippedBlocks } from './skipped-blocks.ts';
 
 const retryMs = 100;
@@ -63,6 +63,8 @@ export class PartialCopy implements WriteTarget {
   /** The regions in which an earlier writer may have left it different from the in-sync replicas. Reads wait for them. */
   readonly behind = new ClosedRegions();
   readonly skipped = new SkippedBlocks();
+  /** Its base, once a resync has checked that the two together have the stripe's content. */
+  checkedBase: Replica | null = null;
   isEnded = false;
   /** A block cannot be read, so the requests that need it never end. */
   hasLostBlock = false;
@@ -277,6 +279,21 @@ export class PartialCopy implements WriteTarget {
         });
       };
       attempt();
+    });
+  }
+
+  /** What it holds of a block, verified by its own checksums. Null: it was released meanwhile. */
+  held(block: Range): Promise<HeldBlock | null> {
+    const read = async (): Promise<HeldBlock> => {
+      const bytes = new Uint8Array(await this.read(block));
+      const runs = decodeSectors(bytes, this.marker);
+      const isZeroed = await this.zeroed.has(block.offset);
+      return { bytes, runs: isZeroed ? [{ at: 0, length: block.length }] : runs };
+    };
+    return new Promise((resolve) => {
+      if (this.isEnded) return resolve(null);
+      const landed = this.#tracked(() => resolve(null));
+      void read().then(resolve).then(landed);
     });
   }
 

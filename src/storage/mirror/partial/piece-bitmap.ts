@@ -60,6 +60,18 @@ export class PieceBitmap {
     return new RegionSet(bits);
   }
 
+  /** Whether it has the piece in which this byte lies. */
+  async has(offset: number): Promise<boolean> {
+    const piece = Math.floor(offset / pieceBytes());
+    const index = Math.floor(piece / piecesPerBlock);
+    const bits = this.#blocks.get(index) ?? (await this.#readBlock(index));
+    return (((bits[(piece % piecesPerBlock) >> 3] as number) >> (piece % 8)) & 1) === 1;
+  }
+
+  async #readBlock(index: number): Promise<Uint8Array> {
+    return new Uint8Array(await this.#store.read(this.#start + index * blockBytes, blockBytes));
+  }
+
   async #storeAll(): Promise<void> {
     this.#isStoring = true;
     while (this.#waiting.length > 0) {
@@ -79,9 +91,7 @@ export class PieceBitmap {
     const end = Math.floor((offset + length) / pieceBytes());
     for (let piece = Math.ceil(offset / pieceBytes()); piece < end;) {
       const index = Math.floor(piece / piecesPerBlock);
-      const bits =
-        this.#blocks.get(index) ??
-        new Uint8Array(await this.#store.read(this.#start + index * blockBytes, blockBytes));
+      const bits = this.#blocks.get(index) ?? (await this.#readBlock(index));
       this.#blocks.set(index, bits);
       for (; piece < Math.min(end, (index + 1) * piecesPerBlock); piece += 1) {
         const at = (piece % piecesPerBlock) >> 3;

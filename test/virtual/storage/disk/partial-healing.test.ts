@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
+import { damageFile } from '../../../../src/simulator/world/disk/replica-damage.ts';
 import { base, block, Degraded, KiB, last, MiB, spare, writer } from './degraded.ts';
 
 /** Threes at 1 MiB are only on the last whole replica and the partial one, and no crash has left them in doubt. */
@@ -200,5 +201,59 @@ describe('a retired partial replica is kept', () => {
     await it.disk.run(1000);
     await expect(review(it)).rejects.toMatchObject({ code: 'conflict' });
     expect(it.world.record.retired).toHaveLength(1);
+  });
+});
+
+describe('a last replica whose data file is cut', () => {
+  /** Beyond the cut: a whole block of threes, a sector of fours among ones, and a discarded piece. */
+  async function cut(): Promise<Degraded> {
+    const it = await Degraded.healthy();
+    await it.disk.writeAndFlush(1, 4 * MiB, { length: 4 * MiB });
+    await it.disk.run(10_000);
+    it.crash(base);
+    await it.disk.writeAndFlush(2, 0, block);
+    await it.cover();
+    await it.disk.writeAndFlush(3, 5 * MiB, block);
+    await it.disk.writeAndFlush(4, 6 * MiB, { length: 512 });
+    await it.disk.wait(it.zero(7 * MiB, 64 * KiB).then(() => it.disk.flush()));
+    await it.disk.run(70_000);
+    it.world.endSession();
+    it.crash(last, false);
+    const device = it.world.disk(it.disk.host(last));
+    const file = [...device.files.keys()].find((name) => name.endsWith('.data'));
+    it.world.isDamaged = true;
+    damageFile(device, file, 'cut', { page: 1040, older: undefined, like: undefined });
+    await it.start(last);
+    return it;
+  }
+  const places = [0, 5 * MiB, 6 * MiB, 6 * MiB + 512, 7 * MiB, 7 * MiB + 64 * KiB];
+  const content = [2, 3, 4, 1, 0, 1];
+
+  it('gives way to the base and its partial replica, so that no read fails', async () => {
+    const it = await cut();
+    await it.start(base);
+    expect(await it.open()).toBe(true);
+    expect(await it.read(...places)).toEqual(content);
+    expect([it.has('partialMerged'), it.has('unreadable:')]).toEqual([true, false]);
+  });
+
+  it('serves what it can prove, and gets the rest when the base returns', async () => {
+    const it = await cut();
+    expect(await it.open()).toBe(true);
+    expect(await it.read(6 * MiB + 512)).toEqual(['bad-block']);
+    await it.start(base);
+    await it.world.clock.until(() => it.world.isWhole());
+    it.crash(spare);
+    await it.disk.run(5000);
+    expect([...(await it.read(...places)), it.world.difference()]).toEqual([...content, null]);
+  });
+
+  it('gets no block that has rotted on the base', async () => {
+    const it = await cut();
+    await it.open();
+    it.rot(base, 7 * MiB + 128 * KiB + 5);
+    await it.start(base);
+    await it.world.clock.until(() => it.world.record.inSync.length === 2);
+    expect(await it.read(7 * MiB + 128 * KiB, 7 * MiB + 132 * KiB)).toEqual(['bad-block', 1]);
   });
 });
