@@ -77,8 +77,9 @@ export interface OpenImage {
   createSnapshot(name: string): Promise<void>;
   /** Gives the image the content of its snapshot, object by object. It may be repeated. Nobody else may use the image. */
   rollBack(snapshot: string): Promise<void>;
-  /** Copies what the image still reads from its parent, and unlinks it. Resolves if it has no parent. `onProgress` gets a
-   * share between 0 and 1. `close` cancels it, unless a guest owns the image's exclusive lock: librbd then runs it in that
+  /** Copies what the image still reads from its parent, and unlinks it. Its snapshots keep their link, so nothing changes for
+   * whoever reads one of them or a clone. Resolves if it has no parent. `onProgress` gets a share between 0 and 1.
+   * `close` cancels it, unless a guest owns the image's exclusive lock: librbd then runs it in that
    * guest's process, where it goes on, and `close` rejects. */
   flatten(onProgress: (share: number) => void): Promise<void>;
   /** Flushes first. */

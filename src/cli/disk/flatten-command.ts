@@ -12,7 +12,7 @@ export function addFlatten(disk: Command, session: Session): void {
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .option('--no-wait', 'return when the copy has begun')
     .note(
-      'Ceph copies the data that the disk still shares, so the pool needs room for it. Ctrl-C ends only the wait; `holdfast task cancel` ends the copy.',
+      'Ceph copies the data that the disk still shares, so the pool needs room for it. Earlier snapshots and clones of the disk keep its parent until they are removed. Ctrl-C ends only the wait; `holdfast task cancel` ends the copy.',
     )
     .examples('holdfast disk flatten web/disk0')
     .action(async (name, { wait }) => {

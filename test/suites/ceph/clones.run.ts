@@ -146,7 +146,7 @@ it('moves the data of all ancestors into the built-in store', async () => {
   await remove('moved');
 });
 
-it('flattens the disks of the running guest with their snapshot, and Ceph deletes the ancestors', async () => {
+it('flattens the disks of the running guest and Ceph deletes the ancestors with their older snapshot', async () => {
   const { ceph, provider } = lab();
   const trash = async () => JSON.parse(await ceph.rbd('trash', 'ls', '--all', '--format', 'json'));
   expect(await trash()).toHaveLength(3);
@@ -155,9 +155,11 @@ it('flattens the disks of the running guest with their snapshot, and Ceph delete
     expect(await link('child', index)).toEqual([undefined, false]);
   }
   await counter('child');
-  await eventually(async () => expect(await trash()).toEqual([]));
+  expect(await trash()).toHaveLength(3);
   await cli('vm', 'stop', 'child', '--force');
   await cli('snapshot', 'revert', 'child', 's', '--yes');
+  await cli('snapshot', 'remove', 'child', 's');
+  await eventually(async () => expect(await trash()).toEqual([]));
   await expectContent('child/disk1', 24 * MiB);
 
   await cli('vm', 'clone', 'child', 'stopped');
@@ -167,3 +169,38 @@ it('flattens the disks of the running guest with their snapshot, and Ceph delete
   await remove('stopped');
   expect([await provider.list(), await trash()]).toEqual([[], []]);
 });
+
+it.each(['Holdfast', 'rbd'])(
+  'changes nothing for the readers below a flattened clone that %s has made',
+  async (maker) => {
+    const { ceph, provider } = lab();
+    const data = content.subarray(0, MiB);
+    await provider.create('gold', content.length);
+    const gold = await provider.open('gold', { readOnly: false });
+    await gold.write(0, data);
+    await gold.createSnapshot('s');
+    // `rbd` gives a clone the feature deep-flatten.
+    if (maker === 'Holdfast') await provider.clone('gold', 's', 'template');
+    else await ceph.rbd('clone', '--rbd-default-clone-format=2', 'gold@s', `${ceph.pool}/template`);
+    await provider.removeSnapshot('gold', 's');
+    const template = await provider.open('template', { readOnly: false });
+    await template.createSnapshot('s');
+    await provider.clone('template', 's', 'db');
+    const guest = await provider.open('db', { readOnly: false });
+    const backup = await provider.open('template', { readOnly: true, snapshot: 's' });
+    await provider.removeSnapshot('template', 's');
+
+    // The owner of the exclusive lock does the work, as a running guest would.
+    const flattener = await provider.open('template', { readOnly: false });
+    await flattener.flatten(() => undefined);
+    await gold.write(0, Buffer.alloc(MiB, 'G'));
+    expect((await provider.describe('template')).isLinked).toBe(false);
+    expect((await provider.describe('gold')).snapshotCount).toBe(1);
+    for (const reader of [guest, backup]) expect(data.equals(await reader.read(0, MiB))).toBe(true);
+
+    for (const image of [guest, backup, flattener, template, gold]) await image.close();
+    await provider.remove('db');
+    expect((await provider.describe('gold')).snapshotCount).toBe(0);
+    for (const name of ['template', 'gold']) await provider.remove(name);
+  },
+);

@@ -4,7 +4,7 @@ import { metadataPrefix } from '../../../model/storage/image-metadata.ts';
 import type { Connection } from './connection.ts';
 import { must } from './errors.ts';
 import { setMetadata, spareLockOwners } from './header.ts';
-import { assertName, metadataOf, newFeatures, withImage } from './images.ts';
+import { assertName, features, metadataOf, newFeatures, withImage } from './images.ts';
 import { type Handle, libraries } from './library.ts';
 
 /** RBD_IMAGE_OPTION_* */
@@ -23,7 +23,8 @@ export async function cloneImage(
   rbd.newOptions(made);
   const [options] = made;
   rbd.setOption(options, option.format, 2);
-  rbd.setOption(options, option.features, newFeatures);
+  // `ImageIo.flatten` says why. Without the feature, `rbd flatten` is harmless too.
+  rbd.setOption(options, option.features, newFeatures & ~features.deepFlatten);
   rbd.setOption(options, option.cloneFormat, 2);
   const result = await rbd.clone(io, parent, snapshot, io, name, options);
   rbd.freeOptions(options);

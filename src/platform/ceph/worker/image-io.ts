@@ -4,13 +4,17 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { type Extent, monotonicMs } from '../calls.ts';
 import type { Connection } from './connection.ts';
 import { errno, must } from './errors.ts';
-import { hasParent, openImage, sizeOf } from './images.ts';
+import { features, hasFeature, hasParent, openImage, sizeOf } from './images.ts';
 import { type Handle, libraries, withProgress } from './library.ts';
 import { rollBack } from './object-map.ts';
 import { until } from './waiting.ts';
 
 /** A flatten that this client runs itself ends within this time once it is cancelled. One that a guest runs goes on. */
 const cancelMs = 5000;
+
+type ImageCall =
+  | ('read' | 'write' | 'zero' | 'flush' | 'extents')
+  | ('resize' | 'createSnapshot' | 'flatten' | 'updateFeatures');
 
 export class ImageIo {
   readonly sizeBytes: number;
@@ -83,8 +87,12 @@ export class ImageIo {
     return this.#run(() => rollBack(this.#connection, this.#name, this.#image, snapshot));
   }
 
+  /** With `deep-flatten`, the image's snapshots would lose the parent too, and Ceph would delete the parent's snapshot. But librbd
+   * never refreshes a snapshot that it has open, for a backup or below a clone, and would go on to read the parent's newer data. */
   async flatten(): Promise<void> {
     if (!(await this.#run(() => hasParent(this.#image)))) return;
+    if (await this.#run(() => hasFeature(this.#image, features.deepFlatten)))
+      await this.#call('updateFeatures', 'turn off deep-flatten in', features.deepFlatten, 0);
     const onProgress = (done: number, total: number): number => {
       this.flattened = total === 0 ? 0 : done / total;
       return this.#isClosed ? -errno.ECANCELED : 0;
@@ -135,7 +143,7 @@ export class ImageIo {
   }
 
   async #call(
-    name: 'read' | 'write' | 'zero' | 'flush' | 'extents' | 'resize' | 'createSnapshot' | 'flatten',
+    name: ImageCall,
     verb: string,
     ...args: unknown[]
   ): Promise<void> {

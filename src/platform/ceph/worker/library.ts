@@ -153,6 +153,9 @@ function loadRbd() {
       'int rbd_metadata_list(void *image, const char *after, uint64_t count, ' +
         'void *keys, _Inout_ size_t *keysBytes, void *values, _Inout_ size_t *valuesBytes)',
     ),
+    updateFeatures: blocking(
+      'int rbd_update_features(void *image, uint64_t features, uint8_t enabled)',
+    ),
     features: blocking('int rbd_get_features(void *image, _Out_ uint64_t *features)'),
     read: blocking('int64_t rbd_read(void *image, uint64_t offset, size_t length, void *data)'),
     write: blocking('int64_t rbd_write(void *image, uint64_t offset, size_t length, void *data)'),
