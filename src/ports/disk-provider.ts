@@ -135,7 +135,9 @@ export interface ImageProvider {
    * this provider's own connection. A client is listed from the moment its open returns until it closes the image, is
    * fenced, or has been silent for 30 s. */
   clients(image: string): Promise<string[]>;
-  /** The address of the client that owns the exclusive lock of the image's parent, if that client has lost its watch. */
+  /** The address of the client that owns the image's exclusive lock, if that client has lost its watch. */
+  silentOwner(image: string): Promise<string | null>;
+  /** Like `silentOwner`, for the image's parent. */
   silentParentOwner(image: string): Promise<string | null>;
   /** The id that Ceph has given the image. A rename keeps it, and a copy gets another. */
   imageId(image: string): Promise<string>;

@@ -27,9 +27,10 @@ const fixed = {
   // a migration would take it for its first read.
   rbd_auto_exclusive_lock_until_manual_request: 'true',
   rbd_clone_copy_on_read: 'false',
-  // A guest that breaks a dead client's lock blocklists that client. Ceph cannot extend an entry, so one for the default hour
-  // would make the next fence fail.
-  rbd_blocklist_expire_seconds: String(365 * 24 * 3600),
+  // Only a fence may blocklist. When librbd breaks the lock of a silent client, its entry lasts an hour, which Ceph cannot extend
+  // for the next fence. With any other duration librbd sends a malformed command, and the guest's write fails with EINVAL.
+  rbd_blocklist_on_break_lock: 'false',
+  rbd_blocklist_expire_seconds: '0',
   // These load or run code as root.
   rbd_plugins: '',
   crush_location_hook: '',

@@ -31,6 +31,12 @@ export class ImageFence {
     return await this.#inTime(clients, `image ${image} of storage ${storage} does not answer`);
   }
 
+  /** See `ImageProvider.silentOwner`. */
+  async silentOwner(storage: string, image: string): Promise<string | null> {
+    const owner = this.#cephPools.provider(storage).silentOwner(image);
+    return await this.#inTime(owner, `image ${image} of storage ${storage} does not answer`);
+  }
+
   /** See `otherOwner`. */
   async otherOwner(
     storage: string,

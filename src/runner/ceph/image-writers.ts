@@ -92,6 +92,23 @@ export class ImageWriters {
     return former;
   }
 
+  /** The former hypervisor of an adopted image may still own its exclusive lock, and be only cut off from Ceph. The guest would
+   * break that lock, and let the owner write again when it is back. So it is blocklisted for an hour, as by librbd's default. */
+  async fenceSilentStrangers(locked: LockedVm, disks: readonly RbdDisk[]): Promise<void> {
+    const fence = async ({ storage, image }: RbdDisk): Promise<void> => {
+      const address = await this.#fence.silentOwner(storage, image);
+      if (address === null || this.listed(locked.vm).some((it) => it.address === address)) return;
+      // The lock is still held after the owner was read, so that is no guest of a successor.
+      await this.list(locked, []);
+      const { self: host } = this.#context;
+      const { epoch } = locked;
+      await this.#fence.fence([{ storage, image, address, host, epoch, state: 'killed' }]);
+    };
+    await Promise.all(disks.filter(({ adopted }) => adopted).map(fence)).catch((error: unknown) => {
+      throw unavailable(aboutVm(locked.name, asHoldfastError(error).message), error);
+    });
+  }
+
   /** Rejects if another cluster has taken one of the images over. One that does so later fences the `address`es. */
   async assertOwner(
     locked: LockedVm,

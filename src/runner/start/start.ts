@@ -326,6 +326,7 @@ export class Starter {
     const listed = [...fenced, ...writers.listed(view.vm)];
     const foreign = await foreignClients(this.#context, view.vm, watched, listed);
     if (needsImagesAlone) assertNoForeignClients(view.name, foreign);
+    await writers.fenceSilentStrangers(locked, images);
     // A guest that opens no image itself runs from its launch on, so nothing that can fail may follow that.
     if (direct.length === 0) await writers.list(locked, [], fenced);
     const guest = await launch().catch(async (error: unknown) => {

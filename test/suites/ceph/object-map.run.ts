@@ -230,3 +230,23 @@ it('fences a frozen writer of a linked clone, and leaves its object map right', 
   await cli('vm', 'stop', 'linked');
   await expectRightMap(image);
 });
+
+it("breaks a dead client's lock of an adopted image without an error, and migrates its guest", async () => {
+  const { ceph, provider, startVm, writes } = lab();
+  await ceph.rbd('create', 'adopted', '--size', '16M');
+  const dead = await provider.open('adopted', { readOnly: false });
+  await dead.write(0, Uint8Array.of(0));
+  // That ends its watch and leaves its lock, as the first step of a migration's fence does.
+  await ceph.ceph('osd', 'blocklist', 'add', dead.client);
+  await eventually(async () => expect(await provider.silentOwner('adopted')).toBe(dead.client));
+  const next = await provider.open('adopted', { readOnly: false });
+  await next.write(0, Uint8Array.of(0));
+  await next.close();
+  await dead.close().catch(() => undefined);
+
+  const id = await startVm('old', 'h1', { disks: [{ image: 'adopted', storage: 'ceph' }] });
+  await cli('vm', 'migrate', 'old', '--to', 'h2');
+  expect(await writes(id, 'h1')).toBe('h2');
+  expect((await readReports([lab().cluster.host('h2').runDir], id)).reads).toEqual([]);
+  await cli('vm', 'stop', 'old');
+});

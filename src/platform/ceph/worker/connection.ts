@@ -176,8 +176,6 @@ export class Connection {
       rados_mon_op_timeout: seconds,
       client_mount_timeout: String(connectAttemptSeconds),
       ms_async_op_threads: '1',
-      // Only a fence may blocklist: librbd would do so for an hour, and Ceph never extends an entry.
-      rbd_blocklist_on_break_lock: 'false',
       // A parent then stays in Ceph's trash until its last child is gone.
       rbd_move_parent_to_trash_on_remove: 'true',
       key: setup.key,

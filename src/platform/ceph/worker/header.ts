@@ -3,8 +3,8 @@
 
 import { type Connection, plainAddress } from './connection.ts';
 import { must } from './errors.ts';
-import { imageIdOf, withRoom } from './images.ts';
-import { libraries, stringsIn } from './library.ts';
+import { imageIdOf, watchersOf, withRoom } from './images.ts';
+import { type Handle, libraries, stringsIn } from './library.ts';
 
 export async function headerOf(connection: Connection, name: string): Promise<string> {
   return `rbd_header.${await imageIdOf(connection, name)}`;
@@ -84,4 +84,15 @@ export function lockersOf({ io }: Pick<Connection, 'io'>, header: string): Promi
     };
     return [result, read];
   });
+}
+
+/** The address of the lock's owner, if that client has lost its watch. */
+export async function silentOwner(
+  pool: Pick<Connection, 'io'>,
+  header: string,
+  image: Handle,
+): Promise<string | null> {
+  const [owner] = await lockersOf(pool, header);
+  if (owner === undefined) return null;
+  return (await watchersOf(image)).includes(owner.address) ? null : owner.address;
 }

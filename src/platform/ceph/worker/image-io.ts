@@ -142,11 +142,7 @@ export class ImageIo {
     throw new HoldfastError('bad-request', text);
   }
 
-  async #call(
-    name: ImageCall,
-    verb: string,
-    ...args: unknown[]
-  ): Promise<void> {
+  async #call(name: ImageCall, verb: string, ...args: unknown[]): Promise<void> {
     const result = await this.#run(() => libraries().rbd[name](this.#image, ...args));
     must(result, `${verb} image ${this.#name}`);
   }

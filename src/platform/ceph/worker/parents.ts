@@ -2,8 +2,7 @@
 
 import type { Connection } from './connection.ts';
 import { errno, must } from './errors.ts';
-import { lockersOf } from './header.ts';
-import { watchersOf } from './images.ts';
+import { silentOwner } from './header.ts';
 import { type Handle, libraries, stringAt } from './library.ts';
 
 /** Sizes of rbd_linked_image_spec_t and rbd_snap_spec_t, and the offsets of the former's fields. */
@@ -39,11 +38,9 @@ export async function withParent<T>(
 }
 
 export function silentParentOwner(connection: Connection, child: Handle): Promise<string | null> {
-  return withParent(connection, child, async ({ id, io, image }) => {
-    const [owner] = await lockersOf({ io }, `rbd_header.${id}`);
-    if (owner === undefined) return null;
-    return (await watchersOf(image)).includes(owner.address) ? null : owner.address;
-  });
+  return withParent(connection, child, ({ id, io, image }) =>
+    silentOwner({ io }, `rbd_header.${id}`, image),
+  );
 }
 
 async function parentOf(

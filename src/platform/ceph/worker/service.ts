@@ -8,7 +8,7 @@ import { cloneImage } from './clones.ts';
 import type { Connection } from './connection.ts';
 import { Connector, type Session } from './connector.ts';
 import { StorageError } from './errors.ts';
-import { setMetadata, spareLockOwners } from './header.ts';
+import { headerOf, setMetadata, silentOwner, spareLockOwners } from './header.ts';
 import { ImageIo } from './image-io.ts';
 import {
   createImage,
@@ -68,6 +68,12 @@ export class Service {
       clone: (parent, snapshot, name) =>
         creating((connection) => cloneImage(connection, parent, snapshot, name)),
       stamp: (name) => run(other, ({ connection }) => stampOf(connection, name)),
+      silentOwner: (name) =>
+        run(failover, ({ connection }) =>
+          withImage(connection, name, 'read', async (image) =>
+            silentOwner(connection, await headerOf(connection, name), image),
+          ),
+        ),
       silentParentOwner: (name) =>
         run(other, ({ connection }) =>
           withImage(connection, name, 'read', (image) => silentParentOwner(connection, image)),

@@ -43,8 +43,6 @@ export class Image {
   /** The features `exclusive-lock` and `object-map`. Without them, any client writes at any time. */
   hasExclusiveLock = true;
   lockOwner: CephClient | null = null;
-  /** `rbd_blocklist_on_break_lock`, which is off in the images that Holdfast creates. */
-  blocklistsOnBreak = true;
   /** How often a client has taken the exclusive lock. */
   lockings = 0;
   /** The image that it was cloned from, until it is flattened. The model gives a clone its own copy of the data. */

@@ -109,11 +109,19 @@ export class VirtualProvider implements ImageProvider {
     );
   }
 
+  silentOwner(name: string): Promise<string | null> {
+    return this.#onHeader('silentOwner', 'read', name, (image) => this.#silentOwner(image));
+  }
+
   silentParentOwner(name: string): Promise<string | null> {
-    return this.#onHeader('silentParentOwner', 'read', name, ({ parent }) => {
-      const owner = parent?.lockOwner;
-      return parent && owner && !this.#ceph.watchers(parent).includes(owner) ? owner.address : null;
-    });
+    return this.#onHeader('silentParentOwner', 'read', name, ({ parent }) =>
+      parent === null ? null : this.#silentOwner(parent),
+    );
+  }
+
+  #silentOwner(image: Image): string | null {
+    const owner = image.lockOwner;
+    return owner === null || this.#ceph.watchers(image).includes(owner) ? null : owner.address;
   }
 
   imageId(name: string): Promise<string> {
@@ -210,7 +218,7 @@ export class VirtualProvider implements ImageProvider {
   #add(name: string, sizeBytes: number): Image {
     if (this.#ceph.images.has(name))
       throw new HoldfastError('name-in-use', `image ${name} exists already`);
-    return Object.assign(this.#ceph.addImage(name, sizeBytes), { blocklistsOnBreak: false });
+    return this.#ceph.addImage(name, sizeBytes);
   }
 
   #opened(session: ImageSession, isReadOnly: boolean, shown?: Pages, waits?: true): OpenImage {

@@ -10,8 +10,6 @@ import { type RadosRequest, secondPool } from './rados.ts';
 
 const pingMs = 5000;
 const lockRetryMs = 100;
-/** `rbd_blocklist_expire_seconds`, as Holdfast sets it. */
-const brokenLockMs = 365 * 24 * 3_600_000;
 
 export class ImageSession {
   readonly client: CephClient;
@@ -231,7 +229,6 @@ export class ImageSession {
     const ceph = this.#ceph;
     if (ceph.watchers(this.image).includes(owner) || !ceph.rados.reachesMonitors(this.client.host))
       return;
-    if (!this.image.blocklistsOnBreak) this.image.lockOwner = null;
-    else ceph.fence([owner.address], [this.image], brokenLockMs, () => {});
+    this.image.lockOwner = null;
   }
 }

@@ -40,6 +40,17 @@ it('starts beside the other client with force, and does not fence it', async () 
   expect(web.ceph.rados.isBlocklisted(address)).toBe(false);
 });
 
+it('fences the silent owner of the lock of an adopted image, which could come back', async () => {
+  const web = await WebOnCeph.empty();
+  const image = web.ceph.addImage('legacy', 2 ** 23);
+  const former = web.ceph.openForeign('legacy');
+  image.lockOwner = former;
+  image.watches.delete(former);
+  await web.cluster.runWeb({ disks: [{ storage: onCeph.storage, image: 'legacy' }] });
+  await web.writes();
+  expect(web.ceph.rados.isBlocklisted(former.address)).toBe(true);
+});
+
 it("does not take another VM's guest for its own, if that opens the image during the launch", async () => {
   const web = await stopped();
   const { cluster, ceph, manager } = web;
