@@ -202,6 +202,8 @@ export interface Guest {
   /** I/O on the guest's disks at paths and on Ceph, which bypasses the daemon; null if unknown at the moment. A request
    * in flight may not be counted until it completes. */
   pathActivity(): Promise<DiskActivity | null>;
+  /** A number that changes when the guest sends a frame. Null: that cannot be seen, now or for one of its devices. */
+  sentFrames?(): Promise<number | null>;
   /** Lets the processors of a prestarted or held guest, or one with RBD disks, run for the first time. Until then its process has the images open,
    * but writes nothing, not even after `resume`. It never lifts a pause by the guard: a paused guest begins at its next
    * `resume`. Not called for incoming guests, which `activate` starts. */

@@ -1,5 +1,5 @@
 // Monitors one guest of this host, and emits events when it responds, falls silent or hangs. It combines the guest's
-// heartbeat (heartbeat.ts) with its disk activity (hang-watch.ts).
+// heartbeat (heartbeat.ts) with its other signs of life (hang-watch.ts).
 
 import type { Emit } from '../model/events.ts';
 import type { VmId } from '../model/ids.ts';
@@ -27,17 +27,25 @@ export function watchGuest(options: {
   readonly isRunning: () => boolean;
   readonly guest: () => Guest | null;
   readonly activity: () => Promise<DiskActivity | null>;
+  /** See `ServiceWatch.isPassing`. */
+  readonly isServing: () => boolean;
   readonly emit: Emit;
   /** Called when the guest's row in the VM list has changed. */
   readonly changed: () => void;
 }): GuestWatch {
   const { vm, clock, jobs, timings, isRunning, guest, activity, emit, changed } = options;
   const stalledMs = (): number => guest()?.stalls.totalMs ?? 0;
+  const signsOfLife = async (): Promise<DiskActivity | null> => {
+    const [disks, frames = 0] = await Promise.all([activity(), guest()?.sentFrames?.()]);
+    // A panic explains the silence, so what is unknown or older than the panic excuses nothing.
+    if (!hang.isDumpExpected && (frames === null || options.isServing())) return null;
+    return disks && { ...disks, requests: disks.requests + (frames ?? 0) };
+  };
   const hang: HangWatch = new HangWatch({
     vm: vm.vm,
     clock,
     jobs,
-    activity,
+    activity: signsOfLife,
     stalledMs,
     slowdown: () => slowdownOf(guest()?.cpu),
     hungAfterMs: timings.guestHungAfterMs,

@@ -1,13 +1,14 @@
 // Hang detection for a guest whose heartbeats have stopped. Silence alone says little: the guest agent may have crashed
-// while all else keeps running. So disk I/O is the second signal. A guest is hung if for some time it has sent neither
-// a heartbeat nor a disk request, and has no request in flight. One that waits for a request is blocked on its storage,
-// and would be on any other host. Unknown activity (the guest is paused, its disks are not open) counts as activity.
+// while all else keeps running. So its I/O is the second signal. A guest is hung if for some time it has sent neither a
+// heartbeat, nor a disk request, nor a network frame, and has no request in flight. One that waits for a request is blocked
+// on its storage, and would be on any other host. Unknown activity (the guest is paused, its disks are not open) counts as
+// activity, and so do service checks that pass.
 // Time in which Holdfast stalls the guest does not count at all, and a guest that waits for processors gets more time.
 //
 // A guest whose watchdog device has expired is hung whatever else it does, until it is reset.
 //
-// A guest that writes a crash dump serves neither agent nor watchdog, and may scan its memory or use the network for
-// minutes. Only a long time without disk I/O makes it hung. One that has announced no dump gets the time that kernels
+// A guest that writes a crash dump serves neither agent nor watchdog, and may scan its memory for
+// minutes. Only a long time without I/O makes it hung. One that has announced no dump gets the time that kernels
 // are usually told to wait before they reboot.
 
 import type { VmId } from '../model/ids.ts';
@@ -30,7 +31,7 @@ interface HangWatchOptions {
   readonly clock: Clock;
   readonly jobs: Jobs;
   readonly hungAfterMs: number;
-  /** The guest's disk activity; null if that is unknown now. */
+  /** The guest's disk requests and frames together; null if that is unknown now. */
   readonly activity: () => Promise<DiskActivity | null>;
   /** See `Stalls.totalMs`. */
   readonly stalledMs: () => number;

@@ -182,6 +182,7 @@ export class LocalVms {
       isRunning: () => life.is('running') && entry.guest?.stalls.current.length === 0,
       guest: () => entry.guest,
       activity: () => this.#activity(entry),
+      isServing: () => entry.service.isPassing,
     });
     const entry: LocalVm = {
       vm,

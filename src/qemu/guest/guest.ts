@@ -2,6 +2,7 @@
 // the guest runs and how it exited (process.ts). QEMU's monitor carries commands and machine events. guest-os.ts follows
 // the guest's OS, and ending.ts ends the guest. Each connection is re-established if it breaks.
 
+import { sentFrames } from '../network/sent-frames.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -312,6 +313,13 @@ export class QemuGuest extends LaunchFacts implements Guest {
   async pathActivity(): Promise<DiskActivity | null> {
     const { client } = this.#monitor;
     return this.state === 'running' && client !== null ? blockActivity(client) : null;
+  }
+
+  async sentFrames(): Promise<number | null> {
+    const { client } = this.#monitor;
+    if (client === null || this.endsAtDeadline) return null;
+    const nics = this.#context.machine.hasAgentPort ? this.launch.record?.machine?.nics : [];
+    return await sentFrames(client, this.taps, nics ?? []);
   }
 
   async begin(): Promise<void> {

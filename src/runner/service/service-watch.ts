@@ -77,6 +77,11 @@ export class ServiceWatch {
     return this.#status;
   }
 
+  /** The VM has checks, and their latest round has passed. */
+  get isPassing(): boolean {
+    return this.#status?.state === 'serving' && this.#streak === null;
+  }
+
   /** Set while the guest should be restarted: how long it had failed when that was decided. */
   get failedForMs(): number | null {
     return this.#failedForMs;

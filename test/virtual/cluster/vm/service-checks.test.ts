@@ -1,6 +1,8 @@
 // Service checks: their states, what waits for them, and when they restart a guest.
 
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import type { Guest } from '../../../../src/ports/guests.ts';
+import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
 import { timelineOf } from '../../../../src/manager/cluster/history/timeline/timeline.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { Cluster } from '../../../support/cluster.ts';
@@ -75,6 +77,30 @@ it.each([false, true])('hold back a dependant in a failover (broken: %s)', async
   expect(outage.parts.at(-1)?.name).toBe(isBroken ? 'guestReady' : 'service');
   if (!isBroken) expect(outage.durationMs - outage.downtimeMs).toBeGreaterThan(1900);
 });
+
+it.each(['passes its checks', 'sends frames', 'may send unseen'])(
+  'a guest with a stuck agent and idle disks is not hung while it %s',
+  async (sign) => {
+    await serving();
+    const stuck = guest();
+    let frames = 0;
+    const sentFrames = async () => (sign === 'sends frames' ? ++frames : null);
+    const handle = GuestHandle.prototype as Guest;
+    const undo = () => {
+      vi.restoreAllMocks();
+      delete handle.sentFrames;
+    };
+    onTestFinished(undo);
+    if (sign === 'passes its checks')
+      vi.spyOn(stuck, 'doesNothing', 'get').mockReturnValue(false);
+    else handle.sentFrames = sentFrames;
+    stuck.isHung = true;
+    await cluster.run(90_000);
+    expect([events(/vm.silent/).length, events(/vm.hung/)]).toEqual([1, []]);
+    undo();
+    await cluster.until(() => cluster.boots('web') === 2, 90_000);
+  },
+);
 
 it('restart a guest that has opted in, as often as a hung one', async () => {
   await serving({ whenFailing: 'restart', whenHung: 'leave', checkGraceMs: 3000 });
