@@ -198,4 +198,4 @@ sh('for one in /proc/sys/net/bridge/bridge-nf-call-*; do [ ! -e "$one" ] || echo
 await filter.probe();
 for (const [name, part] of Object.entries({ throughput, attach, gap }))
   if (positionals.length === 0 || positionals.includes(name)) await part();
-filter.close();
+await filter.close();

@@ -15,14 +15,17 @@ const maxOutputBytes = 64 * 1024 * 1024;
 /** Debian leaves these out of the PATH of users other than root. */
 const systemPath = '/usr/sbin:/sbin';
 
+export function toolEnvironment(): Record<string, string> {
+  return { PATH: `${process.env['PATH'] ?? '/usr/bin:/bin'}:${systemPath}`, LC_ALL: 'C' };
+}
+
 /** Resolves with the program's output; rejects with an error that names the program and its complaint. */
 export function runTool(
   program: string,
   args: readonly string[],
   { cwd, env, input, timeoutMs = defaultTimeoutMs }: ToolOptions = {},
 ): Promise<string> {
-  const PATH = `${process.env['PATH'] ?? '/usr/bin:/bin'}:${systemPath}`;
-  const options = { cwd, env: { PATH, LC_ALL: 'C', ...env }, maxBuffer: maxOutputBytes };
+  const options = { cwd, env: { ...toolEnvironment(), ...env }, maxBuffer: maxOutputBytes };
   return new Promise((resolve, reject) => {
     const limit = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
     const child = execFile(program, args, { ...options, ...limit }, (error, stdout, stderr) => {

@@ -2,7 +2,6 @@
 // the guest runs and how it exited (process.ts). QEMU's monitor carries commands and machine events. guest-os.ts follows
 // the guest's OS, and ending.ts ends the guest. Each connection is re-established if it breaks.
 
-import { sentFrames } from '../network/sent-frames.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -46,6 +45,7 @@ import type { RunningMachine } from '../migration/machine-state.ts';
 import { pendingOf } from '../migration/pending.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
 import { GuestRules } from '../network/filter/guest-rules.ts';
+import { sentFrames } from '../network/sent-frames.ts';
 import type { HostPassthrough } from '../passthrough/host-passthrough.ts';
 import { mapsOf } from '../processes.ts';
 import { blockActivity, blockIo } from '../qmp/block-activity.ts';

@@ -2,6 +2,7 @@
 // apart all that those chains do, so they change no verdict, and a full one only costs time.
 
 import { type Direction, directions } from '../../../model/network/firewall.ts';
+import { markJudged } from './backstop.ts';
 import { families } from './syntax.ts';
 import { chain, type TableObject } from './table.ts';
 
@@ -43,7 +44,7 @@ export const passing = (travels: Direction): string => `goto pass_${travels}`;
 export function fastPath(travels: Direction): string[] {
   return kindsOf(travels).map(
     ({ match, caches }) =>
-      `${match} ${caches.map(({ set, key }) => `${key} @${set}`).join(' ')} accept`,
+      `${match} ${caches.map(({ set, key }) => `${key} @${set}`).join(' ')} ${markJudged} accept`,
   );
 }
 

@@ -7,6 +7,7 @@ import type { RuleCounts } from '../../../model/vm/port-rules.ts';
 import type { Log } from '../../../ports/log.ts';
 import { atOnce, inSlices, pacing } from '../../../ports/slices.ts';
 import { listLinks } from '../links.ts';
+import { Backstop } from './backstop.ts';
 import { nextBatch } from './batches.ts';
 import { connectionSet, pickupSet } from './firewall.ts';
 import { KernelTable } from './kernel-table.ts';
@@ -128,6 +129,7 @@ function pickups(
 
 export class PacketFilter {
   readonly #table: KernelTable;
+  readonly #backstop: Backstop;
   readonly #log: Log;
   readonly #load = batched(() => this.#loadRequests());
   readonly #unwritten: Unwritten[] = [];
@@ -147,6 +149,7 @@ export class PacketFilter {
 
   constructor(runDir: string, log: Log) {
     this.#table = new KernelTable(runDir);
+    this.#backstop = new Backstop(log);
     this.#log = log;
   }
 
@@ -184,8 +187,9 @@ export class PacketFilter {
   }
 
   /** Stops watching the table, and leaves it in force. */
-  close(): void {
+  close(): Promise<void> {
     this.#isClosed = true;
+    return this.#backstop.close();
   }
 
   async counts(): Promise<RuleCounts> {
@@ -242,7 +246,7 @@ export class PacketFilter {
     this.#guests = new Map(guests);
     for (const request of this.#requests) request.part = undefined;
     const table = tableOf(this.#guests);
-    await this.#table.replace(table);
+    await this.#backstop.around(table, () => this.#table.replace(table));
     this.#requestLost();
     this.#loaded = table;
     return table;
@@ -268,8 +272,10 @@ export class PacketFilter {
     );
     const more = pickups(before, after, granted);
     try {
-      if (before.size > 0 && after.size > 0) await this.#table.change(before, after, more);
-      else if (before.size + after.size > 0) await this.#table.replace(after, more);
+      await this.#backstop.around(after, async () => {
+        if (before.size > 0 && after.size > 0) await this.#table.change(before, after, more);
+        else if (before.size + after.size > 0) await this.#table.replace(after, more);
+      });
     } catch (error) {
       if (loads.length === 0) throw error;
       this.#refuse(loads, error);
@@ -317,8 +323,10 @@ export class PacketFilter {
     const guests = granting(this.#guests, requests);
     const after = tableOf(guests);
     try {
-      if (after.size === 0) await this.#table.replace(after);
-      else await this.#table.takeOver(found, after, pickups(found, after, requests));
+      await this.#backstop.around(after, async () => {
+        if (after.size === 0) await this.#table.replace(after);
+        else await this.#table.takeOver(found, after, pickups(found, after, requests));
+      });
       this.#commit(guests, after, requests);
     } catch (error) {
       this.#logFailure(error);

@@ -4,6 +4,7 @@
 import type { PortRules } from '../../../model/vm/port-rules.ts';
 import { type Work } from '../../../ports/slices.ts';
 import { addressFilterChains, addressFilterOf } from './address-filter.ts';
+import { markJudged } from './backstop.ts';
 import { fastPath, fastPathObjects, passing } from './fast-path.ts';
 import { firewallObjects, firewallOf } from './firewall.ts';
 import { chain, type TableObject } from './table.ts';
@@ -38,6 +39,9 @@ export const sharedObjects: readonly TableObject[] = [
   ...firewallObjects,
 ];
 
+/** The first rule of a port's chain. */
+const judging = `${markJudged} jump readable`;
+
 function entry(map: string, tap: string, verdict: string): TableObject {
   return { kind: 'element', name: map, element: `"${tap}" : ${verdict}` };
 }
@@ -53,7 +57,7 @@ function* portObjects({ tap, mac, rules }: Port): Work<TableObject[]> {
   const { filter, firewall } = rules;
   const outgoing = [
     chain(`${tap}_out`, [
-      'jump readable',
+      judging,
       ...(filter ? [`jump ${tap}_filter`] : []),
       firewall ? `goto ${tap}_out_firewall` : passing('out'),
     ]),
@@ -63,7 +67,7 @@ function* portObjects({ tap, mac, rules }: Port): Work<TableObject[]> {
   if (firewall === undefined) return outgoing;
   return [
     ...outgoing,
-    chain(`${tap}_in`, ['jump readable', `goto ${tap}_in_firewall`]),
+    chain(`${tap}_in`, [judging, `goto ${tap}_in_firewall`]),
     entry('to_guest', tap, `jump ${tap}_in`),
     ...(yield* firewallOf(tap, firewall)),
   ];

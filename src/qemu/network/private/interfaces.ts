@@ -13,7 +13,7 @@ const ip = (...args: (string | number)[]): Promise<string> =>
 
 export const deleteLink = (name: string): Promise<string> => ip('delete', 'dev', name);
 
-/** The nftables rules are what isolates the host. These settings cover the moments after somebody has flushed them: an
+/** The nftables rules are what isolates the host. These settings cover a flush of those while no daemon runs: an
  * interface without an address that filters by reverse path takes no IPv4 packet. */
 async function deafen(name: string): Promise<void> {
   const settings = [`ipv4/conf/${name}/rp_filter`, `ipv6/conf/${name}/disable_ipv6`];

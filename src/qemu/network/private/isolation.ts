@@ -16,8 +16,18 @@ export interface Ends {
   readonly peers: readonly string[];
 }
 
+export const tableFamilies = ['bridge', 'inet'];
+
 /** A script that replaces both tables in one transaction. `ends` is null if the host has no tunnels. */
 export function isolationScript(table: string, ends: Ends | null): string[] {
+  return [
+    ...removalScript(table),
+    ...tableFamilies.map((family) => `add table ${family} ${table}`),
+    ...isolationChains(table, ends),
+  ];
+}
+
+export function isolationChains(table: string, ends: Ends | null): string[] {
   const chain = (family: string, hook: string, rules: readonly string[]): string[] => [
     `add chain ${family} ${table} ${hook} { type filter hook ${hook} priority -310; }`,
     ...rules.map((rule) => `add rule ${family} ${table} ${hook} ${rule}`),
@@ -29,9 +39,6 @@ export function isolationScript(table: string, ends: Ends | null): string[] {
   // With br_netfilter, a test's copy would share tracked connections with its original, and be subject to the host's NAT.
   const untracked = Object.values(bridgePrefixes).map((prefix) => `iifname "${prefix}*" notrack`);
   return [
-    ...removalScript(table),
-    `add table bridge ${table}`,
-    `add table inet ${table}`,
     ...chain('bridge', 'input', ports('i')),
     ...chain('bridge', 'output', ports('o')),
     ...chain('inet', 'prerouting', untracked),
@@ -41,7 +48,7 @@ export function isolationScript(table: string, ends: Ends | null): string[] {
 }
 
 export function removalScript(table: string): string[] {
-  return ['bridge', 'inet'].flatMap((family) => [
+  return tableFamilies.flatMap((family) => [
     `add table ${family} ${table}`,
     `delete table ${family} ${table}`,
   ]);

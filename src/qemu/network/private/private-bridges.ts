@@ -8,6 +8,7 @@ import type { Log } from '../../../ports/log.ts';
 import type { PrivateBridges, PrivateLayout } from '../../../ports/private-bridges.ts';
 import { BridgeWatch } from '../bridge-watch.ts';
 import { nft } from '../filter/nft.ts';
+import { OwnedTables } from '../filter/owned-tables.ts';
 import { TableWatch } from '../filter/table-watch.ts';
 import { type Link, listLinks } from '../links.ts';
 import { openBridgePort } from './bridge-port.ts';
@@ -24,9 +25,11 @@ import {
 } from './interfaces.ts';
 import {
   type Ends,
+  isolationChains,
   isolationScript,
   privatePortGroup,
   removalScript,
+  tableFamilies,
   tunnelPrefix,
 } from './isolation.ts';
 
@@ -53,6 +56,8 @@ class LinuxPrivateBridges implements PrivateBridges {
   /** The interface group of the bridges and tunnels that this host has created. It deletes no others. */
   readonly #group: number;
   readonly #table: string;
+  /** A copy of the tables, which stays when those are flushed. */
+  readonly #copy: OwnedTables;
   #tableWatch: TableWatch | null = null;
   /** The script that made the tables in the kernel; null: unknown. */
   #loaded: string | null = null;
@@ -71,6 +76,7 @@ class LinuxPrivateBridges implements PrivateBridges {
     this.#watch = watch;
     this.#group = 2 ** 29 + (hash.readUInt32BE() % 2 ** 29);
     this.#table = `holdfast_private_${hash.toString('hex').slice(0, 8)}`;
+    this.#copy = new OwnedTables(tableFamilies, options.log);
     watch.listen(() => this.#review());
   }
 
@@ -85,6 +91,7 @@ class LinuxPrivateBridges implements PrivateBridges {
 
   stop(): void {
     this.#layout = null;
+    void this.#copy.set(null);
   }
 
   #review(): void {
@@ -120,6 +127,7 @@ class LinuxPrivateBridges implements PrivateBridges {
     const links = new Map((await listLinks()).map((link) => [link.name, link]));
     const kept = await this.#removeUnwanted(layout, links);
     if (layout.networks.length + kept.length === 0) {
+      await this.#copy.set(null);
       await nft([], removalScript(this.#table));
       this.#tableWatch?.hasChanged(1);
       this.#loaded = null;
@@ -165,6 +173,7 @@ class LinuxPrivateBridges implements PrivateBridges {
     await nft([], script);
     this.#loaded = script.join();
     this.#isTouched = this.#tableWatch.hasChanged(1);
+    if (this.#layout !== null) await this.#copy.set((table) => isolationChains(table, ends));
   }
 
   /** The tunnel comes first: a host must not offer a bridge that leads nowhere. */

@@ -61,8 +61,8 @@ export function passes(from, to, payload, { source = from.mac, destination = to.
 /** The filter of a daemon that has just started. `recovery` gets it, and names the running guests' ports. */
 export async function daemon(recovery = async () => {}) {
   const filter = new PacketFilter('/run/test', new SilentLog());
-  onTestFinished(() => {
-    filter.close();
+  onTestFinished(async () => {
+    await filter.close();
     run('nft flush ruleset');
   });
   await filter.probe();

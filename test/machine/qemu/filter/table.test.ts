@@ -19,10 +19,11 @@ const rules = {
 
 const enters = (segment, port = a) => passes(wire, port, ip(peer, own, segment));
 const leaves = (segment, from = own) => passes(a, wire, ip(from, peer, segment));
-/** A lost table is open, then closed, then in force. So the packet that must pass goes last. */
+/** A lost table is closed, then in force. So the packet that must pass goes last. */
 const isInForce = () =>
   !enters(tcp(1, 23, 'S')) && !leaves(udp(1, 2), '192.0.2.11') && enters(tcp(1, 22, 'S'));
-const ruleset = () => run('nft --stateless --terse list ruleset');
+const withoutOwned = (listing) => listing.replace(/^table \w+ holdfast_owned_[^]*?^}\n/gm, '');
+const ruleset = () => withoutOwned(run('nft --stateless --terse list ruleset'));
 const tableName = () => /table (bridge holdfast_\w+)/.exec(ruleset())[1];
 
 /** About as many rules as a VM may have, each with lists. */
@@ -107,11 +108,12 @@ describe.runIf(isRoot)("the daemon's table", () => {
     'flush map TABLE from_guest',
     'add table TABLE { flags dormant; }',
     'insert rule TABLE prerouting accept',
-  ])('is restored after `%s`, and connections go on', async (command) => {
+  ])('lets nothing through after `%s`, is restored, and connections go on', async (command) => {
     await give(await daemon(), a, rules);
     leaves(tcp(5000, 443, 'S'));
     run('nft', command.replace('TABLE', tableName()));
-    expect(isInForce()).toBe(false);
+    expect([enters(tcp(1, 23, 'S')), leaves(udp(1, 2), '192.0.2.11')]).toEqual([false, false]);
+    expect([isInForce() && leaves(udp(1, 2)), enters(tcp(1, 23, 'S'), b)]).toEqual([false, true]);
     // The transaction that replaces a dormant table wakes it for an instant, before the ports are closed.
     await until(() => isInForce() && enters(tcp(443, 5000, 'PA')));
   });
@@ -123,11 +125,36 @@ describe.runIf(isRoot)("the daemon's table", () => {
     passes(a, wire, ip('2001:db8::1', '2001:db8::2', tcp(5000, 443, 'A')));
     const saved = `flush ruleset\n${run('nft list ruleset')}`;
     await give(filter, a, rules, { isNew: false });
+    // The owned table changes its name with its ports, and else twice a minute.
+    await give(filter, b, rules);
+    await give(filter, b, null);
     run('nft', saved);
     await until(isInForce);
     await give(filter, a, null);
     run('nft', saved);
     await until(() => ruleset() === '');
+  });
+
+  test('stays closed in a flush after the owner of its backstop has died', async () => {
+    await give(await daemon(), a, rules);
+    const owned = () => /holdfast_owned_\w+/.exec(run('nft list tables'))?.[0];
+    const first = owned();
+    process.kill(Number(run(`pgrep -P ${process.pid} -x nft`)), 'SIGKILL');
+    await until(() => ![first, undefined].includes(owned()));
+    run('nft flush ruleset');
+    expect(enters(tcp(1, 23, 'S'))).toBe(false);
+  });
+
+  test("leaves no mark on a frame for the host's own rules", async () => {
+    await give(await daemon(), a, rules);
+    for (const hook of ['prerouting', 'postrouting'])
+      run(
+        'nft',
+        `table bridge host { chain ${hook} { type filter hook ${hook} priority -300; meta mark != 0 drop; }; }`,
+      );
+    // The second of each takes the fast path.
+    const both = () => [leaves(tcp(5000, 443, 'PA')), enters(tcp(1, 22, 'PA'))];
+    expect([...both(), ...both()]).toEqual([true, true, true, true]);
   });
 
   test('leaves other tables alone, is not reloaded for them, and goes with its last guest', async () => {
@@ -148,7 +175,7 @@ describe.runIf(isRoot)("the daemon's table", () => {
     expect(ruleset()).toBe(withOne);
     expect(await filter.counts()).toEqual({ a: { packets: 1, bytes: 40 } });
     await give(filter, a, null);
-    expect(ruleset()).toBe(before);
+    expect(run('nft --stateless --terse list ruleset')).toBe(before);
   });
 
   test('is taken over by the next daemon, with its connections and counters', async () => {
@@ -156,7 +183,7 @@ describe.runIf(isRoot)("the daemon's table", () => {
     await first.set('hfgonen', [{ tap: 'hfgonen0', mac: b.mac, rules }]);
     await give(first, a, rules);
     expect([leaves(udp(5000, 53)), isInForce()]).toEqual([true, true]);
-    first.close();
+    await first.close();
     const second = await daemon((filter) => give(filter, a, rules, { isNew: false }));
     expect([enters(udp(53, 5000)), enters(tcp(443, 5000, 'A')), isInForce()]).toEqual([
       true,
@@ -170,7 +197,7 @@ describe.runIf(isRoot)("the daemon's table", () => {
   test('closes a port whose rules the next daemon does not know', async () => {
     const first = await daemon();
     await Promise.all([give(first, a, rules), give(first, b, rules)]);
-    first.close();
+    await first.close();
     const second = await daemon((filter) => give(filter, a, rules, { isNew: false }));
     expect([
       isInForce(),
@@ -184,7 +211,7 @@ describe.runIf(isRoot)("the daemon's table", () => {
   test('opens a port whose rules were removed just before the last daemon died', async () => {
     const first = await daemon();
     await Promise.all([give(first, a, rules), give(first, b, rules)]);
-    first.close();
+    await first.close();
     await daemon((filter) => Promise.all([give(filter, a, rules), give(filter, b, null)]));
     expect([isInForce(), enters(tcp(1, 23, 'S'), b)]).toEqual([true, true]);
   });

@@ -1,10 +1,10 @@
 // Service checks: their states, what waits for them, and when they restart a guest.
 
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
-import type { Guest } from '../../../../src/ports/guests.ts';
-import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
 import { timelineOf } from '../../../../src/manager/cluster/history/timeline/timeline.ts';
 import { hostId } from '../../../../src/model/ids.ts';
+import type { Guest } from '../../../../src/ports/guests.ts';
+import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
 import type { Cluster } from '../../../support/cluster.ts';
 import { disks, MiB, threeHosts } from './support.ts';
 
@@ -91,8 +91,7 @@ it.each(['passes its checks', 'sends frames', 'may send unseen'])(
       delete handle.sentFrames;
     };
     onTestFinished(undo);
-    if (sign === 'passes its checks')
-      vi.spyOn(stuck, 'doesNothing', 'get').mockReturnValue(false);
+    if (sign === 'passes its checks') vi.spyOn(stuck, 'doesNothing', 'get').mockReturnValue(false);
     else handle.sentFrames = sentFrames;
     stuck.isHung = true;
     await cluster.run(90_000);
