@@ -16,7 +16,7 @@ export const shareFailures = {
   mount: [13, 'its file system cannot be mounted'],
   exports: [14, 'the NFS server does not take its list of clients'],
   server: [15, 'the NFS server does not answer'],
-  readOnly: [16, 'its file system has errors, and is read-only until the VM reboots'],
+  readOnly: [16, 'its file system has errors, and takes no writes until the VM reboots'],
   growth: [17, 'its file system cannot be grown'],
   missing: [127, 'cloud-init has not set up the guest'],
 } as const;

@@ -27,6 +27,10 @@ interface Saving {
 export function assertMaySaveMemory(spec: VmSpec, purpose: 'suspend' | 'snapshot'): void {
   const tie = immobilityError(spec, purpose === 'suspend' ? purpose : 'memorySnapshot');
   if (tie !== null) throw tie;
+  if (purpose === 'snapshot' && spec.share === true) {
+    const why = 'it is a file share, whose memory would admit clients that are removed later';
+    throw new HoldfastError('bad-request', why, { hint: 'Leave out `--memory`.' });
+  }
   if (purpose === 'snapshot' && spec.swapBytes !== undefined) {
     const why = 'a part of its memory may be in its swap, which is in no snapshot';
     const hint = `Leave out \`--memory\`, or run \`holdfast vm set ${spec.name} --unset swap\` and restart the VM.`;

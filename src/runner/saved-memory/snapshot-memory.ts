@@ -43,6 +43,8 @@ export function memoryParticipant(context: RunnerContext): SnapshotParticipant {
       const name = partName(memoryName, snapshot.id);
       // Without its memory the guest boots from the snapshot's disks.
       if (snapshot.hasMemory !== true || objects.lossOf([name]) !== null) return;
+      // The memory of a share has its former clients.
+      if (objects.spec.share === true) return;
       await objects.edit((spec) => {
         const checkpoint = newSavedMemory(withHardwareOf(spec, snapshot), snapshot.createdAtMs);
         const disks = spec.disks.map((it) => (it.name === name ? { ...it, checkpoint } : it));

@@ -150,14 +150,18 @@ it('keeps the changes of two admins, and says when the guest has not confirmed o
 
 it('numbers its lists of clients in their order, also across a revert and the recycle bin', async () => {
   const { ok } = await newHost();
-  await ok(creation(), 'snapshot create files hot --memory');
+  await ok(creation(), 'snapshot create files hot');
   const commands = agentEndsWith(0);
   const versionAfter = async (...lines: string[]) => {
     await ok(...lines, `share set files --client 192.0.2.${commands.length + 1}`);
     return Number(/^VERSION=(\d+) /.exec(commands.at(-1))[1]);
   };
   const first = await versionAfter();
-  const reverted = await versionAfter('snapshot revert files hot --yes');
+  const reverted = await versionAfter(
+    'vm stop files',
+    'snapshot revert files hot --yes',
+    'vm start files',
+  );
   const away = ['vm suspend files', 'share remove files', 'bin restore files', 'vm start files'];
   expect(reverted).toBeGreaterThan(first);
   expect(await versionAfter(...away)).toBeGreaterThan(reverted);
@@ -208,6 +212,36 @@ it('fails over, and a VM that names it waits until it is ready', async () => {
   cluster.machine(cluster.running('files')[0]).guest('files').isServiceBroken = true;
   await cluster.run(40_000);
   expect(await show()).toMatchObject({ state: 'failing', problem: 'NFS: no answer' });
+});
+
+it('lets no saved memory and no backup bring a removed client back', async () => {
+  const repositories = new Repositories();
+  const { ok, show, run, json } = await withImage(await repositories.serve(roomy));
+  const clients = '--client 192.0.2.7 --client 192.0.2.8';
+  await ok(`${creation()} ${clients}`, 'backup repository add nas /mnt/backup');
+  const { id } = await json('backup create files --to nas');
+  expect((await run('snapshot create files hot --memory')).err).toContain('is a file share');
+  await ok('vm suspend files');
+  expect((await run('share set files --remove-client 192.0.2.8')).err).toContain('is suspended');
+  await ok('vm resume files', 'share set files --remove-client 192.0.2.8');
+
+  const restore = async (name) => {
+    const { err } = await run(`backup restore ${id} --from nas --as ${name} --identity new`);
+    return [(await show(name)).clients, err];
+  };
+  expect(await restore('beside')).toEqual([
+    ['192.0.2.7'],
+    expect.stringContaining('does not admit 192.0.2.8'),
+  ]);
+  await ok('share remove files');
+  expect(await restore('off')).toEqual([
+    ['192.0.2.7', '192.0.2.8'],
+    expect.stringContaining('admits 192.0.2.7 192.0.2.8'),
+  ]);
+  const live = await run('backup restore --all --from nas --live --dry-run');
+  expect(live.out + live.err).toContain(
+    'does not admit 192.0.2.7 192.0.2.8, because it starts at once',
+  );
 });
 
 it('stays a share in a clone and a restore, and has only one disk for its files', async () => {

@@ -42,6 +42,7 @@ function guest() {
   put('share', moved.replace('PATH=', `PATH=${root}/bin:`).replace('[ -b', '[ -f'));
   return {
     disk,
+    put,
     run(clients: string[], version: number, before = '') {
       const command = shareCommand(clients, version).replace(shareProgram, `${root}/bin/share`);
       return spawnSync('sh', ['-c', before + command]).status;
@@ -64,6 +65,13 @@ it('a list that cannot be written shuts no client out', () => {
   expect(run(['192.0.2.7'], 1)).toBe(0);
   const status = run(['192.0.2.7'], 1, "trap '' XFSZ; ulimit -f 0; ");
   expect([status, served()]).toEqual([shareFailures.exports[0], ['192.0.2.7']]);
+});
+
+it('a file system that refuses a change fails the check, whatever its options say', () => {
+  const { run, put } = guest();
+  expect(run([], 1)).toBe(0);
+  put('touch', 'exit 1');
+  expect(run([], 1)).toBe(shareFailures.readOnly[0]);
 });
 
 it('a new guest does not format a file system that has lost its start', () => {

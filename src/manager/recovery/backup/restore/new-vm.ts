@@ -25,6 +25,7 @@ import {
   withoutCardPrivileges,
   withoutCpuPrivileges,
 } from '../../../vms/projects/privileges.ts';
+import { withRestoredClients } from '../../../vms/shares/restored-clients.ts';
 import {
   barNotes,
   inheritanceOf,
@@ -95,15 +96,20 @@ export class NewVmRestores {
     const at = addressOf(request);
     const detail = await repositoriesOf(this.#context).read(at, id);
     // Backups move with their VM.
-    const project = request.project ?? storage.vm(detail.backup.vm as VmId)?.spec.project;
+    const present = storage.vm(detail.backup.vm as VmId)?.spec;
+    const project = request.project ?? present?.project;
     const plan = (wanted: RestoreRequestBody): VmCopy =>
       this.#confined(
         this.#permitted(
-          planRestore(
-            context,
-            detail,
-            { ...wanted, ...(project && { project }) },
-            checks.vmProblem,
+          withRestoredClients(
+            planRestore(
+              context,
+              detail,
+              { ...wanted, ...(project && { project }) },
+              checks.vmProblem,
+            ),
+            present,
+            isLive,
           ),
           request,
           detail.backup.vm as VmId,

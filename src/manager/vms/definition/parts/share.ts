@@ -1,5 +1,6 @@
 // What a VM needs to be a file share, and changes of its clients.
 
+import { assertNotSuspended } from '../../../../model/snapshots/saved-memory.ts';
 import { shareDisks, shareSerial } from '../../../../model/vm/share.ts';
 import { addressOfClient, clientsProblem } from '../../../../model/vm/share-clients.ts';
 import { isScratch, type VmSpec } from '../../../../model/vm/vm.ts';
@@ -16,6 +17,9 @@ export const sharePart: Part = {
     const hasNewClients = touches('shareClients', 'addShareClients') && spec.shareClients;
     if (origin === 'request' && hasNewClients && !spec.share)
       throw refused('shareClients', 'the VM is no file share');
+    // A guest that resumes would serve its former clients until its first check.
+    if (before?.share && String(before.shareClients) !== String(spec.shareClients))
+      assertNotSuspended(before);
   },
 };
 
