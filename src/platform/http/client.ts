@@ -6,7 +6,7 @@ import type * as http from 'node:http';
 import type { AgentOptions } from 'node:https';
 import type { OnReadOpts, Socket } from 'node:net';
 import { finished } from 'node:stream/promises';
-import { HoldfastError } from '../../model/errors.ts';
+import { proxyFor } from './proxy.ts';
 import { trusting } from './trust-store.ts';
 
 /** Each slice that the server takes is a sign of life. */
@@ -49,7 +49,11 @@ export class HttpClient {
     const isTls = this.url.protocol === 'https:';
     const protocol = process.getBuiltinModule(isTls ? 'node:https' : 'node:http') as typeof http;
     this.#protocol = protocol;
-    this.#agent = new protocol.Agent({ ...options, ...(isTls && trusting(ca)), ...proxySetting() });
+    this.#agent = new protocol.Agent({
+      ...options,
+      ...(isTls && trusting(ca)),
+      ...proxyFor(this.url),
+    });
   }
 
   /** Resolves with the head of the response. The caller reads its body, or destroys it. From then on failures are those
@@ -168,15 +172,6 @@ class SilenceWatch {
   stop(): void {
     clearInterval(this.#timer);
   }
-}
-
-/** The usual `https_proxy` is not used: where it is set for other programs, it would divert backups to a server nearby. */
-function proxySetting(): object {
-  const { HOLDFAST_PROXY: proxy, no_proxy, NO_PROXY } = process.env;
-  if (!proxy) return {};
-  if (!/^https?:\/\/\S+$/.test(proxy) || !URL.canParse(proxy))
-    throw new HoldfastError('bad-request', 'HOLDFAST_PROXY is no HTTP or HTTPS URL', { hint: '' });
-  return { proxyEnv: { http_proxy: proxy, https_proxy: proxy, no_proxy, NO_PROXY } };
 }
 
 /** Whether a request has failed because no known CA has signed the server's certificate. */

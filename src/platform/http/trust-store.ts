@@ -13,6 +13,8 @@ const systemBundles = [
 
 /** Parsing a bundle takes 50 ms or more. */
 let parsed: { readonly text: string; readonly secureContext: SecureContext } | undefined;
+/** The bundles that Node has as its default. */
+let defaultText: string | undefined;
 
 function read(path: string | undefined): string[] {
   try {
@@ -22,17 +24,29 @@ function read(path: string | undefined): string[] {
   }
 }
 
+/** Loading TLS with this module would take a tenth of the time of a local command. */
+const tls = () => process.getBuiltinModule('node:tls');
+
+function machineBundles(): string[] {
+  const [system = tls().rootCertificates.join('\n')] = systemBundles.flatMap(read);
+  const added = [process.env.SSL_CERT_FILE, process.env.NODE_EXTRA_CA_CERTS].flatMap(read);
+  return [...new Set([system, ...added])];
+}
+
 /** Options for a TLS connection that trusts only the user's `ca`, in PEM, or else this machine's CAs. The files are read
  * each time, so `update-ca-certificates` needs no restart. A machine without a store gets Node's list. */
 export function trusting(ca?: string | null): { ca: string } | { secureContext: SecureContext } {
   if (ca) return { ca };
-  // Loading TLS with this module would take a tenth of the time of a local command.
-  const tls = process.getBuiltinModule('node:tls');
-  const [system = tls.rootCertificates.join('\n')] = systemBundles.flatMap(read);
-  const added = [process.env.SSL_CERT_FILE, process.env.NODE_EXTRA_CA_CERTS].flatMap(read);
-  const bundles = [...new Set([system, ...added])];
+  const bundles = machineBundles();
   const text = bundles.join();
   if (parsed?.text !== text)
-    parsed = { text, secureContext: tls.createSecureContext({ ca: bundles }) };
+    parsed = { text, secureContext: tls().createSecureContext({ ca: bundles }) };
   return { secureContext: parsed.secureContext };
+}
+
+/** Makes this machine's CAs those of the connections that Node opens by itself. */
+export function trustByDefault(): void {
+  const bundles = machineBundles();
+  if (defaultText !== bundles.join()) tls().setDefaultCACertificates(bundles);
+  defaultText = bundles.join();
 }

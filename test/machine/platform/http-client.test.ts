@@ -17,6 +17,7 @@ import { transportTo } from '../../../src/backup/worker/s3/transport.ts';
 import { HttpsDatastore } from '../../../src/import/datastore/https.ts';
 import type { S3Settings } from '../../../src/model/backup/backup.ts';
 import { HttpClient } from '../../../src/platform/http/client.ts';
+import { proxyFor } from '../../../src/platform/http/proxy.ts';
 import { Retries } from '../../../src/platform/http/retries.ts';
 import { download } from '../../../src/platform/images/download.ts';
 import { createMailSender } from '../../../src/platform/net/mail/mail-sender.ts';
@@ -241,6 +242,39 @@ describe('HOLDFAST_PROXY', () => {
     vi.stubEnv('no_proxy', '127.0.0.1');
     expect(await get(new HttpClient(url))).toBe('direct');
     expect(asked).toEqual([url]);
+  });
+
+  it.each([
+    ['backups.minio.test', 'other, minio.test', false],
+    ['minio.test', '.MinIO.test', false],
+    ['a.lan:9000', '*.lan:9000', false],
+    ['10.1.2.3', '10.0.0.0/8', false],
+    ['10.1.2.3', '10.1.2.1-10.1.2.9', false],
+    ['[fd00::5]', 'fd00::/8', false],
+    ['[fd00::5]:81', '[fd00::5]:81', false],
+    ['any.test', '*', false],
+    ['notminio.test', 'minio.test', true],
+    ['minio.test', 'minio.test:9000', true],
+    ['11.1.2.3', '10.0.0.0/8,2.3,my-host', true],
+  ])('decides for %s with no_proxy=%s', (server, list, isProxied) => {
+    vi.stubEnv('HOLDFAST_PROXY', 'http://127.0.0.1:1');
+    vi.stubEnv('no_proxy', list);
+    expect('proxyEnv' in proxyFor(new URL(`http://${server}`))).toBe(isProxied);
+  });
+
+  it.each(['10.0.0.0/33', '10.0.0.0/', 'lan/8'])('refuses %s in no_proxy', (entry) => {
+    vi.stubEnv('HOLDFAST_PROXY', 'http://127.0.0.1:1');
+    vi.stubEnv('no_proxy', `*,${entry}`);
+    expect(() => new HttpClient('http://127.0.0.1:1')).toThrow(`no_proxy has "${entry}"`);
+  });
+
+  it("may have a certificate from the machine's trust store", async () => {
+    vi.stubEnv('HOLDFAST_PROXY', new URL(await httpsServer()).origin);
+    for (const name of ['no_proxy', 'NO_PROXY']) vi.stubEnv(name, '');
+    const ask = () => new HttpClient('http://127.0.0.1:1').exchange({}, 1000);
+    await expect(ask()).rejects.toThrow(untrusted);
+    addToStore(company.certificate);
+    expect((await ask()).status).toBe(200);
   });
 
   it("reports the proxy's refusal and its silence without its password", async () => {
