@@ -5,6 +5,7 @@ import { projectIn } from '../../model/backup/backup.ts';
 import type { Handover } from '../../model/backup/handover.ts';
 import { inOrder } from '../../model/backup/lineage.ts';
 import { abridged, type Losses, type LostRange } from '../../model/backup/losses.ts';
+import { missingDisksIn } from '../../model/backup/missing-disks.ts';
 import { lineageFieldsIn } from '../../model/backup/stored-lineage.ts';
 import { consistencies } from '../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
@@ -198,6 +199,7 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
   const { id, vm, vmName, cluster, createdAt, consistency, schedule } = manifest;
   const { readBytes, storedBytes, incremental } = manifest;
   const disks = manifest.disks.map(({ name, sizeBytes }) => ({ name, sizeBytes }));
+  const missingDisks = missingDisksIn(manifest.definition, disks);
   return {
     id,
     vm,
@@ -212,6 +214,7 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
     incremental,
     damaged,
     ...(manifest.lacks && { lacks: abridged(manifest.lacks) }),
+    ...(missingDisks.length > 0 && { missingDisks }),
     ...projectIn(manifest.definition),
     ...lineageFieldsIn(manifest, manifest.definition),
   };

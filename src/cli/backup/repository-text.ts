@@ -7,8 +7,9 @@ import type { Io } from '../shell/io.ts';
 import { columns, textLines } from '../shell/tables.ts';
 import { counted, timeText } from '../shell/texts.ts';
 
-function stateText(io: Io, { damaged, abandoned, lacks }: BackupReply): string {
+function stateText(io: Io, { damaged, abandoned, lacks, missingDisks }: BackupReply): string {
   if (damaged) return io.style('red', 'damaged');
+  if (missingDisks && !abandoned) return io.style('yellow', `lacks ${missingDisks.join(',')}`);
   if (lacks && !abandoned) return io.style('yellow', `lacks ${roundSize(lacks.bytes)}`);
   return abandoned ? io.style('yellow', 'abandoned') : 'ok';
 }

@@ -101,6 +101,8 @@ export type Backup = BackupHeader & {
   readonly damaged: boolean;
   /** The blocks that no replica could read, and that it has as zeros. Only its manifest lists all. Absent: none. */
   readonly lacks?: Losses;
+  /** The optional disks of its VM that were inaccessible, and are not in it. Absent: none. */
+  readonly missingDisks?: readonly string[];
 };
 
 export type WrittenBackup = Backup & {

@@ -10,7 +10,7 @@ import {
 } from '../calendar/local-time.ts';
 import type { Backup, Retention } from './backup.ts';
 
-type Candidate = Pick<Backup, 'createdAt' | 'damaged' | 'lacks'>;
+type Candidate = Pick<Backup, 'createdAt' | 'damaged' | 'lacks' | 'disks' | 'missingDisks'>;
 
 /** For each rule, the period that a backup of this local day falls into. */
 const periods: Record<keyof Retention, (day: number, index: number) => number> = {
@@ -21,7 +21,7 @@ const periods: Record<keyof Retention, (day: number, index: number) => number> =
 };
 
 /** `backups` are oldest first. A damaged backup never displaces an intact one, nor does one that lacks blocks displace a
- * whole one. Without a rule, nothing expires. */
+ * whole one, nor one that misses a disk those that have it. Without a rule, nothing expires. */
 export function expiredBackups<One extends Candidate>(
   backups: readonly One[],
   keep: Retention,
@@ -29,7 +29,12 @@ export function expiredBackups<One extends Candidate>(
 ): One[] {
   const intact = backups.filter(({ damaged }) => !damaged);
   const whole = intact.filter(({ lacks }) => lacks === undefined);
-  const kept = new Set([backups, intact, whole].flatMap((some) => keptOf(some, keep, zone)));
+  const missed = [...new Set(backups.flatMap(({ missingDisks = [] }) => missingDisks))];
+  const series = [backups, intact, whole].flatMap((some) => [
+    some,
+    ...missed.map((disk) => some.filter(({ disks }) => disks.some(({ name }) => name === disk))),
+  ]);
+  const kept = new Set(series.flatMap((some) => keptOf(some, keep, zone)));
   return kept.size === 0 ? [] : backups.filter((backup) => !kept.has(backup));
 }
 

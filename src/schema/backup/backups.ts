@@ -119,6 +119,10 @@ export const BackupSchema = closed({
   incremental: boolean('Only changed blocks were read.'),
   damaged: boolean('The last verification or restore found damage.'),
   lacks,
+  missingDisks: optional(
+    Type.Array(Type.String()),
+    'The optional disks that were inaccessible, and are not in it.',
+  ),
 });
 
 const vmFilter = optional(

@@ -2,6 +2,8 @@
 
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { expiredBackups } from '../../../src/model/backup/retention.ts';
+import type { VmSpec } from '../../../src/model/vm/vm.ts';
 import { call, digest, KiB, noise, Site, sourceOf } from './fixture.ts';
 
 test("a VM's list has its whole lineage as it is now, and reads no other manifest", async () => {
@@ -45,4 +47,19 @@ test('a withdrawn backup is gone at once, and the next prune frees its data', as
   expect((await call(site.at, 'prune', [])).freedBytes).toBeGreaterThan(128 * KiB);
   expect(await site.restored(kept.id)).toBe(digest(content));
   expect(existsSync(`${site.at.path}/catalog`)).toBe(false);
+});
+
+test('a backup names the disks that it misses, and does not displace the last one that has them', async () => {
+  const site = await Site.create();
+  const disks = [
+    await site.disk(noise('a', 4096)),
+    await site.disk(noise('b', 4096), 4096, 'disk1'),
+  ];
+  const defined = [{ name: 'disk0' }, { name: 'disk1' }, { name: 'disk2', scratch: true }];
+  const definition = { disks: defined } as unknown as VmSpec;
+  for (const count of [2, 1, 1])
+    await call(site.at, 'write', { ...sourceOf(disks.slice(0, count)), definition });
+  const { backups } = await call(site.at, 'list', null);
+  expect(backups.map((one) => one.missingDisks)).toEqual([undefined, ['disk1'], ['disk1']]);
+  expect(expiredBackups(backups, { last: 1 })).toEqual([backups[1]]);
 });

@@ -104,9 +104,21 @@ export class ScheduledCluster {
       await pause(clock, this.backupMs);
       this.#atOnce -= 1;
       if (this.failing === 'backup' || this.failingVms.includes(vm)) throw failure;
-      this.backups.push({ id, vm, schedule, createdAt, damaged: false } as unknown as Backup);
+      const { missingDisks } = this;
+      const disks = ['disk0', 'disk1'].flatMap((name) =>
+        missingDisks.includes(name) ? [] : { name },
+      );
+      this.backups.push({
+        id,
+        vm,
+        schedule,
+        createdAt,
+        damaged: false,
+        disks,
+        missingDisks,
+      } as unknown as Backup);
       this.backups.sort((a, b) => a.createdAt - b.createdAt);
-      return { id, missingDisks: this.missingDisks };
+      return { id };
     };
     const prune = async (ids: readonly string[], scope?: string) => {
       this.prunes += 1;

@@ -201,12 +201,12 @@ it('keeps the older backups while new ones lack a disk', async () => {
   await web.stepTo(1, 2 * hour);
   web.missingDisks = ['disk1'];
   await web.stepTo(2, 2 * hour);
-  expect(ids()).toEqual(['b1', 'b2']);
-  expect(web.texts('backup.pruneFailed')).toEqual([expect.stringContaining('has no disk1')]);
+  await web.stepTo(3, 2 * hour);
+  expect(ids()).toEqual(['b1', 'b3']);
 
   web.missingDisks = [];
-  await web.stepTo(3, 2 * hour);
-  expect(ids()).toEqual(['b3']);
+  await web.stepTo(4, 2 * hour);
+  expect(ids()).toEqual(['b4']);
 });
 
 it('neither runs nor misses runs while it is paused, also after a change', async () => {

@@ -60,10 +60,11 @@ const factColumns: readonly Column<BackupReply>[] = [
   {
     header: 'Time',
     sortBy: ({ createdAt }) => createdAt,
-    cell: ({ id, createdAt, damaged, abandoned, lacks }) => (
+    cell: ({ id, createdAt, damaged, abandoned, lacks, missingDisks }) => (
       <>
         {formatTime(createdAt)} {damaged && <Badge tone="danger">Damaged</Badge>}
         {lacks && <Badge tone="warning">Lacks {roundSize(lacks.bytes)}</Badge>}
+        {missingDisks && <Badge tone="warning">Lacks {missingDisks.join(', ')}</Badge>}
         {abandoned && <Badge tone="warning">Abandoned</Badge>}
         <p class="muted mono">{id}</p>
       </>

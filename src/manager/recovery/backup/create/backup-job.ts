@@ -1,6 +1,7 @@
 // One backup, on the host that can read its VM: open a capture, and have the repository's worker read it.
 
 import { type Backup, newBackupId, type WrittenBackup } from '../../../../model/backup/backup.ts';
+import { missingDisksIn } from '../../../../model/backup/missing-disks.ts';
 import { isBucket, isRepositoryName } from '../../../../model/backup/named-repository.ts';
 import {
   noStatus,
@@ -12,7 +13,7 @@ import type { CapturedDisk, VmCapture } from '../../../../model/capture/capture.
 import type { FullRead } from '../../../../model/capture/full-reads.ts';
 import { asHoldfastError, HoldfastError, isError, reworded } from '../../../../model/errors.ts';
 import { unreadableFix } from '../../../../model/text/unreadable-text.ts';
-import { hardDisks, isScratch } from '../../../../model/vm/vm.ts';
+import { hardDisks } from '../../../../model/vm/vm.ts';
 import type {
   OnProgress,
   RepositoryJob,
@@ -99,7 +100,7 @@ export class BackupJob {
       readBytes,
       storedBytes,
       ...(backup.reusedBytes !== undefined && { reusedBytes: backup.reusedBytes }),
-      missingDisks: missingDisksOf(capture),
+      missingDisks: missingDisksIn(capture.spec, capture.disks),
       ...(backup.lacks && { lacks: backup.lacks }),
     };
   }
@@ -195,13 +196,6 @@ function fullReadsOf(
     if (captured.changes !== null || before?.hadBackup) return [{ disk, reason: 'parent-gone' }];
     return [{ disk, reason: before?.newest ? (captured.whyUnknown ?? 'untracked') : 'first' }];
   });
-}
-
-function missingDisksOf({ spec, disks }: VmCapture): string[] {
-  return hardDisks(spec.disks)
-    .filter((disk): boolean => !isScratch(disk))
-    .map(({ name }) => name)
-    .filter((name) => !disks.some((disk) => disk.name === name));
 }
 
 export function sourceOf({

@@ -10,7 +10,7 @@ import type { VmContext } from '../../../services/vm/context.ts';
 import type { BackupCopies } from '../copy/backup-copies.ts';
 import type { BackupOrder } from '../order.ts';
 
-export type MadeBackup = Pick<CreatedBackupReply, 'id' | 'missingDisks'>;
+export type MadeBackup = Pick<CreatedBackupReply, 'id'>;
 
 export interface ScheduleBackend {
   /** Absent if the host cannot use repositories. */

@@ -14,7 +14,7 @@ import {
   type ScheduledRun,
 } from '../../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../../model/calendar/calendar.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../../../model/errors.ts';
+import { asHoldfastError, isError } from '../../../../model/errors.ts';
 import type { Emit } from '../../../../model/events.ts';
 import { counted } from '../../../../model/text/counted.ts';
 import { pause } from '../../../../ports/clock.ts';
@@ -271,10 +271,5 @@ async function expiredIn(
   const { zone } = parseCalendar(schedule.calendar);
   const byEach = retentions.map((keep) => new Set(expiredBackups(upToNew, keep, zone)));
   const expired = upToNew.filter((one) => byEach.every((set) => set.has(one)));
-  if (expired.length > 0 && made.missingDisks.length > 0) {
-    // The older backups may be all that is left of that disk.
-    const text = `the new backup has no ${made.missingDisks.join(', ')}, so the older ones are kept`;
-    throw new HoldfastError('inaccessible', text);
-  }
   return expired.filter(({ createdAt }) => createdAt !== tested?.createdAt).map(({ id }) => id);
 }
