@@ -16,7 +16,11 @@ export function addCopyCommand(group: Command, session: Session): void {
     .description('Copy backups to another repository')
     .argument('[backups...]', 'ids of the backups (default: all)', backupIds)
     .requiredOption('--to <repository>', 'name or directory of the repository that gets the copies')
-    .option('--to-key-file <file>', 'the key of that directory: a file on the hosts')
+    .option(
+      '--to-key-file <file>',
+      'the key of that directory: a file on the hosts (default: the key of --from)',
+    )
+    .option('--unencrypted', 'allow copies of encrypted backups to be plain')
     .option('--vm <vm>', 'only the backups of this VM')
     .option('--cluster <name>', 'only the backups of this cluster')
     .option('--new-repository', 'create the repository even where the cluster misses one')

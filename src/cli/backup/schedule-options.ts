@@ -12,7 +12,7 @@ import { defined } from '../shell/settings.ts';
 import { hostPath, keyFileOption, repositoryHelp, repositoryKeys } from './repository-options.ts';
 
 type Options = ReturnType<ReturnType<typeof withScheduleOptions>['opts']>;
-type Keys = Pick<BackupScheduleBody, 'keep' | 'copyTo' | 'copyKeep'>;
+type Keys = Pick<BackupScheduleBody, 'keep' | 'copyTo' | 'copyKeep' | 'copyUnencrypted'>;
 
 export function withScheduleOptions(command: Command) {
   const count = wholeNumber(0, 10_000);
@@ -27,6 +27,7 @@ export function withScheduleOptions(command: Command) {
       plainName,
     )
     .option('--no-copy-to', 'stop copying; the copies stay')
+    .option('--copy-unencrypted', 'allow the copies of encrypted backups to be plain')
     .option('--copy-keep-last <count>', 'like --keep-last, for the copies', count)
     .option('--copy-keep-daily <count>', 'like --keep-daily, for the copies', count)
     .option('--copy-keep-weekly <count>', 'like --keep-weekly, for the copies', count)
@@ -92,8 +93,10 @@ function retentionKeys(options: Options, old: Keys | undefined): Keys {
     return left.length === 0 ? undefined : Object.fromEntries(left);
   }
   const { copyTo = old?.copyTo } = options;
+  // The consent was for one repository.
+  const { copyUnencrypted = copyTo === old?.copyTo ? old?.copyUnencrypted : undefined } = options;
   return defined({
     keep: rules('keep'),
-    ...(copyTo !== false && { copyTo, copyKeep: rules('copyKeep') }),
+    ...(copyTo !== false && { copyTo, copyKeep: rules('copyKeep'), copyUnencrypted }),
   });
 }

@@ -28,6 +28,8 @@ export type RepositoryAddress = {
   readonly path: string;
   /** Absent: the repository is not encrypted. */
   readonly keyFile?: string;
+  /** Instead of `keyFile`: it has the key of the repository with this name. */
+  readonly keyOf?: string;
   /** The id that the repository must have; absent: any. */
   readonly id?: string;
 };

@@ -2,7 +2,7 @@
 
 import type { RepositoryAccess, S3Settings } from './backup.ts';
 
-export type NamedRepository = Omit<RepositoryAccess, 'keyFile' | 'id' | 'isTrial'> & {
+export type NamedRepository = Omit<RepositoryAccess, 'keyFile' | 'keyOf' | 'id' | 'isTrial'> & {
   readonly id: string;
 };
 

@@ -28,6 +28,8 @@ export type ScheduleSettings = {
   readonly copyTo?: string;
   /** Absent: like `keep`. */
   readonly copyKeep?: Retention;
+  /** The copies of encrypted backups may be plain. */
+  readonly copyUnencrypted?: boolean;
   /** Calendars. The first run after each occurrence also verifies the schedule's backups, or tests its new one. */
   readonly verify?: string;
   readonly test?: string;

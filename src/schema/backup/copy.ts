@@ -1,6 +1,6 @@
 // Schemas of the request to copy backups to another repository, and of its task's result.
 
-import { closed, field, type Infer, integer, objects, optional, text } from '../common.ts';
+import { closed, Flag, field, type Infer, integer, objects, optional, text } from '../common.ts';
 import { newRepository, repositoryKeys, VerifyRequestSchema } from './backups.ts';
 import { reusedBytes } from './create.ts';
 
@@ -13,7 +13,12 @@ export const CopyRequestSchema = closed({
   toKeyFile: optional(
     repositoryKeys.keyFile,
     'The file with the key of that directory.',
-    'not encrypted',
+    'the key of `repository`',
+  ),
+  unencrypted: optional(
+    Flag,
+    'Allow copies of encrypted backups to be plain. A new directory then gets no key, unless `toKeyFile` names one.',
+    '`false`',
   ),
   newRepository,
 });

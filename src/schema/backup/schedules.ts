@@ -5,6 +5,7 @@ import { scheduleStates } from '../../model/backup/schedule.ts';
 import { calendarSyntax, maxCalendarLength } from '../../model/calendar/calendar.ts';
 import {
   closed,
+  Flag,
   field,
   type Infer,
   marked,
@@ -40,6 +41,7 @@ export const scheduleSettings = {
     'no copies',
   ),
   copyKeep: optional(RetentionSchema, 'Which of the copies it keeps.', 'like `keep`'),
+  copyUnencrypted: optional(Flag, 'Allow the copies of encrypted backups to be plain.', '`false`'),
   verify: optional(
     Calendar,
     "The first run after each of these times also verifies the VM's backups.",

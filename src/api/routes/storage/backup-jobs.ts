@@ -19,6 +19,7 @@ const settingKeys = [
   'keep',
   'copyTo',
   'copyKeep',
+  'copyUnencrypted',
   'verify',
   'test',
   'tag',

@@ -25,7 +25,10 @@ export function resolvingNames(
   settings: ClusterSettings,
 ): BackupRepositories {
   function resolved(at: RepositoryAddress): RepositoryAccess {
-    if (!isRepositoryName(at.path)) return at;
+    if (!isRepositoryName(at.path)) {
+      const key = at.keyOf === undefined ? undefined : repositoryNamed(settings, at.keyOf).key;
+      return key === undefined ? at : { ...at, key };
+    }
     const named = repositoryNamed(settings, at.path);
     if (at.keyFile === undefined) return { ...named, id: at.id ?? named.id };
     const text = `Repository ${at.path} takes no key file, because the cluster has its settings`;

@@ -1,7 +1,7 @@
 // Copies by schedule and by hand. Each repository is a list of backups.
 
 import { expect, it } from 'vitest';
-import type { Backup } from '../../../../src/model/backup/backup.ts';
+import type { Backup, RepositoryAccess } from '../../../../src/model/backup/backup.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import type { BackupRepositories, CopyStep } from '../../../../src/ports/backup-repositories.ts';
 import { Cluster } from '../../../support/cluster.ts';
@@ -11,20 +11,31 @@ const jobOf = <Result>(work: () => Result) => ({ done: Promise.resolve().then(wo
 async function withTwoRepositories(more = {}) {
   const cluster = new Cluster({ hosts: 3 });
   const lists: Record<string, Backup[]> = { '/nas': [], '/far': [] };
-  const state = { isDown: false, steps: [] as CopyStep[] };
+  const state = { isDown: false, isNasEncrypted: false, steps: [] as CopyStep[] };
   function add(path: string, backup: Backup): Backup {
     lists[path] = [...lists[path]!, backup].sort((a, b) => a.createdAt - b.createdAt);
     return backup;
   }
+  /** By path: the key with which each repository was created. */
+  const keys = new Map<string, string | undefined>();
+  function opened({ path, key, keyFile }: RepositoryAccess) {
+    lists[path] ??= [];
+    if (!keys.has(path)) keys.set(path, key ?? keyFile);
+    if (keys.get(path) !== (key ?? keyFile)) throw new HoldfastError('wrong-key', 'Another key');
+    return {
+      id: path,
+      encrypted: keys.get(path) !== undefined || (state.isNasEncrypted && path === '/nas'),
+    };
+  }
   const facts = { disks: [], readBytes: 0, storedBytes: 0, incremental: false, damaged: false };
   const port: Partial<BackupRepositories> = {
-    open: async ({ path }) => ({ id: path, encrypted: false }),
+    open: async (at) => opened(at),
     handovers: async () => [],
     news: async () => ({ added: [], removed: [] }),
-    list: async ({ path }, detail) => ({
-      ...(detail && { locked: lists[path]!.map(({ id }) => ({ id, until: 1 })) }),
-      repository: { id: path, encrypted: false },
-      backups: lists[path]!,
+    list: async (at, detail) => ({
+      ...(detail && { locked: lists[at.path]!.map(({ id }) => ({ id, until: 1 })) }),
+      repository: opened(at),
+      backups: lists[at.path]!,
       unreadable: [],
     }),
     write: ({ path }, { header }) => jobOf(() => add(path, { ...header, ...facts })),
@@ -58,7 +69,7 @@ async function withTwoRepositories(more = {}) {
     return (await cluster.wait(manager.backupSchedules.list('web')))[0]!.last!.error;
   }
   const times = (path: string) => lists[path]!.map(({ createdAt }) => createdAt);
-  return { cluster, manager, lists, state, runOnce, times };
+  return { cluster, manager, lists, keys, state, runOnce, times };
 }
 
 it('a schedule catches up on its copies, prunes them, and never sends an expired one again', async () => {
@@ -116,4 +127,38 @@ it('a copy by hand reports a damaged original, and makes a damaged copy again', 
     failed: 1,
   });
   await expect(copy('/far')).rejects.toThrow('the same repository');
+});
+
+it('a copy of encrypted backups gets their key, and is plain only on request', async () => {
+  const { cluster, manager, keys } = await withTwoRepositories();
+  const key = 'c2VjcmV0IHNlY3JldCBzZWNyZXQ=';
+  await cluster.wait(manager.namedRepositories.add({ name: 'safe', location: '/safe', key }));
+  const copy = (to: string, more = {}) =>
+    cluster.wait(manager.backupCopies.copy({ repository: 'safe', to, ...more }, null));
+  for (const to of ['/usb', '/usb']) await copy(to);
+  await copy('/plain', { unencrypted: true });
+  await copy('/other', { repository: '/vault', keyFile: '/key' });
+  expect(['/usb', '/plain', '/other'].map((to) => keys.get(to))).toEqual([key, undefined, '/key']);
+  for (const to of ['far', '/plain']) await expect(copy(to)).rejects.toThrow('would not be');
+  await expect(copy('/other')).rejects.toMatchObject({ hint: 'Give its key with --to-key-file.' });
+});
+
+it('a schedule or job makes plain copies of encrypted backups only on request', async () => {
+  const { cluster, manager, lists, runOnce } = await withTwoRepositories({
+    keyFile: '/key',
+    copyUnencrypted: true,
+  });
+  expect(await runOnce()).toBeNull();
+  const settings = { calendar: '02:00', repository: '/nas', keyFile: '/key', copyTo: 'far' };
+  await expect(cluster.wait(manager.backupJobs.set('all', settings))).rejects.toThrow(
+    'would not be',
+  );
+  expect(lists['/far']).toHaveLength(1);
+});
+
+it('a schedule from an earlier release stops making plain copies', async () => {
+  const { lists, state, runOnce } = await withTwoRepositories();
+  state.isNasEncrypted = true;
+  expect(await runOnce()).toContain('would not be');
+  expect(lists['/far']).toEqual([]);
 });

@@ -25,6 +25,7 @@ export type ScheduleForm = RepositoryForm & {
   /** Empty: no copies. */
   readonly copyTo: string;
   readonly copyKeep: KeepForm;
+  readonly copyUnencrypted: boolean;
   /** Calendars; empty: never. */
   readonly verify: string;
   readonly test: string;
@@ -70,6 +71,7 @@ export function scheduleFormOf(
     keep: keepFormOf(keep),
     copyTo: schedule.copyTo ?? '',
     copyKeep: keepFormOf(schedule.copyKeep),
+    copyUnencrypted: schedule.copyUnencrypted === true,
   };
 }
 
@@ -79,7 +81,11 @@ export function scheduleRequest(form: ScheduleForm): BackupScheduleBody {
     calendar: form.calendar.trim(),
     ...repositoryKeys(form),
     ...keepKeys(form.keep),
-    ...(form.copyTo && { copyTo: form.copyTo, ...(copyKeep && { copyKeep }) }),
+    ...(form.copyTo && {
+      copyTo: form.copyTo,
+      ...(copyKeep && { copyKeep }),
+      ...(form.copyUnencrypted && { copyUnencrypted: true }),
+    }),
     ...given({ verify: form.verify.trim(), test: form.test.trim() }),
   };
 }

@@ -1,7 +1,7 @@
 // The task that copies backups to another repository, for `backup copy` and for schedules.
 
 import type { RepositoryAddress } from '../../../../model/backup/backup.ts';
-import { asHoldfastError } from '../../../../model/errors.ts';
+import { asHoldfastError, isError, withHint } from '../../../../model/errors.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import { roundSize } from '../../../../model/quantities.ts';
 import type { CopyRequestBody, CopyTaskResult } from '../../../../schema/backup/copy.ts';
@@ -15,6 +15,7 @@ import { followUpDamage } from '../repository/damage.ts';
 import { selected } from '../repository/selection.ts';
 import { openTarget } from '../target.ts';
 import { CopyJob, type CopyOrder, type ListedRepository } from './copy-job.ts';
+import { assertStaysEncrypted, withKeyOf } from './encryption.ts';
 
 export class BackupCopies {
   readonly #context: VmContext;
@@ -28,13 +29,24 @@ export class BackupCopies {
     context.upgrade.require('backupRepository');
     const from = await this.listed(addressOf(request));
     const ids = selected(context, from.list, request);
-    const target = addressOf({ repository: request.to, keyFile: request.toKeyFile });
-    const { id } = await openTarget(
+    const given = addressOf({ repository: request.to, keyFile: request.toKeyFile });
+    const source = { path: from.at.path, ...from.list.repository };
+    const isGuarded = source.encrypted && request.unencrypted !== true;
+    const target = isGuarded ? withKeyOf(from.at, given) : given;
+    const repositories = requireRepositories(context);
+    const { id, encrypted } = await openTarget(
       context,
-      requireRepositories(context),
+      repositories,
       target,
       request.newRepository,
-    );
+    ).catch((cause: unknown) => {
+      if (target === given || !isError(cause, 'wrong-key')) throw cause;
+      // It opens without a key if it is plain.
+      return repositories.open(given, { create: false }).catch(() => {
+        throw withHint(cause, 'Give its key with --to-key-file.');
+      });
+    });
+    if (isGuarded) assertStaysEncrypted(source, { path: target.path, encrypted }, 'unencrypted');
     if (id === from.at.id) throw refused('to', `it is the same repository as ${from.at.path}`, '');
     const to = await this.listed({ ...target, id });
     return context.tasks.stateOf(this.start({ from, to, ids }, user));
@@ -58,9 +70,6 @@ export class BackupCopies {
     return context.tasks.start(
       { kind: 'backup.copy', title: `Copy ${subject}`, user, isRoutine },
       async (task) => {
-        if (from.list.repository.encrypted && !to.list.repository.encrypted) {
-          task.warn(`The copies in ${to.at.path} are not encrypted`);
-        }
         const forget = context.onStop(() => task.control.cancel('the daemon is stopping'));
         try {
           const result = await job.run(task.control);

@@ -18,6 +18,7 @@ import { refused } from '../../../refused.ts';
 import { readSchedules } from '../../../services/records/backup-schedules.ts';
 import { repositoryNamed } from '../../../services/repositories/resolving.ts';
 import type { CopyOrder } from '../copy/copy-job.ts';
+import { assertStaysEncrypted } from '../copy/encryption.ts';
 import type { ScheduleContext } from './context.ts';
 
 const pollIntervalMs = 1000;
@@ -44,6 +45,17 @@ export function checkCopySettings(
     throw refused('copyKeep', 'it needs a repository to copy to, and at least one rule');
   }
   return copyTo === undefined ? null : repositoryNamed(settings, copyTo).id;
+}
+
+/** `encrypted`: the schedule's own repository is. */
+export function assertMayCopy(
+  { settings }: ScheduleContext,
+  { repository, copyTo, copyUnencrypted }: ScheduleSettings,
+  encrypted: boolean,
+): void {
+  if (copyTo === undefined || copyUnencrypted === true) return;
+  const to = { path: copyTo, encrypted: repositoryNamed(settings, copyTo).key !== undefined };
+  assertStaysEncrypted({ path: repository, encrypted }, to, 'copyUnencrypted');
 }
 
 export class ScheduledCopies {
@@ -98,6 +110,7 @@ export class ScheduledCopies {
       await pause(clock, pollIntervalMs);
     }
     const from = await backupCopies.listed(subject.from, subject.view.vm);
+    assertMayCopy(this.#context, subject.schedule, from.list.repository.encrypted);
     const to = await backupCopies.listed(subject.to, subject.view.vm);
     if (subject.isStopped()) throw new HoldfastError('stopped', 'The daemon is stopping');
     const ids = wanted(subject, from.list.backups, to.list.backups);

@@ -187,6 +187,6 @@ function unknownSchedule(view: VmView, name: string): HoldfastError {
 }
 
 function recordedValues(settings: ScheduleSettings): Values {
-  const { calendar, repository, keep, copyTo, copyKeep, verify, test } = settings;
-  return { calendar, repository, keep, copyTo, copyKeep, verify, test };
+  const { calendar, repository, keep, copyTo, copyKeep, copyUnencrypted, verify, test } = settings;
+  return { calendar, repository, keep, copyTo, copyKeep, copyUnencrypted, verify, test };
 }

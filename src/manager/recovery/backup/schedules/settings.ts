@@ -7,7 +7,7 @@ import { refused } from '../../../refused.ts';
 import { requireRepositories } from '../../../services/repositories/requests.ts';
 import { openTarget } from '../target.ts';
 import type { ScheduleContext } from './context.ts';
-import { checkCopySettings } from './scheduled-copies.ts';
+import { assertMayCopy, checkCopySettings } from './scheduled-copies.ts';
 
 /** So that the results of all runs still fit into one metadata value. */
 const maxPathBytes = 2048;
@@ -42,8 +42,9 @@ export async function openRepository(
 ): Promise<string> {
   const { repository: path, keyFile } = settings;
   const at = { path, ...(keyFile === undefined ? {} : { keyFile }) };
-  const { id } = await openTarget(context, requireRepositories(context), at, isNew);
+  const { id, encrypted } = await openTarget(context, requireRepositories(context), at, isNew);
   if (checkCopySettings(context, settings) === id)
     throw refused('copyTo', `it is the same repository as ${path}`, '');
+  assertMayCopy(context, settings, encrypted);
   return id;
 }

@@ -62,10 +62,13 @@ export async function takeOverSchedules(
   const same = own.length > 0 ? [] : saved.valid.filter((one) => one.repositoryId === repositoryId);
   const notes: string[] = [];
   // Key files and the targets of copies belong to the other cluster.
-  const wanted = same.map(({ keyFile: _keyFile, copyTo, copyKeep: _copyKeep, ...rest }) => {
-    if (copyTo !== undefined) notes.push(`Its schedule ${rest.name} no longer copies to ${copyTo}`);
-    return rest;
-  });
+  const wanted = same.map(
+    ({ keyFile: _keyFile, copyTo, copyKeep: _copyKeep, copyUnencrypted: _plain, ...rest }) => {
+      if (copyTo !== undefined)
+        notes.push(`Its schedule ${rest.name} no longer copies to ${copyTo}`);
+      return rest;
+    },
+  );
   for (const settings of wanted.length > 0 ? wanted : [standInFor(saved.valid, repositoryId)]) {
     const progress = {
       ...planFrom({ ...settings, repository }, now),

@@ -6,6 +6,7 @@ import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
 import { Dialog } from '../../../components/dialog.tsx';
+import { CheckField } from '../../../components/fields.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { plural } from '../../../format.ts';
 import { RepositoryFields } from '../backup-fields.tsx';
@@ -15,10 +16,17 @@ import { useNamedRepositories } from '../chosen-repository.ts';
 export function CopyDialog({ at, vm }: { at: RepositoryForm; vm: VmReply | undefined }) {
   const other = useNamedRepositories().data?.find(({ name }) => name !== at.repository);
   const [form, setForm] = useState({ repository: other?.name ?? '', keyFile: '' });
+  const [unencrypted, setUnencrypted] = useState(false);
   async function copy(): Promise<void> {
     const { repository: to, keyFile: toKeyFile } = repositoryKeys(form);
     const task = await call('POST /v1/backups/copy', {
-      body: { ...repositoryKeys(at), to, toKeyFile, vm: vm?.id },
+      body: {
+        ...repositoryKeys(at),
+        to,
+        toKeyFile,
+        vm: vm?.id,
+        ...(unencrypted && { unencrypted }),
+      },
     });
     resultOf(task).then(({ copied, failed, storedBytes, reusedBytes, problems }) => {
       const done = `Copied ${plural(copied, 'backup')} to ${to}`;
@@ -36,6 +44,12 @@ export function CopyDialog({ at, vm }: { at: RepositoryForm; vm: VmReply | undef
       onSubmit={copy}
     >
       <RepositoryFields isTarget value={form} onChange={setForm} />
+      <CheckField
+        label="Allow unencrypted copies"
+        hint="Otherwise the copies of encrypted backups are encrypted: a directory without a key file gets their key."
+        value={unencrypted}
+        onChange={setUnencrypted}
+      />
       <p class="muted">Only what is missing there is transferred.</p>
     </Dialog>
   );

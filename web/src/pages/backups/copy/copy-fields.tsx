@@ -1,15 +1,23 @@
 // Where a schedule copies its backups, and which copies it keeps.
 
-import { type Bound, binder, namedOptions, SelectField } from '../../../components/fields.tsx';
+import {
+  type Bound,
+  binder,
+  CheckField,
+  namedOptions,
+  SelectField,
+} from '../../../components/fields.tsx';
 import { KeepFields } from '../backup-fields.tsx';
 import type { ScheduleForm } from '../backup-values.ts';
 import { useNamedRepositories } from '../chosen-repository.ts';
 
 export function CopyFields({ value, onChange }: Bound<ScheduleForm>) {
   const bind = binder(value, onChange);
-  const others = (useNamedRepositories().data ?? [])
-    .map(({ name }) => name)
-    .filter((name) => name !== value.repository);
+  const named = useNamedRepositories().data ?? [];
+  const isEncrypted = (name: string) => named.some((one) => one.name === name && one.encrypted);
+  const losesKey =
+    (value.keyFile !== '' || isEncrypted(value.repository)) && !isEncrypted(value.copyTo);
+  const others = named.map(({ name }) => name).filter((name) => name !== value.repository);
   const options = namedOptions(['', ...others, value.copyTo], 'No copy');
   if (options.length === 1) return null;
   return (
@@ -20,6 +28,13 @@ export function CopyFields({ value, onChange }: Bound<ScheduleForm>) {
         options={options}
         {...bind('copyTo')}
       />
+      {value.copyTo && losesKey && (
+        <CheckField
+          label="Allow unencrypted copies"
+          hint={`The backups are encrypted, and ${value.copyTo} is not.`}
+          {...bind('copyUnencrypted')}
+        />
+      )}
       {value.copyTo && <KeepFields ofCopies {...bind('copyKeep')} />}
     </>
   );
