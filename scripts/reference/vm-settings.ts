@@ -49,7 +49,11 @@ const identityKeys = keysWhere(({ copy }) => copy === 'identity')
 const aspects: Readonly<Record<Aspect, readonly [title: string, whenDropped?: string]>> = {
   identity: [
     'Identity',
-    `It has new MAC addresses and a new cloud-init instance id, and does not get ${identityKeys.join(' and ')}.`,
+    `It has new MAC addresses, and does not get ${identityKeys.join(' and ')}.`,
+  ],
+  instance: [
+    'cloud-init instance',
+    'It has a new instance id, so cloud-init replaces the SSH host keys and runs the user data again.',
   ],
   filterAddresses: [
     'Filter addresses',

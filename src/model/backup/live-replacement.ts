@@ -4,6 +4,7 @@
 import { HoldfastError } from '../errors.ts';
 import { deviceDisks, isSnapshotPart, withoutSnapshots } from '../snapshots/chain.ts';
 import type { FormerSettings } from '../storage/disk-move.ts';
+import { instanceOf, withInstance } from '../vm/cloud-init.ts';
 import { withLabelsYielded } from '../vm/device-labels/labels.ts';
 import { firmwareSettingsOf } from '../vm/firmware.ts';
 import { withNextGeneration } from '../vm/generation.ts';
@@ -15,13 +16,14 @@ import { withDisk } from './replacement.ts';
 
 /** `leaving`: the disks that the restore sets aside. */
 export function formerSettingsOf(spec: VmSpec, leaving: readonly DiskSpec[]): FormerSettings {
-  const { boot, bootOrder, snapshots } = spec;
+  const { boot, bootOrder, snapshots, cloudInit } = spec;
   return {
     ...firmwareSettingsOf(spec),
     boot,
     disks: leaving,
     ...(bootOrder && { bootOrder }),
     ...(snapshots && { snapshots }),
+    ...(cloudInit && { instance: instanceOf(cloudInit) }),
   };
 }
 
@@ -63,7 +65,7 @@ export function withDisksBack(
     [...disks, ...(before.nics ?? [])].some(({ name }) => name === device);
   const order = former.boot === 'disk' ? (bootOrder ?? former.bootOrder ?? []) : [];
   const spec = {
-    ...rest,
+    ...withInstance(rest, former.instance),
     ...firmwareSettingsOf(former),
     boot: former.boot,
     disks: [...disks, ...former.disks.filter(isSnapshotPart)],

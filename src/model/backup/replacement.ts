@@ -5,6 +5,7 @@ import { action, advise } from '../facts/action.ts';
 import { coveredDisks, withoutSnapshots } from '../snapshots/chain.ts';
 import { assertNotSuspended } from '../snapshots/saved-memory.ts';
 import { withAddedDisk } from '../storage/disk-list.ts';
+import { type Instance, withInstance } from '../vm/cloud-init.ts';
 import { withLabelsYielded } from '../vm/device-labels/labels.ts';
 import { type FirmwareSettings, firmwareSettingsOf, isFirmwareState } from '../vm/firmware.ts';
 import { withNextGeneration } from '../vm/generation.ts';
@@ -14,6 +15,8 @@ import { type DiskSpec, hardDisks, type VmSpec } from '../vm/vm.ts';
 /** The disks, and the settings without which they would not boot. */
 export interface Replacement extends FirmwareSettings, Pick<VmSpec, 'boot' | 'disks'> {
   readonly removesSnapshots: boolean;
+  /** Present if cloud-init has set the disks up for another VM. */
+  readonly instance?: Instance;
 }
 
 /** The hard disks of the VM that keep their content. */
@@ -35,7 +38,7 @@ export function withReplacedDisks(before: VmSpec, replacement: Replacement): VmS
   const isFirstKept = hardDisks(replaced.disks)[0] !== replacement.disks[0];
   const boot = isFirstKept ? before.boot : replacement.boot;
   const spec = {
-    ...rest,
+    ...withInstance(rest, isFirstKept ? undefined : replacement.instance),
     ...firmwareSettingsOf(replacement),
     boot,
     ...(boot === 'disk' && bootOrder && { bootOrder }),

@@ -5,6 +5,7 @@ import type { Epoch, ObjectId } from '../ids.ts';
 import type { JsonValue } from '../json.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { Voter } from '../record.ts';
+import type { Instance } from '../vm/cloud-init.ts';
 import { type DiskMark } from '../vm/disk-mark.ts';
 import type { FirmwareSettings } from '../vm/firmware.ts';
 import { type DiskSpec, type VmSnapshot, type VmSpec } from '../vm/vm.ts';
@@ -46,7 +47,7 @@ export interface SpareDisk {
 
 /** What a live restore has taken out of a VM's definition. */
 export type FormerSettings = FirmwareSettings &
-  Pick<VmSpec, 'disks' | 'boot' | 'bootOrder' | 'snapshots'>;
+  Pick<VmSpec, 'disks' | 'boot' | 'bootOrder' | 'snapshots'> & { readonly instance?: Instance };
 
 interface ItemBase {
   readonly mark: DiskMark;

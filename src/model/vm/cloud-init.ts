@@ -18,12 +18,30 @@ export interface CloudInit {
   readonly ip?: Readonly<Record<string, IpConfig>>;
   /** Handed to the guest unchanged. */
   readonly userData?: string;
-  /** Absent: derived from the VM's id. A recovered VM keeps that of its original. From feature level 2. */
+  /** Absent: derived from the VM's id. Each copy but a clone keeps that of its original. From feature level 2. */
   readonly instanceId?: string;
   /** Counts the changes of the user data. Each makes a new instance. From feature level 3. */
   readonly userDataRevision?: number;
   /** The `keySuffix` of each key that the guest must drop. Present once keys or user data have changed. From level 3. */
   readonly removedKeys?: readonly string[];
+}
+
+/** What tells cloud-init whether it has set these disks up before. */
+export type Instance = Pick<CloudInit, 'instanceId' | 'userDataRevision'>;
+
+export function instanceOf({ instanceId, userDataRevision }: CloudInit): Instance {
+  return { ...(instanceId && { instanceId }), ...(userDataRevision && { userDataRevision }) };
+}
+
+/** For a VM that gets the disks of another instance. */
+export function withInstance<Spec extends { readonly cloudInit?: CloudInit }>(
+  spec: Spec,
+  instance: Instance | undefined,
+): Spec {
+  if (!spec.cloudInit || !instance || instance.instanceId === spec.cloudInit.instanceId)
+    return spec;
+  const { instanceId: _id, userDataRevision: _revision, ...rest } = spec.cloudInit;
+  return { ...spec, cloudInit: { ...rest, ...instance } };
 }
 
 /** More than a VM can have at once. */

@@ -5,7 +5,15 @@ import type { VmRequest } from '../../requests.ts';
 
 /** What a copy may do without: a setting, or something that spans several. */
 export type Aspect =
-  | ('identity' | 'filterAddresses' | 'staticAddresses' | 'forwards' | 'networks' | 'groups')
+  | (
+      | 'identity'
+      | 'instance'
+      | 'filterAddresses'
+      | 'staticAddresses'
+      | 'forwards'
+      | 'networks'
+      | 'groups'
+    )
   | ('template' | 'project' | 'tags' | 'after' | 'pci' | 'usb');
 
 export type Check =
@@ -34,9 +42,10 @@ const temporary = {
 const table = {
   /** `vm create`, `apply` and `import`. */
   request: { drops: [], skips: [] },
-  clone: { drops: [...addresses, 'groups', 'template'], skips: copy },
+  /** Only a clone is a new machine. The disks of any other copy are in use, and must not be set up again. */
+  clone: { drops: [...addresses, 'instance', 'groups', 'template'], skips: copy },
   /** A template's groups are meant for its clones. */
-  templateClone: { drops: [...addresses, 'template'], skips: copy },
+  templateClone: { drops: [...addresses, 'instance', 'template'], skips: copy },
   restore: { drops: [], skips: [...copy, 'otherRules'] },
   renewedRestore: { drops: [...addresses, 'groups'], skips: [...copy, 'otherRules'] },
   /** It follows another cluster, whose projects are not this one's. */

@@ -267,3 +267,18 @@ it('gives a restored schedule the name that its repository has in this cluster',
   );
   expect(JSON.stringify(restored)).toContain('(daily, to new) is paused');
 });
+
+it('keeps the cloud-init instance of restored disks, beside the original and over another VM', async () => {
+  const { cluster, manager, done, create, backUp, replace } = await started();
+  cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
+  const more = { disks: [inStore], cloudInit: { userData: '#!/bin/sh\nmkfs /dev/vdb' } };
+  const { id } = await create('old', more);
+  await create('web', more);
+  const backup = await backUp('old');
+  const instanceOf = (name: string) => manager.vm(name).spec.cloudInit?.instanceId;
+  await done(manager.restores.asNewVm(backup, { repository, name: 'twin' }, checks, null));
+  const { binItem } = (await done(replace(backup))) as { binItem: { id: string } };
+  expect(['twin', 'web'].map(instanceOf)).toEqual([`holdfast-${id}`, `holdfast-${id}`]);
+  await cluster.wait(manager.bin.restore(binItem.id, {}));
+  expect(instanceOf('web')).toBeUndefined();
+});

@@ -57,6 +57,9 @@ const dropping = {
       'removalLock',
     ),
     uuid: other(vm.uuid),
+  }),
+  'cloud-init instance': (vm) => ({
+    ...vm,
     cloudInit: vm.cloudInit && { ...vm.cloudInit, instanceId: other(vm.cloudInit.instanceId) },
   }),
   'Filter addresses': (vm) =>

@@ -15,6 +15,7 @@ import type { Control } from '../../../../model/operations/control.ts';
 import { coveredDisks } from '../../../../model/snapshots/chain.ts';
 import { backingOf } from '../../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../../model/storage/storage.ts';
+import { instanceOf } from '../../../../model/vm/cloud-init.ts';
 import { withoutLabel } from '../../../../model/vm/device-labels/labels.ts';
 import { effectiveSettings } from '../../../../model/vm/effective-limits.ts';
 import { firmwareSettingsOf, isFirmwareState } from '../../../../model/vm/firmware.ts';
@@ -155,7 +156,10 @@ async function replacementOf(
   const complete = withDefaultStorage({ ...request, disks: asked }, cephPools.defaultStorage());
   const named = withDiskLayout(await toSpec(complete, policies), layout);
   const spec = await withImages(named, view.vm, cephPools, () => []);
+  const instance = request.cloudInit && instanceOf(request.cloudInit);
+  const ownId = view.spec.cloudInit?.instanceId ?? `holdfast-${view.vm}`;
   return {
+    ...(instance && instance.instanceId !== ownId && { instance }),
     ...firmwareSettingsOf(spec),
     boot: spec.boot,
     disks: spec.disks.filter(

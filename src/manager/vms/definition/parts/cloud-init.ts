@@ -47,9 +47,9 @@ export const cloudInitPart: Part = {
       return [[name, 'dhcp'] as const];
     });
     const addresses = used.length > 0 && { ip: Object.fromEntries(used) };
-    // With a new instance id, cloud-init sets the cards up again, replaces the SSH host keys and runs the user data.
+    // With a new instance id, cloud-init replaces the SSH host keys and runs the user data. It sets the cards up at each boot.
     return {
-      cloudInit: { ...rest, ...addresses, ...(keeps(origin, 'identity') && { instanceId }) },
+      cloudInit: { ...rest, ...addresses, ...(keeps(origin, 'instance') && { instanceId }) },
     };
   },
 };
