@@ -1,7 +1,10 @@
 // Which objects the removal of a host would cost. These are pure functions of the objects as this host knows them. They
 // return names as users see them: `web` for a VM's namespace object, `web/disk0` for a disk.
 
+import { withSiteHosts } from '../../model/ha/affinity.ts';
+import type { HostSites } from '../../model/host-sites.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { ObjectInfo } from '../replies.ts';
 
@@ -31,6 +34,19 @@ export function possiblyOnlyOn(
     .filter(({ components }) => components.some((one) => one.host === host))
     .filter(({ voters }) => 2 * voters.filter((one) => reached.has(one)).length <= voters.length)
     .map(({ vmName, label }) => `${vmName}/${label}`);
+}
+
+/** The VMs whose required affinity allows no other member than `host`. Without it, that rule would bind them no longer. */
+export function tiedTo(
+  host: HostId,
+  cluster: HostSites,
+  vms: readonly { readonly spec: VmSpec }[],
+): string[] {
+  return vms.flatMap(({ spec: { name, affinity } }) => {
+    if (affinity?.required !== true) return [];
+    const allowed = withSiteHosts(affinity, cluster).hosts.filter((one) => cluster.has(one));
+    return allowed.length === 1 && allowed[0] === host ? name : [];
+  });
 }
 
 /** Whether the object could be used if all these hosts were up: they have a majority of its voters, and an in-sync

@@ -3,8 +3,10 @@
 // hosts first.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import { listObjects } from '../data/disk/objects.ts';
@@ -12,7 +14,7 @@ import type { ManagerMessages } from '../messages.ts';
 import type { VmContext } from '../services/vm/context.ts';
 import { isOnHaNetwork, isOnline } from '../services/vm/views.ts';
 import { assertAwakeSince } from '../stalls.ts';
-import { dependentOn, possiblyOnlyOn } from './removal-impact.ts';
+import { dependentOn, possiblyOnlyOn, tiedTo } from './removal-impact.ts';
 
 /** How long it takes until all hosts have learned of a removal. */
 const propagationMs = 3000;
@@ -103,7 +105,7 @@ export class HostRemoval {
       );
     }
     if (reasons.length > 0) {
-      const text = [...reasons, ...this.#lossTexts(host)].join('. ');
+      const text = [...reasons, ...this.#lossTexts(host), ...this.#ruleTexts(host)].join('. ');
       if (minority === null) {
         const hint = lossHint(host, { hasOnlyKey, hasData: this.#lostWithout(host).length > 0 });
         throw new HoldfastError('last-copy', text, { hint });
@@ -115,14 +117,34 @@ export class HostRemoval {
     await this.#agreeToRemove(host);
     await storage.caughtUp(); // a host that has just started knows few objects
     const lost = this.#lostWithout(host);
+    const rules = this.#ruleTexts(host);
     if (lost.length > 0) {
       const hint = lossHint(host, { hasOnlyKey, hasData: true });
-      throw new HoldfastError('last-copy', lostText(host, lost), { hint });
+      throw new HoldfastError('last-copy', [lostText(host, lost), ...rules].join('. '), { hint });
     }
     const atRisk = possiblyOnlyOn(host, storage.reachableHosts(), listObjects(this.#context, {}));
-    if (atRisk.length === 0) return;
+    if (atRisk.length === 0) return this.#assertRulesHold(host);
     const text = `${host} may have the only in-sync replica of these objects, because most of their voters are unreachable: ${atRisk.join(', ')}`;
-    throw new HoldfastError('last-copy', text);
+    throw new HoldfastError('last-copy', [text, ...rules].join('. '));
+  }
+
+  #assertRulesHold(host: HostId): void {
+    const [text] = this.#ruleTexts(host);
+    if (text === undefined) return;
+    const [vm] = this.#tiedVms(host);
+    const lift = action('PATCH /v1/vms/:vm', { vm, body: { affinity: null } });
+    const hint = advise`Add another host to the affinity of each VM, or lift that rule: ${lift}.`;
+    throw new HoldfastError('rule-violation', text, { hint });
+  }
+
+  #ruleTexts(host: HostId): string[] {
+    const vms = namesText(this.#tiedVms(host));
+    const text = `Without ${host} these VMs could run on any host, although their affinity is required: ${vms}`;
+    return vms === '' ? [] : [text];
+  }
+
+  #tiedVms(host: HostId): string[] {
+    return tiedTo(host, this.#context.hostSites(), this.#context.storage.vms());
   }
 
   /** Says why this host may itself be the one that is cut off; null if it reaches a majority. A host in the minority

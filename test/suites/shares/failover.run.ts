@@ -135,6 +135,12 @@ test('a client loses nothing in a change, a migration and a failover of its shar
   await set('--client', '198.51.100.0/24');
   await expect(onClient('touch /mnt/files/late')).rejects.toThrow(/cannot touch/);
 
+  // An error stops the file system, which the kernel may still list as writable.
+  await onShare('echo test >/sys/fs/ext4/vdb/trigger_fs_error');
+  await expect
+    .poll(() => json('share', 'show', name), patiently)
+    .toMatchObject({ state: 'failing', problem: expect.stringContaining('takes no writes') });
+
   // A file system that has lost its superblock is reported, and is not formatted.
   await onShare(
     'flock /run/holdfast-share.lock sh -ec "systemctl stop nfs-server; umount /srv/share; dd if=/dev/zero of=/dev/vdb bs=1M count=1 conv=fsync"',

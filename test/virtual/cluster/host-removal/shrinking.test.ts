@@ -98,6 +98,13 @@ class ShrinkingCluster extends Cluster {
     await this.run(6000);
     const error = await this.wait(this.manager.removeHost(host).then(() => null, asHoldfastError));
     if (error === null) return this.run(3000);
+    if (error.code === 'rule-violation') {
+      expect(error.message).toMatch(/could run on any host.*: pinned$/);
+      for (const { params, body } of error.actions)
+        await this.wait(this.manager.changeVm(params.vm, body));
+      await this.wait(this.manager.removeHost(host));
+      return this.run(3000);
+    }
     expect(error.hint).toContain(`Start ${host} again, run \`holdfast host maintenance on ${host}`);
     this.followed.push(error.hint);
     await this.machine(host).boot();
