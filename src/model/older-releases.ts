@@ -180,6 +180,7 @@ export const features = {
   },
 
   // Release 0.9.0
+  relayReconnect: { level: 8, subject: 'Changing a storage whose disks the daemon relays' },
 } as const;
 
 export type Feature = keyof typeof features;

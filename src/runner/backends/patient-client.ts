@@ -13,6 +13,8 @@ export interface ClientSource {
   /** `isAnswered`: every request of the client has succeeded or was refused. Never rejects. */
   close(image: OpenImage, isAnswered: boolean): Promise<void>;
   onFailure(error: HoldfastError): void;
+  /** Whether the request fails after all. `isOpen`: the error is that of the request, and not of `open`. */
+  isFinal?(error: HoldfastError, isOpen: boolean): boolean;
 }
 
 interface Client {
@@ -35,7 +37,7 @@ export class PatientClient {
     this.#source = source;
   }
 
-  /** `request` may be repeated. Rejects only after `close`. */
+  /** `request` may be repeated. Rejects only after `close`, or with a final error. */
   run<Result>(request: (image: OpenImage) => Promise<Result>): Promise<Result> {
     const { promise, resolve, reject } = new Deferred<Result>();
     this.#waiting.add(reject);
@@ -69,6 +71,7 @@ export class PatientClient {
         this.failure = null;
         return result;
       } catch (error) {
+        if (this.#source.isFinal?.(asHoldfastError(error), client !== undefined)) throw error;
         // A request that a full pool has refused cannot arrive late, so its client stays.
         const refused = isError(error, 'disk-full') ? client : undefined;
         if (refused !== undefined) refused.unanswered -= 1;

@@ -1,20 +1,25 @@
 // Makes the requests of a relayed image wait for Ceph, as they do if QEMU opens the image itself. They fail only where the
 // guest gains by that: the target of a move that Ceph holds up would otherwise hold up the guest's own disk.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
+import type { PatientClient } from './patient-client.ts';
 
 /** `disk`: the guest depends on the image. `copy`: it is the target of a move that is not committed. */
 export type RelayUse = 'disk' | 'copy' | 'closed';
 
 const checkMs = 5000;
-const fullRetryMs = 1000;
 /** A copy outlasts the half minute in which Ceph marks a silent OSD down. */
 const copyTimeoutMs = 90_000;
 
-/** `image` must have been opened with `waits`. */
-export function waitingImage(image: OpenImage, clock: Clock, use: () => RelayUse): OpenImage {
+/** `image` is the first that `client` has. Each must have been opened with `waits`. */
+export function waitingImage(
+  image: OpenImage,
+  client: PatientClient,
+  clock: Clock,
+  use: () => RelayUse,
+): OpenImage {
   function answer<Result>(request: Promise<Result>): Promise<Result> {
     const sentAtMs = clock.now();
     return new Promise((resolve, reject) => {
@@ -32,23 +37,12 @@ export function waitingImage(image: OpenImage, clock: Clock, use: () => RelayUse
     });
   }
 
-  /** A full pool refuses the requests of the daemon's clients. A refused request cannot arrive late, so it may be repeated. */
-  async function run<Result>(send: () => Promise<Result>): Promise<Result> {
-    for (;;) {
-      try {
-        return await answer(send());
-      } catch (error) {
-        if (!isError(error, 'disk-full') || use() !== 'disk') throw error;
-      }
-      await pause(clock, fullRetryMs);
-    }
-  }
-
   return {
     ...image,
-    read: (offset, length) => run(() => image.read(offset, length)),
-    write: (offset, data) => run(() => image.write(offset, data)),
-    zero: (offset, length) => run(() => image.zero(offset, length)),
-    flush: () => run(() => image.flush()),
+    read: (...range) => answer(client.run((now) => now.read(...range))),
+    allocated: (...range) => answer(client.run((now) => now.allocated(...range))),
+    write: (...request) => answer(client.run((now) => now.write(...request))),
+    zero: (...range) => answer(client.run((now) => now.zero(...range))),
+    flush: () => answer(client.run((now) => now.flush())),
   };
 }

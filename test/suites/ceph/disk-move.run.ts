@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { readReports } from '../../../src/cli/demo/guest-reports.ts';
 import { holdfast, run } from '../../../src/lab/program.ts';
 import { hasTaskEnded } from '../../../src/model/operations/task.ts';
+import type { RbdDisk } from '../../../src/model/vm/rbd-disk.ts';
 import { cephLab, eventually } from '../../e2e/support/ceph-lab.ts';
 
 const lab = cephLab('qemu');
@@ -147,6 +148,19 @@ it('lets a guest whose disk is relayed wait for a full pool', async () => {
       expect(hosts.filter(({ state }) => state !== 'ok')).toEqual([]);
     }
   });
+});
+
+it('keeps a guest whose disk is relayed when the storage is changed', async () => {
+  const { cluster, ceph, provider, writes } = lab();
+  const host = cluster.host(await writes(id));
+  const guest = host.guestOf(id);
+  const [{ image }] = (await cluster.client.vm(id)).spec.disks as RbdDisk[];
+  const [former] = await provider.clients(image);
+  const body = { conf: `${ceph.confText}\n[client]\nrbd_default_order = 22\n` };
+  await cluster.client.call('PATCH /v1/storages/:storage', { storage: 'ceph', body });
+  await eventually(async () => expect(await ceph.ceph('osd', 'blocklist', 'ls')).toContain(former));
+  await writes(id);
+  expect(host.guestOf(id)).toBe(guest);
 });
 
 it('migrates a guest whose disk is relayed, and moves an image that QEMU has open', async () => {

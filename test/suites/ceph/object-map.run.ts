@@ -250,3 +250,17 @@ it("breaks a dead client's lock of an adopted image without an error, and migrat
   expect((await readReports([lab().cluster.host('h2').runDir], id)).reads).toEqual([]);
   await cli('vm', 'stop', 'old');
 });
+
+it('keeps the caches of its images off, although their pool turns them on', async () => {
+  const { ceph, provider } = lab();
+  const option = [ceph.pool, 'rbd_persistent_cache_mode'];
+  await ceph.rbd('config', 'pool', 'set', ...option, 'ssd');
+  onTestFinished(async () => void (await ceph.rbd('config', 'pool', 'remove', ...option)));
+  await provider.create('uncached', objectBytes);
+  expect(await rbdJson('config', 'image', 'list', 'uncached')).toEqual(
+    expect.arrayContaining([
+      { name: 'rbd_cache', value: 'false', source: 'image' },
+      { name: 'rbd_persistent_cache_mode', value: 'disabled', source: 'image' },
+    ]),
+  );
+});

@@ -98,10 +98,11 @@ export class NamedStorages {
     const current = this.#definition(name);
     const fields = Object.keys(change).join(', ');
     if (fields === '') throw refused('The request', 'expected conf, user or key');
-    const relayed = vmsWithRelays(this.#context.storage, name);
+    const { storage, upgrade } = this.#context;
+    const relayed = upgrade.has('relayReconnect') ? [] : vmsWithRelays(storage, name);
     if (relayed.length > 0 && !force) {
       const text = `Storage ${name} was not changed: that would kill VM ${namesText(relayed, maxNamed)}, whose disk has moved there since its start`;
-      const hint = 'Migrate or restart these VMs first, or add --force.';
+      const hint = 'Finish the upgrade, or migrate or restart these VMs first, or add --force.';
       throw new HoldfastError('conflict', text, { hint });
     }
     const assertUnchanged = (): void => {

@@ -3,7 +3,7 @@
 import { metadataPrefix } from '../../../model/storage/image-metadata.ts';
 import type { Connection } from './connection.ts';
 import { must } from './errors.ts';
-import { setMetadata, spareLockOwners } from './header.ts';
+import { pinOptions, setMetadata } from './header.ts';
 import { assertName, features, metadataOf, newFeatures, withImage } from './images.ts';
 import { type Handle, libraries } from './library.ts';
 
@@ -36,5 +36,5 @@ export async function cloneImage(
   const namesImage = (key: string): number => Number(key.startsWith(`${metadataPrefix}image.`));
   const keys = Object.keys(inherited).sort((a, b) => namesImage(a) - namesImage(b));
   await setMetadata(connection, name, Object.fromEntries(keys.map((key) => [key, null])));
-  await spareLockOwners(connection, name);
+  await pinOptions(connection, name);
 }

@@ -54,10 +54,15 @@ export async function setMetadata(
   }
 }
 
-/** A client that breaks the lock of an owner without a watch would blocklist that owner. It may be a guest that only waits for
- * Ceph, so in Holdfast's own images nothing but a fence may do that. */
-export function spareLockOwners(connection: Connection, name: string): Promise<void> {
-  return setMetadata(connection, name, { conf_rbd_blocklist_on_break_lock: 'false' });
+/** Sets options for all clients of one of Holdfast's own images. They prevail even over `rbd config pool set`. */
+export function pinOptions(connection: Connection, name: string): Promise<void> {
+  return setMetadata(connection, name, {
+    // A client that breaks the lock of an owner without a watch would blocklist that owner, which may be a guest that only waits.
+    conf_rbd_blocklist_on_break_lock: 'false',
+    // A failover would lose the writes in a host's cache.
+    conf_rbd_cache: 'false',
+    conf_rbd_persistent_cache_mode: 'disabled',
+  });
 }
 
 export interface Locker {

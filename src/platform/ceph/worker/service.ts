@@ -8,7 +8,7 @@ import { cloneImage } from './clones.ts';
 import type { Connection } from './connection.ts';
 import { Connector, type Session } from './connector.ts';
 import { StorageError } from './errors.ts';
-import { headerOf, setMetadata, silentOwner, spareLockOwners } from './header.ts';
+import { headerOf, pinOptions, setMetadata, silentOwner } from './header.ts';
 import { ImageIo } from './image-io.ts';
 import {
   createImage,
@@ -63,7 +63,7 @@ export class Service {
       create: (name, sizeBytes, options) =>
         creating(async (connection) => {
           await createImage(connection, name, sizeBytes, options);
-          await spareLockOwners(connection, name);
+          await pinOptions(connection, name);
         }),
       clone: (parent, snapshot, name) =>
         creating((connection) => cloneImage(connection, parent, snapshot, name)),

@@ -223,7 +223,9 @@ export class VirtualProvider implements ImageProvider {
 
   #opened(session: ImageSession, isReadOnly: boolean, shown?: Pages, waits?: true): OpenImage {
     const timedIo = <T>(kind: 'read' | 'write', send: (finish: Finish<T>) => void) =>
-      this.#timed(kind, kind, send, waits);
+      waits && this.#isClosed
+        ? Promise.reject(new HoldfastError('stopped', 'the provider is closed'))
+        : this.#timed(kind, kind, send, waits);
     const { image } = session;
     const fenced = refuse('storage-refused', `the client of image ${image.name} is blocklisted`);
     // A client that only resizes the image may do so beside the guest.

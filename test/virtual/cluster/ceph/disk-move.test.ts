@@ -75,8 +75,6 @@ it('moves to Ceph and back under one guest, whose next start does not need Ceph'
   await expect(begin(storage)).rejects.toThrow('already');
   await expect(begin('slow')).rejects.toThrow('no storage named slow');
   await expect(begin('a/b')).rejects.toThrow('absolute');
-  const change = manager.storages.change(storage, { user: 'other' });
-  await expect(cluster.wait(change)).rejects.toThrow('would kill VM web');
 
   owner.killDaemon();
   await owner.boot();

@@ -1,8 +1,11 @@
 // A stall of Ceph that begins after an operation was admitted may fail the operation, but only makes the guest wait.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { locationOf } from '../../../../src/model/storage/disk-move.ts';
+import { PatientClient } from '../../../../src/runner/backends/patient-client.ts';
+import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
 import { MiB, onCeph, quickHang, storage, WebOnCeph } from './web-on-ceph.ts';
 
 const small = { ...onCeph, sizeBytes: 4 * MiB };
@@ -63,6 +66,41 @@ describe('a disk that the daemon relays', () => {
       web.cluster.assertSafe();
     },
   );
+
+  it.each(['moved', 'hot-plugged'] as const)(
+    'gets a new client after a change of its storage, and fences the old one, if %s',
+    async (how) => {
+      const web = await relayed(how);
+      const { cluster, ceph, manager } = web;
+      const clients = () => ceph.watchers([...ceph.images.values()][0]).map((it) => it.address);
+      const [former] = clients();
+      await cluster.wait(
+        manager.storages.change(storage, {
+          conf: `${cephDefinition.conf}\nrbd_default_order = 22\n`,
+        }),
+      );
+      await cluster.run(10_000);
+      await web.expectUndisturbed();
+      expect([clients().length, ceph.rados.isBlocklisted(former)]).toEqual([1, true]);
+      cluster.machine('host-1').crash();
+      await web.restarted(30_000);
+      cluster.assertSafe();
+    },
+  );
+
+  it('gives up if each new client fails too', async () => {
+    const web = await relayed('moved');
+    const { run } = PatientClient.prototype;
+    const failure = new HoldfastError('timeout', 'i/o error');
+    const spy = vi.spyOn(PatientClient.prototype, 'run').mockImplementation(function (
+      this: PatientClient,
+    ) {
+      return run.call(this, () => Promise.reject(failure));
+    });
+    onTestFinished(() => spy.mockRestore());
+    await web.cluster.until(() => web.events('vm.exited').length > 0, 30_000);
+    expect(web.events('vm.exited')).toEqual([expect.stringContaining('i/o error')]);
+  });
 
   it('does not keep its VM from stopping in a stall', async () => {
     const web = await relayed('moved');
