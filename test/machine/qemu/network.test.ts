@@ -48,6 +48,26 @@ beforeAll(() => {
   ip('link set lo up');
 });
 
+describe.runIf(isRoot)('the frames that a guest sends', { timeout: patience }, () => {
+  test.each([{ bridge: 'br0' }, { user: true, restrict: true }])('are counted: %j', async (nic) => {
+    addBridge();
+    const { driver } = await qemuHost();
+    // It asks for an address.
+    const guest = await driver.start({ ...withNic(nic), boot: 'counter' });
+    // QEMU announces the guest five times at most.
+    const announcements = 'bridge' in nic ? 5 : 0;
+    await expect
+      .poll(() => guest.sentFrames(), { timeout: patience })
+      .toBeGreaterThan(announcements);
+  });
+
+  test('are unknown for an emulated card with user networking', async () => {
+    const { driver } = await qemuHost();
+    const guest = await driver.start(withNic({ user: true, restrict: true, model: 'e1000e' }));
+    expect(await guest.sentFrames()).toBeNull();
+  });
+});
+
 describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
   test.each(['virtio', 'e1000e'])('(%s) is announced at its start and resume', async (model) => {
     addBridge('mtu 9000 ');

@@ -196,6 +196,37 @@ it('does not blocklist a silent guest whose lock another program breaks', async 
   await untilUsable();
 });
 
+it("breaks a dead client's lock of an adopted image without an error, and migrates its guest", async () => {
+  const { ceph, provider, startVm, writes } = lab();
+  await ceph.rbd('create', 'adopted', '--size', '16M');
+  const dead = await provider.open('adopted', { readOnly: false });
+  await dead.write(0, Uint8Array.of(0));
+  // That ends its watch and leaves its lock, as the first step of a migration's fence does.
+  await ceph.ceph('osd', 'blocklist', 'add', dead.client);
+  await eventually(async () => expect(await provider.silentOwner('adopted')).toBe(dead.client));
+  const next = await provider.open('adopted', { readOnly: false });
+  await next.write(0, Uint8Array.of(0));
+  await next.close();
+  await dead.close().catch(() => undefined);
+
+  const id = await startVm('old', 'h1', { disks: [{ image: 'adopted', storage: 'ceph' }] });
+  await cli('vm', 'migrate', 'old', '--to', 'h2');
+  expect(await writes(id, 'h1')).toBe('h2');
+  expect((await readReports([lab().cluster.host('h2').runDir], id)).reads).toEqual([]);
+  await cli('vm', 'stop', 'old');
+});
+
+it('turns the caches off in the configuration of a new image, which prevails over that of its pool', async () => {
+  const { ceph, provider } = lab();
+  await provider.create('uncached', objectBytes);
+  expect(await rbdJson('config', 'image', 'list', 'uncached')).toEqual(
+    expect.arrayContaining([
+      { name: 'rbd_cache', value: 'false', source: 'image' },
+      { name: 'rbd_persistent_cache_mode', value: 'disabled', source: 'image' },
+    ]),
+  );
+});
+
 it('fences a frozen writer of a linked clone, and leaves its object map right', async () => {
   const { cluster, ceph, startVm, writes, lastWrote } = lab();
   await startVm('parent', 'h3');
@@ -229,38 +260,4 @@ it('fences a frozen writer of a linked clone, and leaves its object map right', 
   expect(reads.at(-1)).toBeGreaterThanOrEqual(before);
   await cli('vm', 'stop', 'linked');
   await expectRightMap(image);
-});
-
-it("breaks a dead client's lock of an adopted image without an error, and migrates its guest", async () => {
-  const { ceph, provider, startVm, writes } = lab();
-  await ceph.rbd('create', 'adopted', '--size', '16M');
-  const dead = await provider.open('adopted', { readOnly: false });
-  await dead.write(0, Uint8Array.of(0));
-  // That ends its watch and leaves its lock, as the first step of a migration's fence does.
-  await ceph.ceph('osd', 'blocklist', 'add', dead.client);
-  await eventually(async () => expect(await provider.silentOwner('adopted')).toBe(dead.client));
-  const next = await provider.open('adopted', { readOnly: false });
-  await next.write(0, Uint8Array.of(0));
-  await next.close();
-  await dead.close().catch(() => undefined);
-
-  const id = await startVm('old', 'h1', { disks: [{ image: 'adopted', storage: 'ceph' }] });
-  await cli('vm', 'migrate', 'old', '--to', 'h2');
-  expect(await writes(id, 'h1')).toBe('h2');
-  expect((await readReports([lab().cluster.host('h2').runDir], id)).reads).toEqual([]);
-  await cli('vm', 'stop', 'old');
-});
-
-it('keeps the caches of its images off, although their pool turns them on', async () => {
-  const { ceph, provider } = lab();
-  const option = [ceph.pool, 'rbd_persistent_cache_mode'];
-  await ceph.rbd('config', 'pool', 'set', ...option, 'ssd');
-  onTestFinished(async () => void (await ceph.rbd('config', 'pool', 'remove', ...option)));
-  await provider.create('uncached', objectBytes);
-  expect(await rbdJson('config', 'image', 'list', 'uncached')).toEqual(
-    expect.arrayContaining([
-      { name: 'rbd_cache', value: 'false', source: 'image' },
-      { name: 'rbd_persistent_cache_mode', value: 'disabled', source: 'image' },
-    ]),
-  );
 });

@@ -178,7 +178,9 @@ it('keeps connections through a migration', async () => {
 it("restores its rules when Debian's nftables.service has flushed them", async () => {
   // A table that is made again has another handle.
   const tables = () =>
-    machine.sh('ip netns exec h3 nft --handle --terse list ruleset | grep ^table');
+    machine.sh(
+      'ip netns exec h3 nft --handle --terse list ruleset | grep ^table | grep -v _owned_',
+    );
   const before = await tables();
   await machine.sh(`printf '[Service]\\nNetworkNamespacePath=/run/netns/h3\\n' |
     install -D -m 644 /dev/stdin /run/systemd/system/nftables.service.d/network.conf
