@@ -74,7 +74,10 @@ async function update(first: LabCluster, second: LabCluster): Promise<void> {
     Array.from({ length: sizeBytes / MiB }, (_, at) => at * MiB),
     MiB,
   );
-  await command(second, `backup restore ${await backUp(first, 'big')} --from shared --as restored`);
+  await command(
+    second,
+    `backup restore ${await backUp(first, 'big')} --from shared --as restored --identity new`,
+  );
   const restoreMs = await taskMs(second, 'backup.restore', 0);
   await command(second, 'vm remove restored --purge');
   await command(second, 'standby add big --from shared --rpo 1m --keep 1');

@@ -41,7 +41,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/standbys/plan': { all: true },
   'POST /v1/standbys/promote': { vms: [{ vm: 'db', force: true }] },
   'POST /v1/standbys/demote': { vms: ['db'] },
-  'POST /v1/backups/restore-all': { repository: '/mnt/backup', dryRun: true },
+  'POST /v1/backups/restore-all': { repository: '/mnt/backup', identity: 'keep', dryRun: true },
   'POST /v1/vms/:vm/live-restore/cancel': { discardWrites: true },
   'POST /v1/vms/:vm/live-restore/accept': { lostBytes: 65_536 },
   'POST /v1/vms/:vm/restore': { repository: '/mnt/backup', backup: '20270131-020000-5f3a9c1e' },

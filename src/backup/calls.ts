@@ -21,6 +21,7 @@ import type {
   NbdDisk,
   OnProgress,
   Pin,
+  RestoreOptions,
   TargetDisk,
   UnfilledDisk,
 } from '../ports/backup-repositories.ts';
@@ -74,8 +75,7 @@ export interface Calls {
     args: {
       readonly backup: string;
       readonly targets: readonly TargetDisk[];
-      readonly salvage?: boolean;
-    };
+    } & RestoreOptions;
     result: Losses | null;
   };
 }

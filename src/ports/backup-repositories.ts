@@ -70,6 +70,14 @@ export interface BackupSource {
   readonly isFrequent?: boolean;
 }
 
+/** Without either, a restore fails instead of writing zeros for what the backup cannot supply. */
+export interface RestoreOptions {
+  /** For damage, and for the blocks that the backup lacks. */
+  readonly salvage?: boolean;
+  /** Only for the blocks that it lacks. */
+  readonly mayLack?: boolean;
+}
+
 /** `doneBytes` includes what was skipped. */
 export type OnProgress = (progress: {
   readonly doneBytes: number;
@@ -157,13 +165,13 @@ export interface BackupRepositories {
     work: () => Promise<Result>,
   ): Promise<Result>;
   /** Writes disks of the backup, by name, to exports where those differ, and flushes them. Each chunk is checked first.
-   * With `salvage`, damage does not fail it. The result has what was lost or what the backup lacks; null: nothing. */
+   * The result has what was lost or what the backup lacks; null: nothing. */
   restore(
     at: RepositoryAddress,
     backup: string,
     targets: readonly TargetDisk[],
     onProgress: OnProgress,
-    options?: { readonly salvage: boolean },
+    options?: RestoreOptions,
   ): RepositoryJob<Losses | null>;
   pin(at: RepositoryAddress, pin: Pin, isPinned: boolean): Promise<void>;
   /** Renews the pin, and writes the backup into the gaps. It reports the gaps that are left of each disk that it has begun.

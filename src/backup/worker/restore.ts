@@ -1,7 +1,7 @@
 // Writes the disks of a backup to NBD exports. No byte is written before its chunk has been checked.
 
 import { chunkBytes } from '../../model/backup/backup.ts';
-import { lossesOf, rangesOn } from '../../model/backup/losses.ts';
+import { assertWhole, lossesOf, rangesOn } from '../../model/backup/losses.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { NbdClient } from '../../ports/nbd/client.ts';
 import { baseAllocation } from '../../ports/nbd/wire.ts';
@@ -19,10 +19,12 @@ import { chunkOf } from './threads/run-buffer.ts';
 
 export async function restore(
   backup: StoredBackup,
-  { targets, salvage: maySalvage }: Calls['restore']['args'],
+  { targets, salvage: maySalvage, mayLack }: Calls['restore']['args'],
   job: Job,
 ): Promise<Calls['restore']['result']> {
   const { repository, id } = backup;
+  const lacked = targets.flatMap(({ name }) => rangesOn(backup.manifest.lacks, name));
+  if (!maySalvage && !mayLack) assertWhole(`Backup ${id}`, lossesOf(lacked));
   const chunks = new ChunkReader(repository);
   const salvage = maySalvage === true ? new Salvage(backup, job) : null;
   const totalBytes = targets.reduce((sum, target) => sum + target.sizeBytes, 0);
@@ -56,7 +58,6 @@ export async function restore(
       client?.close();
     }
   }
-  const lacked = targets.flatMap(({ name }) => rangesOn(backup.manifest.lacks, name));
   if (!salvage?.losses) return lossesOf(lacked);
   await assertBackupExists(repository, id);
   const { bytes, ranges } = salvage.losses;

@@ -104,22 +104,28 @@ function addGet(group: Command, session: Session): void {
     .argument('<backup>', backupHelp)
     .argument('<guest-path>', 'a file system and a path in it, such as /disk0p1/etc/fstab')
     .argument('[dir]', 'the folder to put it in (default: the current one)')
+    .option('--outside-links', 'also create the symbolic links that lead out of the copy')
     .note(
-      'It replaces nothing. The copies belong to you. Devices, pipes, sockets and setuid bits are left out.',
+      'It replaces nothing. The copies belong to you. Devices, pipes, sockets, setuid bits and symbolic links that lead out of the copy are left out.',
     )
     .examples(`holdfast backup files get ${example} /disk0p1/etc/nginx restored --from /mnt/backup`)
-    .action(async (given, path, dir = '.', { from, keyFile }) => {
+    .action(async (given, path, dir = '.', { from, keyFile, outsideLinks }) => {
       const at = await repositoryKeys(session, from, keyFile);
       const backup = await backupMeant(session, at, given);
       const query = { ...at, path, format: 'tar' } as const;
-      await copy(session, { backup, query }, resolve(dir));
+      await copy(session, { backup, query }, resolve(dir), outsideLinks === true);
     });
 }
 
-async function copy(session: Session, request: DownloadRequest, target: string): Promise<void> {
+async function copy(
+  session: Session,
+  request: DownloadRequest,
+  target: string,
+  keepsAllLinks: boolean,
+): Promise<void> {
   const { Unpacker } = await import('./unpack.ts');
   const socket = await (await session.client()).answeringSocket();
-  const unpacker = new Unpacker(target);
+  const unpacker = new Unpacker(target, keepsAllLinks);
   const amount = (): string => `${counted(unpacker.files, 'file')} (${roundSize(unpacker.bytes)})`;
   const signals = interruption('The copy', 'The files that are complete stay.');
   try {
@@ -137,9 +143,15 @@ async function copy(session: Session, request: DownloadRequest, target: string):
     signals.abort(new Error('The copy has ended'));
     signals.release();
   }
-  const { files, bytes, top } = unpacker;
+  const { files, bytes, top, outsideLinks } = unpacker;
   const path = resolve(target, top ?? '');
-  session.print({ path, files, bytes }, () => `Copied ${amount()} to ${inline(path)}.\n`);
+  const leftOut = outsideLinks.map((link) => `  ${inline(`${link.name} -> ${link.target}`)}\n`);
+  const remark = 'These links lead out of the copy, and are created only with --outside-links:\n';
+  session.print(
+    { path, files, bytes, ...(leftOut.length > 0 && { outsideLinks }) },
+    () =>
+      `Copied ${amount()} to ${inline(path)}.\n${leftOut.length > 0 ? remark + leftOut.join('') : ''}`,
+  );
 }
 
 function explained(error: NodeJS.ErrnoException, target: string): Error {

@@ -28,6 +28,7 @@ export function addTestCommands(group: Command, session: Session): void {
       'the storage for its disks, or builtin (default: where they were)',
     )
     .option('--policy <name>', 'storage policy of its disks (default: what they had)')
+    .option('--salvage', 'accept zeros for the blocks that a backup lacks')
     .option('--no-wait', 'return when the task has begun')
     .note(
       'The test passes when the guest agent answers. In any case, it keeps a screenshot in the repository and removes the VM. A single backup has no network. Several start in order. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',

@@ -13,16 +13,27 @@ const shown = (name: string): string => Buffer.from(name, 'latin1').toString();
 /** NTFS shows everything as writable by all, and a guest's groups mean nothing here. */
 const modeOf = ({ mode }: Header): number => mode & 0o755;
 
+/** `depth`: how many folders are between the link and the top. A `..` after a name may follow another link anywhere. */
+function staysInside(target: string, depth: number): boolean {
+  const parts = target.split('/').filter((part) => part !== '' && part !== '.');
+  const ups = parts.lastIndexOf('..') + 1;
+  return !target.startsWith('/') && ups <= depth && parts.slice(0, ups).every((it) => it === '..');
+}
+
 export class Unpacker {
   files = 0;
   bytes = 0;
   /** The name of the file or folder that has all the rest. */
   top: string | null = null;
+  /** The symbolic links that were left out, because they would lead to other files of this machine. */
+  readonly outsideLinks: { readonly name: string; readonly target: string }[] = [];
   readonly #target: string;
+  readonly #keepsAllLinks: boolean;
   readonly #folders = new Map<string, Header>();
   readonly #files = new Set<string>();
 
-  constructor(target: string) {
+  constructor(target: string, keepsAllLinks = false) {
+    this.#keepsAllLinks = keepsAllLinks;
     this.#target = target;
   }
 
@@ -74,6 +85,8 @@ export class Unpacker {
       await this.#write(path, header, content);
       this.#files.add(name);
     } else if (type === 'symlink' && linkname) {
+      if (!this.#keepsAllLinks && !staysInside(linkname, parts.length - 2))
+        return void this.outsideLinks.push({ name: shown(name), target: shown(linkname) });
       await symlink(Buffer.from(linkname, 'latin1'), path);
     } else if (type === 'link' && linkname && this.#files.has(linkname)) {
       await link(this.#pathOf(linkname), path);

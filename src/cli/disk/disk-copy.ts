@@ -10,7 +10,9 @@ import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import type { DiskSource } from '../values/disk-argument.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 
-type CopyOptions = Partial<Record<'copy' | 'snapshot' | 'backup' | 'from' | 'keyFile', string>>;
+type CopyOptions = Partial<Record<'copy' | 'snapshot' | 'backup' | 'from' | 'keyFile', string>> & {
+  readonly salvage?: true;
+};
 
 export function withCopyOptions(command: Command) {
   return command
@@ -19,12 +21,14 @@ export function withCopyOptions(command: Command) {
         'backup',
         'from',
         'keyFile',
+        'salvage',
       ]),
     )
     .option('--snapshot <name>', 'with --copy: copy the disk as this snapshot has it')
     .option('--backup <backup/disk>', 'copy this disk of the backup with this id')
     .option('--from <repository>', `with --backup: ${repositoryHelp}`)
-    .addOption(keyFileOption());
+    .addOption(keyFileOption())
+    .option('--salvage', 'with --backup: write zeros for what it lacks or what is damaged');
 }
 
 export function isCopy({ copy, backup }: CopyOptions): boolean {
@@ -34,16 +38,16 @@ export function isCopy({ copy, backup }: CopyOptions): boolean {
 /** Null: the disk is no copy. */
 export async function copySourceOf(
   session: Session,
-  { copy, snapshot, backup, from, keyFile }: CopyOptions,
+  { copy, snapshot, backup, from, keyFile, salvage }: CopyOptions,
 ): Promise<DiskCopySource | null> {
   if (copy !== undefined) {
     return { ...parseDiskName(copy), ...(snapshot !== undefined && { snapshot }) };
   }
   if (snapshot !== undefined) throw new UsageError('--snapshot needs --copy.');
   if (backup === undefined) {
-    if ((from ?? keyFile) === undefined) return null;
+    if ((from ?? keyFile ?? salvage) === undefined) return null;
     const hint = 'To import a file, write from=FILE.';
-    throw new UsageError('--from and --key-file need --backup.', hint);
+    throw new UsageError('--from, --key-file and --salvage need --backup.', hint);
   }
   const [, id, disk] = /^([^/]+)\/(.+)$/.exec(backup) ?? [];
   if (id === undefined || disk === undefined) {
@@ -52,7 +56,12 @@ export async function copySourceOf(
   }
   if (from === undefined)
     throw new UsageError('--backup needs --from, which names its repository.');
-  return { backup: id, disk, ...(await repositoryKeys(session, from, keyFile)) };
+  return {
+    backup: id,
+    disk,
+    ...(salvage && { salvage }),
+    ...(await repositoryKeys(session, from, keyFile)),
+  };
 }
 
 export async function addCopy(

@@ -24,6 +24,8 @@ import { durationUpTo } from '../values/quantity-arguments.ts';
 import { orNone } from './follow-text.ts';
 import { changeOf, repositoryName, withSettingsOptions } from './settings-options.ts';
 
+const salvageHelp = 'accept zeros for the blocks that a recovery point lacks';
+
 export function addPromotionCommands(group: Command, session: Session): void {
   for (const add of [addTest, addPromote, addDemote]) add(group, session);
 }
@@ -74,6 +76,7 @@ function addTest(group: Command, session: Session): void {
       ).conflicts('bridge'),
     )
     .addOption(holdOption())
+    .option('--salvage', salvageHelp)
     .option(
       '--timeout <duration>',
       'how long each guest may take to answer (default: 10min)',
@@ -93,6 +96,7 @@ function addTest(group: Command, session: Session): void {
         bridge: options.bridge,
         privateNetwork: options.privateNetwork,
         holdMs: options.hold,
+        salvage: options.salvage,
         timeoutMs: options.timeout,
       };
       await report(session, await session.call('POST /v1/standbys/test', { body }), 'passed');
@@ -104,6 +108,7 @@ function addPromote(group: Command, session: Session): void {
     .description('Turn standby VMs into ordinary VMs, and start them in order')
     .addOption(atOption())
     .option('--force', 'also those that the other cluster has not released')
+    .option('--salvage', salvageHelp)
     .option('--no-start', 'leave them powered off')
     .option('--dry-run', 'only say what would be lost')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
@@ -113,7 +118,7 @@ function addPromote(group: Command, session: Session): void {
     .examples('holdfast standby promote db', 'holdfast standby promote --all --force')
     .action(async (names, options) => {
       const { io } = session;
-      const { at, force, start, dryRun, yes } = options;
+      const { at, force, salvage, start, dryRun, yes } = options;
       const plan = await session.call('POST /v1/standbys/plan', {
         body: { ...selectionOf(names, options), ...(await pointOf(session, at)) },
       });
@@ -128,6 +133,7 @@ function addPromote(group: Command, session: Session): void {
       const vms = plan.vms.map(({ vm, mode, backup }) => ({
         vm,
         force: mode === 'forced',
+        ...(salvage && { salvage }),
         ...(at && backup !== null && { backup }),
       }));
       await report(

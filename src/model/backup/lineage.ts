@@ -184,12 +184,12 @@ export function newestOf<One extends Backup>(
 export const isCalled = (one: Pick<Backup, 'vm' | 'vmName' | 'origin'>, name: string): boolean =>
   one.vm === name || one.origin === name || foldName(one.vmName) === foldName(name);
 
-/** The newest usable backup of the one VM that has this id, or had this name last. `backups` come from `inOrder`. */
+/** The newest backup of the one VM that has this id, or had this name last. It may be damaged: an earlier one has other
+ * data, and must be asked for. `backups` come from `inOrder`. */
 export function newestBackupOf<One extends Backup>(
   backups: readonly One[],
   nameOrId: string,
   now: number,
-  mayBeDamaged = false,
 ): Newest<One> & { readonly backup: One } {
   const groups = [...byLineage(backups).values()];
   const lastOf = (all: One[]): One => (all.findLast((one) => !one.abandoned) ?? all.at(-1)) as One;
@@ -210,7 +210,7 @@ export function newestBackupOf<One extends Backup>(
     });
   }
   const line = found.filter((one) => !one.abandoned);
-  const { backup, problem } = newestOf(line, now, mayBeDamaged);
+  const { backup, problem } = newestOf(line, now, true);
   if (line.length === 0) throw onlyAbandoned(lastOf(found));
   // With nothing better, the user learns of the fault from the attempt.
   return { backup: backup ?? lastOf(found), problem };

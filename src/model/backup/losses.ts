@@ -1,6 +1,7 @@
 // What a copy could not read from its source, which is a damaged backup or a disk with unreadable blocks. Those parts of the
 // copy are zeros.
 
+import { HoldfastError } from '../errors.ts';
 import type { Losses, LostRange } from '../lost-ranges.ts';
 import { roundSize } from '../quantities.ts';
 
@@ -38,10 +39,22 @@ export function overlaps(
   return offsetBytes < end && start < offsetBytes + lengthBytes;
 }
 
+const placesText = (lacks: Losses): string => lossLines(abridged(lacks, namedRanges)).join('; ');
+
 /** Continues "The backup ...". */
 export function lackText(lacks: Losses): string {
-  const places = lossLines(abridged(lacks, namedRanges)).join('; ');
-  return `lacks ${roundSize(lacks.bytes)} that no replica could read, and has zeros there: ${places}`;
+  return `lacks ${roundSize(lacks.bytes)} that no replica could read, and has zeros there: ${placesText(lacks)}`;
+}
+
+/** Zeros take the place of what a copy lacks only on request. `subject` is, for example, "Backup ID". */
+export function assertWhole(
+  subject: string,
+  lacks: Losses | null | undefined,
+  hint = 'Use an earlier one. To accept zeros in the place of those blocks, give --salvage.',
+): void {
+  if (!lacks) return;
+  const text = `${subject} lacks ${roundSize(lacks.bytes)} that no replica could read: ${placesText(lacks)}`;
+  throw new HoldfastError('backup-damaged', text, { hint });
 }
 
 /** The note about a VM that gets its disks from this backup. */

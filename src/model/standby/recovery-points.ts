@@ -1,11 +1,11 @@
 // The recovery points of a standby VM. Each is a snapshot that was taken after a backup had been applied in full.
 
-import { lackText } from '../backup/losses.ts';
+import { assertWhole, lackText, mayLackOn } from '../backup/losses.ts';
 import { HoldfastError } from '../errors.ts';
 import { withRevertBegun } from '../snapshots/edits.ts';
 import { withNextGeneration } from '../vm/generation.ts';
 import { type RecoveryPoint } from '../vm/standby-mark.ts';
-import type { VmSpec } from '../vm/vm.ts';
+import type { VmSnapshot, VmSpec } from '../vm/vm.ts';
 import { standbyOf } from './standby.ts';
 
 /** With `maxRecoveryPoints`, this leaves free snapshots for an update. */
@@ -41,6 +41,22 @@ export function lacksOfPoint(point: RecoveryPoint, points: readonly RecoveryPoin
   const own = `Recovery point ${point.backup} ${lackText(point.lacks)}`;
   if (best === undefined || leastBytes >= point.lacks.bytes) return [own];
   return [own, `Recovery point ${best.backup} ${leastBytes === 0 ? 'is whole' : 'lacks less'}`];
+}
+
+/** For a promotion or a test that has not been told to accept zeros. */
+export function assertWholePoint(point: RecoveryPoint, points: readonly RecoveryPoint[]): void {
+  const whole = points.findLast(({ lacks }) => lacks === undefined);
+  const other = whole ? ` Or choose a whole one: \`--at ${whole.backup}\`.` : '';
+  const hint = `To accept zeros in the place of those blocks, give --salvage.${other}`;
+  assertWhole(`Recovery point ${point.backup}`, point.lacks, hint);
+}
+
+/** For whoever reads a snapshot, which may be a recovery point. Without `disk`, all its disks are read. */
+export function assertWholeSnapshot({ name, recovery }: VmSnapshot, disk?: string): void {
+  if (disk !== undefined && !mayLackOn(recovery?.lacks, disk)) return;
+  const hint =
+    'Use an earlier snapshot. To accept zeros in the place of those blocks, clone it with --skip-unreadable.';
+  assertWhole(`Snapshot ${name}`, recovery?.lacks, hint);
 }
 
 /** `lacksOfPoint` for the newest of these points, as one text; null if that is whole. */

@@ -92,6 +92,10 @@ export const BackupSchema = closed({
     Type.Literal(true),
     'Present if this cluster has removed the VM. It may be in the recycle bin.',
   ),
+  isForeign: optional(
+    Type.Literal(true),
+    'Present if another cluster has made it. Its restore then needs `identity`.',
+  ),
   project: optional(Type.String(), 'The project that the VM was in.'),
   cluster: text('Name of its cluster.'),
   clusterId: optional(Type.String(), 'Id of its cluster. Older releases do not record it.'),
@@ -207,7 +211,7 @@ export const RestoreRequestSchema = closed({
   project: optional(marked('project', Name), 'The project of the new VM.', 'the one that it had'),
   identity: optional(
     Type.Enum(['keep', 'new'], { description: 'keep or new' }),
-    'Whether the VM keeps its MAC addresses and UUID, and the addresses and exemptions of its filters.',
+    'Whether the VM keeps its MAC addresses and UUID, and the addresses and exemptions of its filters. It is required for a backup of another cluster, whose VM `keep` displaces.',
     'keep; but new if another VM has one of them, and the restore is not live',
   ),
   bridge: optional(
@@ -221,7 +225,11 @@ export const RestoreRequestSchema = closed({
   ),
   addresses: CopyAddresses,
   allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),
-  salvage: optional(Flag, 'Write zeros for what is damaged, instead of failing.', '`false`'),
+  salvage: optional(
+    Flag,
+    'Write zeros for what the backup lacks, and unless the restore is live for what is damaged, instead of failing.',
+    '`false`',
+  ),
   live: optional(
     Flag,
     'Start the VM at once, and fill its disks meanwhile. The task ends with the start, and `liveRestore` of the VM shows the rest.',

@@ -5,6 +5,7 @@ import {
   between,
   boolean,
   closed,
+  Flag,
   type Infer,
   integer,
   optional,
@@ -14,6 +15,12 @@ import {
 import { BackupId, RestoreRequestSchema, repositoryKeys } from './backups.ts';
 
 const { storage, policy } = RestoreRequestSchema.properties;
+
+export const salvage = optional(
+  Flag,
+  'Accept zeros in the place of blocks that the original could not read.',
+  '`false`',
+);
 
 export const TestRequestSchema = closed({
   ...repositoryKeys,
@@ -26,6 +33,7 @@ export const TestRequestSchema = closed({
   ),
   storage,
   policy,
+  salvage,
 });
 
 const some = (what: string) => ({ maxItems: 200, description: `a list of at most 200 ${what}` });
@@ -48,6 +56,7 @@ export const GroupTestRequestSchema = closed({
   holdMs,
   storage,
   policy,
+  salvage,
 });
 
 export const TestResultSchema = closed({

@@ -1,6 +1,15 @@
 // The request that adds a disk, which may be a copy of another.
 
-import { closed, field, type Infer, marked, optional, textUpTo, VmNameOrId } from '../common.ts';
+import {
+  closed,
+  Flag,
+  field,
+  type Infer,
+  marked,
+  optional,
+  textUpTo,
+  VmNameOrId,
+} from '../common.ts';
 import { diskKeys } from '../vm/vm-request.ts';
 import { BackupParamsSchema, repositoryKeys } from './backups.ts';
 
@@ -24,6 +33,11 @@ const DiskCopySourceSchema = closed({
     'With `backup`: the name of the repository, or its directory on the hosts.',
   ),
   keyFile: repositoryKeys.keyFile,
+  salvage: optional(
+    Flag,
+    'With `backup`: write zeros for what it lacks or what is damaged, instead of failing.',
+    '`false`',
+  ),
   binItem: optional(
     marked('binItem', textUpTo(128, 'the name or the id of an item')),
     'The item of the recycle bin that has the disk. It stays there.',

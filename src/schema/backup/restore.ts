@@ -28,6 +28,11 @@ export const ReplaceRequestSchema = closed({
   policy,
   salvage,
   live,
+  lostBytes: optional(
+    Type.Integer({ minimum: 0, description: 'a number of bytes' }),
+    'With `salvage`: the most that may be lost. Beyond that, the VM keeps its disks.',
+    'what the backup is known to lack',
+  ),
   removeSnapshots: optional(Flag, 'Accept that the VM loses its snapshots.', '`false`'),
   purge: optional(
     Flag,
@@ -62,7 +67,7 @@ export const RestoreAllRequestSchema = closed({
   live,
   identity: optional(
     Type.Enum(['keep', 'new'], { description: 'keep or new' }),
-    'Whether the VMs keep their MAC addresses and UUIDs, and so take the place of their originals.',
+    'Whether the VMs keep their MAC addresses and UUIDs, and so take the place of their originals. It is required for the VMs of another cluster.',
     'keep',
   ),
   perHost: optional(

@@ -2,7 +2,7 @@
 
 import { Type } from 'typebox';
 import { BackupId } from '../backup/backups.ts';
-import { holdMs } from '../backup/boot-test.ts';
+import { holdMs, salvage } from '../backup/boot-test.ts';
 import {
   between,
   closed,
@@ -75,6 +75,7 @@ export const PromoteRequestSchema = closed({
       closed({
         vm: field(VmNameOrId, 'Name or id.'),
         backup: point.backup,
+        salvage,
         force: optional(
           Flag,
           'Promote it even if no other cluster has released it. The VM may then run in two clusters.',
@@ -107,6 +108,7 @@ export const StandbyTestRequestSchema = closed({
     'false',
   ),
   holdMs,
+  salvage,
   timeoutMs: optional(
     between(1000, 86_400_000),
     'How long each guest may take to answer.',

@@ -99,11 +99,26 @@ it.each<[string, Parameters<ReturnType<typeof pack>['entry']>[0][]]>([
   const tar = pack();
   for (const header of headers) tar.entry({ ...header }, '');
   tar.finalize();
-  await expect(new Unpacker(join(folder, 'target')).unpack(Readable.from(tar))).rejects.toThrow(
-    /unsafe|EEXIST/,
-  );
+  await expect(
+    new Unpacker(join(folder, 'target'), true).unpack(Readable.from(tar)),
+  ).rejects.toThrow(/unsafe|EEXIST/);
   expect(readdirSync(folder)).toEqual(['mine', 'target']);
   expect(readFileSync(join(folder, 'mine'), 'utf8')).toBe('mine');
+});
+
+it('creates only the symbolic links that stay inside the copy', async () => {
+  const inside = { here: '.', sibling: '../sub/./here', up: '..' };
+  const outside = { absolute: '/etc/passwd', above: '../..', roundabout: 'up/..' };
+  const tar = pack();
+  for (const name of ['top', 'top/sub']) tar.entry({ ...top, name }, '');
+  for (const [name, linkname] of Object.entries({ ...inside, ...outside }))
+    tar.entry({ name: `top/sub/${name}`, type: 'symlink', linkname }, '');
+  tar.finalize();
+  const folder = await temporaryFolder();
+  const unpacker = new Unpacker(folder);
+  await unpacker.unpack(Readable.from(tar));
+  expect(readdirSync(join(folder, 'top/sub'))).toEqual(Object.keys(inside));
+  expect(unpacker.outsideLinks.map(({ target }) => target)).toEqual(Object.values(outside));
 });
 
 it('shares sessions, bounds their number, and ends idle ones', async () => {

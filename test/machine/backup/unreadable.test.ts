@@ -1,5 +1,6 @@
 // Backups of a disk with blocks that no replica can read.
 
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
@@ -56,12 +57,14 @@ test.each([
     const [site, other] = [await Site.create(), await Site.create()];
     const source = { ...(await failing(site, content, 'bad-block')), skipUnreadable: true };
     const { id } = await call(site.at, 'write', source);
-    expect(await site.restored(id)).toBe(digest(Buffer.from(content).fill(0, bad, bad + 8 * KiB)));
+    await expect(site.restored(id)).rejects.toThrow(`Backup ${id} lacks 8 KiB`);
 
     await call(other.at, 'copy', { from: site.at, backup: id, copy: id, parent: null });
     expect((await call(other.at, 'list', null)).backups).toMatchObject([{ lacks }]);
     const targets = [await site.disk(Buffer.alloc(0), content.length)];
-    expect(await call(other.at, 'restore', { backup: id, targets })).toEqual(lacks);
+    expect(await call(other.at, 'restore', { backup: id, targets, salvage: true })).toEqual(lacks);
+    const withZeros = Buffer.from(content).fill(0, bad, bad + 8 * KiB);
+    expect(digest(readFileSync(targets[0]!.file))).toBe(digest(withZeros));
 
     const { disk } = await site.changed(content, id, ['flush']);
     const healed = await call(site.at, 'write', sourceOf([disk]));

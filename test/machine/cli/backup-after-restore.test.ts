@@ -38,7 +38,7 @@ it("prunes the backups of another cluster's original only on request", async () 
   const second = await repositories.serve({ seed: 2 });
   await second.prepare('backup repository add nas /mnt/backup');
   await second.manager.backupJobs.set('nightly', job);
-  await second.prepare('backup restore --all --from nas');
+  await second.prepare('backup restore --all --from nas --identity keep');
   await runJob(second);
   await second.prepare('backup prune --from nas --keep-last 2');
   expect(makers()).toEqual(['old', 'old', 'new']);
@@ -46,6 +46,20 @@ it("prunes the backups of another cluster's original only on request", async () 
   const pruned = await second.json('backup prune --from nas --vm web --keep-last 2 --inherited');
   expect(pruned).toMatchObject({ removed: 1, kept: 2 });
   expect(makers()).toEqual(['old', 'new']);
+});
+
+it("restores another cluster's VM only with a chosen identity", async () => {
+  const { repositories, saved } = await backedUp();
+  const lab = await repositories.serve({ seed: 2 });
+  await lab.prepare('backup repository add nas /mnt/backup');
+  const { id } = saved()[0]!.backup;
+  for (const what of [id, `${id} --as other`, `${id} --live`, '--all', '--all --live --yes']) {
+    const { status, err } = await lab.run(`backup restore ${what} --from nas`);
+    expect([status, err]).toEqual([1, expect.stringContaining('--identity keep')]);
+  }
+  expect((await lab.json('backup list --from nas'))[0].isForeign).toBe(true);
+  await lab.prepare(`backup restore ${id} --from nas --identity new`);
+  expect(lab.manager.vm('web').spec.origin).toBeUndefined();
 });
 
 it('brings jobs back paused, in their newest version, and trusts no path in a backup', async () => {
@@ -61,7 +75,7 @@ it('brings jobs back paused, in their newest version, and trusts no path in a ba
 
   const { json, prepare, manager } = await repositories.serve({ seed: 2 });
   await prepare('backup repository add share /mnt/backup');
-  async function restore(options = ''): Promise<string> {
+  async function restore(options = ' --identity keep'): Promise<string> {
     const { vms, jobs } = await json(`backup restore --all --from share${options}`);
     expect(JSON.stringify(vms)).not.toContain('does not cover');
     return jobs
@@ -70,7 +84,9 @@ it('brings jobs back paused, in their newest version, and trusts no path in a ba
       .join(', ');
   }
   expect(await restore(' --dry-run --identity new')).toBe('');
-  expect(await restore(' --dry-run')).toBe('far failed, nightly restorable, odd failed');
+  expect(await restore(' --dry-run --identity keep')).toBe(
+    'far failed, nightly restorable, odd failed',
+  );
   expect(await restore()).toBe('far failed, nightly restored, odd failed');
   const [restored] = await manager.backupJobs.list();
   const changed = { repository: 'share', calendar: '03:00', excludedNames: ['web'] };

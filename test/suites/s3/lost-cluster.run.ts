@@ -56,7 +56,16 @@ test('a new cluster restores a database from a locked bucket in which everything
   await fresh.start(1, guest.withKernel);
   await fresh.ask(host, ...add);
   expect(await fresh.ask(host, 'backup', 'list', '--from', 'offsite')).toContain(id);
-  await fresh.ask(host, 'backup', 'restore', id, '--from', 'offsite', '--allow-degraded');
+  await fresh.ask(
+    host,
+    'backup',
+    'restore',
+    id,
+    '--from',
+    'offsite',
+    '--identity=keep',
+    '--allow-degraded',
+  );
   const [found] = (await startDatabase(fresh))().boots;
   expect(found).toMatchObject({ check: 'ok', last: found?.rows });
   expect(found?.rows).toBeGreaterThanOrEqual(committed);

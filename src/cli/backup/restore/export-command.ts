@@ -40,7 +40,10 @@ export function addExportCommand(group: Command, session: Session): void {
     .option('--key-file <file>', 'the key of an encrypted repository: a file on this machine')
     .option('--disk <disk>', 'which disk, such as disk1 or efivars (default: the only hard disk)')
     .addOption(formatOption())
-    .option('--salvage', 'export around damage, and list the lost ranges')
+    .option(
+      '--salvage',
+      'write zeros for what is damaged or what the backup lacks, and list those ranges',
+    )
     .option('--force', 'replace the file if it exists')
     .examples(
       'holdfast backup export web web.qcow2 --from /mnt/backup',
@@ -106,12 +109,7 @@ async function exportDisk(session: Session, request: Export) {
 
 function newestOf({ io }: Session, backups: readonly Backup[], request: Export): Backup {
   try {
-    const { backup, problem } = newestBackupOf(
-      backups,
-      request.backup,
-      Date.now(),
-      request.salvage,
-    );
+    const { backup, problem } = newestBackupOf(backups, request.backup, Date.now());
     if (problem !== null) io.err(`warning: ${problem}. Exporting ${backup.id}.\n`);
     return backup;
   } catch (error) {

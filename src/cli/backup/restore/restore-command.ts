@@ -54,6 +54,8 @@ export function addRestoreCommand(group: Command, session: Session): void {
     }
     if (plain.removeSnapshots && replace === undefined)
       throw new UsageError('--remove-snapshots needs --replace.');
+    if (plain.lostBytes !== undefined && replace === undefined)
+      throw new UsageError('--lost-bytes needs --replace.');
     if (purge && replace === undefined) throw new UsageError('--purge needs --replace.');
     if ((backup === undefined) === !all)
       throw new UsageError('Give either the id of a backup, or --all.');
@@ -122,7 +124,7 @@ async function followLive(
 function restoreCommand(group: Command) {
   const identity = new Option(
     '--identity <identity>',
-    'its MAC addresses and UUID (default: keep; without --live, new if another VM has them)',
+    "its MAC addresses and UUID; required for another cluster's VM, which keep displaces (default: keep; without --live, new if another VM has them)",
   );
   const replace = new Option('--replace <vm>', 'replace the disks of this powered-off VM');
   const all = new Option('--all', 'restore each missing VM from its newest intact backup');
@@ -145,12 +147,16 @@ function restoreCommand(group: Command) {
     .addOption(poolOption().conflicts('replace'))
     .addOption(identity.choices(['keep', 'new'] as const))
     .option('--allow-degraded', 'create it even if too few hosts are up for its policy')
-    .addOption(
-      new Option('--live', 'start the VM at once, and fill its disks meanwhile').conflicts(
-        'salvage',
-      ),
+    .option('--live', 'start the VM at once, and fill its disks meanwhile')
+    .option(
+      '--salvage',
+      'write zeros for what the backup lacks, and without --live for what is damaged',
     )
-    .option('--salvage', 'restore around damage, and list the lost ranges')
+    .option(
+      '--lost-bytes <bytes>',
+      'with --replace --salvage: the most that may be lost (default: what the backup is known to lack)',
+      wholeNumber(0, Number.MAX_SAFE_INTEGER),
+    )
     .addOption(
       replace.conflicts(['as', 'project', 'bridge', 'identity', 'allowDegraded', 'filterIp']),
     )
@@ -175,7 +181,7 @@ function restoreCommand(group: Command) {
       'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --as web2',
       'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --replace web',
       'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --live',
-      'holdfast backup restore --all --from /mnt/backup --dry-run',
+      'holdfast backup restore --all --from /mnt/backup --identity keep --dry-run',
     );
 }
 
@@ -201,12 +207,11 @@ async function beginReplacement(
     const source = found
       ? `${found.vmName} from ${timeText(found.createdAt)}`
       : `backup ${body.backup}`;
-    const risk = body.salvage ? ', however little of the backup can be salvaged' : '';
     const when = body.live ? ' when the restore has ended' : '';
     const lack = found?.lacks ? `The backup ${lackText(found.lacks)}. ` : '';
     const target = await session.call('GET /v1/vms/:vm', { vm });
     const foreign = found ? foreignBackupText(found, target) : '';
-    const fate = (await stayText(session, body.purge)) ?? `is lost${when}${risk}`;
+    const fate = (await stayText(session, body.purge)) ?? `is lost${when}`;
     const question = `${foreign}${lack}Replace the disks of VM ${vm} with those of ${source}? Their present content ${fate}.`;
     await assertConfirmed(session.io, inline(question), 'The restore', 'Nothing was replaced.');
   }

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import { readySnapshot } from '../../../model/snapshots/chain.ts';
+import { assertWholeSnapshot } from '../../../model/standby/recovery-points.ts';
 import { namedStorageOf } from '../../../model/storage/backing.ts';
 import { assertWritable } from '../../../model/vm/settings/removal-lock.ts';
 import { hardDisks } from '../../../model/vm/vm.ts';
@@ -51,7 +52,9 @@ async function serveSnapshot(
 ): Promise<DiskService> {
   const { vm, name } = view;
   const { disk, socket, snapshot } = request;
-  const { id } = readySnapshot(view.spec, snapshot);
+  const ready = readySnapshot(view.spec, snapshot);
+  assertWholeSnapshot(ready, disk);
+  const { id } = ready;
   const reported = views.running(view);
   const at = reported !== null && (await inUse.isOffUnrecorded(view, reported)) ? null : reported;
   if (at !== null && at.host !== self) {

@@ -129,6 +129,15 @@ export function isGone(
   return storage.wasRemoved(vm) || (copy.clusterId === clusterId && storage.vm(vm) === null);
 }
 
+/** Whether another cluster has made the backup, or may have. */
+export function isForeign(
+  { storage, clusterId }: Pick<HostContext, 'storage' | 'clusterId'>,
+  backup: Site & { readonly vm: string },
+): boolean {
+  const vm = backup.vm as VmId;
+  return backup.clusterId !== clusterId && storage.vm(vm) === null && !storage.wasRemoved(vm);
+}
+
 export function namedAddress({ settings }: HostContext, path: string): RepositoryAddress {
   const id = settings.get('backupRepository', path)?.id;
   return id === undefined ? { path } : { path, id };

@@ -4,6 +4,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { limits } from '../../../model/limits.ts';
 import { deviceDisks, readySnapshot } from '../../../model/snapshots/chain.ts';
 import { definitionAt } from '../../../model/snapshots/disk-history.ts';
+import { assertWholeSnapshot } from '../../../model/standby/recovery-points.ts';
 import type { CloneRequestBody, CloneResult } from '../../../schema/vm/clone.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { assertAccessible } from '../../services/vm/in-use.ts';
@@ -43,6 +44,8 @@ async function check(
   }
   assertAccessible(view);
   assertFreeName(context, request.name);
+  if (request.snapshot !== undefined && !request.skipUnreadable)
+    assertWholeSnapshot(readySnapshot(view.spec, request.snapshot));
   const spec =
     request.snapshot === undefined
       ? view.spec

@@ -282,3 +282,19 @@ it('keeps the cloud-init instance of restored disks, beside the original and ove
   await cluster.wait(manager.bin.restore(binItem.id, {}));
   expect(instanceOf('web')).toBeUndefined();
 });
+
+it('keeps the present disks unless the loss of a salvage was accepted', async () => {
+  const { cluster, manager, worker, done, create, backUp, replace, stored } = await started();
+  cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
+  await create('web', { disks: [inStore, inStore] });
+  const backup = await backUp('web');
+  const before = stored();
+  worker.fill = async (_backup, disk) =>
+    ({ bytes: 4096, ranges: [{ disk, offsetBytes: 0, lengthBytes: 4096 }] }) as never;
+  const { error } = await ended(cluster, manager, replace(backup, { salvage: true }));
+  expect(error?.todo).toContain('--lost-bytes 8192');
+  await cluster.run(5000);
+  expect(stored()).toEqual(before);
+  const accepted = replace(backup, { salvage: true, lostBytes: 8192 });
+  expect(await done(accepted)).toMatchObject({ lost: { bytes: 8192 } });
+});

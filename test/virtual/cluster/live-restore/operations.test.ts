@@ -161,7 +161,6 @@ it('starts a whole cluster by priority and order, also on Ceph, but no template'
   await web.addBackupOf('base', { template: true });
   await web.addBackupOf('big', { disks: [onCeph] });
   await expect(web.begin({}, 'base')).rejects.toThrow('it is a template');
-  await expect(web.begin({ salvage: true }, 'big')).rejects.toThrow('salvage');
   await web.addBackupOf('cache', { priority: 'low' });
   await web.addBackupOf('db', { priority: 'lowest' });
   await web.addBackupOf('shop', { priority: 'highest', after: ['db'] });

@@ -78,7 +78,17 @@ it('says what the chosen point of a promotion lacks, also if that is yet to be a
   expect(await notesAt()).toMatch(told);
   await site.follow(id);
   expect(await notesAt({ backup: whole })).not.toContain('lacks');
-  const order = { vms: [{ vm: 'db', force: true }], start: false };
+  const unasked = { vms: [{ vm: 'db', force: true }], start: false };
+  for (const begin of [
+    () => manager.promotions.start(unasked, () => true, null),
+    () => manager.standbyTests.start({ vms: ['db'] }, null),
+  ]) {
+    const { result } = await ended(cluster, manager, begin());
+    expect(result).toMatchObject({ vms: [{ error: { todo: expect.stringContaining(whole) } }] });
+  }
+  const clone = manager.cloneVm('db', { name: 'copy', snapshot: id }, null);
+  await expect(cluster.wait(clone)).rejects.toThrow('lacks 4 KiB');
+  const order = { vms: [{ vm: 'db', force: true, salvage: true }], start: false };
   const { result } = await ended(
     cluster,
     manager,

@@ -6,14 +6,20 @@ import { Dialog } from '../../components/dialog.tsx';
 import { CheckField, useForm } from '../../components/fields.tsx';
 import { HoldField, reportOutcomes } from '../vms/outcomes.tsx';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
+import { SalvageField } from './salvage-field.tsx';
 
 export function GroupTestDialog(props: { at: RepositoryForm; backups: readonly BackupReply[] }) {
   const names = new Map(props.backups.map((one) => [one.vm, one.currentName ?? one.vmName]));
-  const [{ vms, hold }, bind] = useForm({ vms: [] as string[], hold: '' });
+  const [{ vms, hold, salvage }, bind] = useForm({ vms: [] as string[], hold: '', salvage: false });
   const choose = (vm: string, isChosen: boolean): void =>
     bind('vms').onChange(isChosen ? [...vms, vm] : vms.filter((one) => one !== vm));
   async function test(): Promise<void> {
-    const body = { ...repositoryKeys(props.at), vms, holdMs: Number(hold) * 60_000 };
+    const body = {
+      ...repositoryKeys(props.at),
+      vms,
+      holdMs: Number(hold) * 60_000,
+      ...(salvage && { salvage }),
+    };
     reportOutcomes(await call('POST /v1/backups/group-test', { body }), 'passed');
   }
   return (
@@ -37,6 +43,7 @@ export function GroupTestDialog(props: { at: RepositoryForm; backups: readonly B
             onChange={(isChosen) => choose(vm, isChosen)}
           />
         ))}
+      {props.backups.some(({ lacks }) => lacks) && <SalvageField {...bind('salvage')} />}
       <HoldField {...bind('hold')} />
     </Dialog>
   );

@@ -9,9 +9,11 @@ import { NumberField } from '../../components/fields.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
+import { SalvageField } from './salvage-field.tsx';
 
 export function TestDialog({ at, backup }: { at: RepositoryForm; backup: BackupReply }) {
   const [minutes, setMinutes] = useState('10');
+  const [salvage, setSalvage] = useState(false);
   const keys = repositoryKeys(at);
   const screenshot = useResource('GET /v1/backups/:backup/screenshot', {
     backup: backup.id,
@@ -19,7 +21,12 @@ export function TestDialog({ at, backup }: { at: RepositoryForm; backup: BackupR
     everyMs: Infinity,
   });
   async function test(): Promise<void> {
-    const body = { ...keys, backup: backup.id, timeoutMs: Number(minutes) * 60_000 };
+    const body = {
+      ...keys,
+      backup: backup.id,
+      timeoutMs: Number(minutes) * 60_000,
+      ...(salvage && { salvage }),
+    };
     reportTask(
       await call('POST /v1/backups/test', { body }),
       ({ vmName, bootMs }) => `The backup of ${vmName} has booted in ${formatDuration(bootMs)}`,
@@ -42,6 +49,7 @@ export function TestDialog({ at, backup }: { at: RepositoryForm; backup: BackupR
         value={minutes}
         onChange={setMinutes}
       />
+      {backup.lacks && <SalvageField value={salvage} onChange={setSalvage} />}
       {screenshot.data && (
         <>
           <p class="muted">The display at the end of its last test:</p>

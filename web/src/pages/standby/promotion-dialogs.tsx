@@ -19,6 +19,7 @@ import {
   useForm,
 } from '../../components/fields.tsx';
 import { formatTime, plural } from '../../format.ts';
+import { SalvageField } from '../backups/salvage-field.tsx';
 import { HoldField, reportOutcomes } from '../vms/outcomes.tsx';
 
 interface Props {
@@ -71,15 +72,24 @@ function ChoiceFields({ standbys, value, onChange }: Props & Bound<Choice>) {
   );
 }
 
+const lackBlocks = (standbys: Props['standbys']): boolean =>
+  standbys.some(({ points }) => points.some(({ lacks }) => lacks));
+
 function TestDialog({ standbys }: Props) {
-  const [{ choice, privateNetwork, bridge, hold }, bind] = useForm({
+  const [{ choice, privateNetwork, bridge, hold, salvage }, bind] = useForm({
     choice: everything,
     privateNetwork: false,
     bridge: '',
     hold: '',
+    salvage: false,
   });
   const network = privateNetwork ? { privateNetwork } : bridge && { bridge };
-  const body = { ...requestOf(choice), ...network, ...(hold && { holdMs: Number(hold) * 60_000 }) };
+  const body = {
+    ...requestOf(choice),
+    ...network,
+    ...(salvage && { salvage }),
+    ...(hold && { holdMs: Number(hold) * 60_000 }),
+  };
   const test = async (): Promise<void> =>
     reportOutcomes(await call('POST /v1/standbys/test', { body }), 'passed');
   return (
@@ -99,17 +109,19 @@ function TestDialog({ standbys }: Props) {
           {...bind('bridge')}
         />
       )}
+      {lackBlocks(standbys) && <SalvageField {...bind('salvage')} />}
       <HoldField {...bind('hold')} />
     </Dialog>
   );
 }
 
-async function askToPromote(body: PlanRequest, start: boolean): Promise<void> {
+async function askToPromote(body: PlanRequest, start: boolean, salvage: boolean): Promise<void> {
   const { vms: plans, missing } = await call('POST /v1/standbys/plan', { body });
   const isForced = plans.some(({ mode }) => mode === 'forced');
   const vms = plans.map(({ vm, mode }) => ({
     vm,
     force: mode === 'forced',
+    ...(salvage && { salvage }),
     ...(body.backup && { backup: body.backup }),
   }));
   confirm({
@@ -142,15 +154,20 @@ async function askToPromote(body: PlanRequest, start: boolean): Promise<void> {
 }
 
 function PromoteDialog({ standbys }: Props) {
-  const [{ choice, start }, bind] = useForm({ choice: everything, start: true });
+  const [{ choice, start, salvage }, bind] = useForm({
+    choice: everything,
+    start: true,
+    salvage: false,
+  });
   return (
     <Dialog
       title="Promote standby VMs"
       submitLabel="Continue"
-      onSubmit={() => askToPromote(requestOf(choice), start)}
+      onSubmit={() => askToPromote(requestOf(choice), start, salvage)}
     >
       <p>They become ordinary VMs of this cluster. The next step says what would be lost.</p>
       <ChoiceFields standbys={standbys} {...bind('choice')} />
+      {lackBlocks(standbys) && <SalvageField {...bind('salvage')} />}
       <CheckField label="Start them in order" {...bind('start')} />
     </Dialog>
   );

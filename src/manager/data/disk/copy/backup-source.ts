@@ -1,7 +1,7 @@
 // A disk of a backup as the content of a new disk.
 
 import type { Backup, RepositoryAddress } from '../../../../model/backup/backup.ts';
-import { lackText } from '../../../../model/backup/losses.ts';
+import { abridged, lossLines, lossText, namedRanges } from '../../../../model/backup/losses.ts';
 import { isError } from '../../../../model/errors.ts';
 import { diskNames } from '../../../../model/storage/disk-list.ts';
 import { refreshStatus } from '../../../services/records/backup-status.ts';
@@ -15,6 +15,7 @@ export interface BackupSource extends SourceFacts {
   readonly at: RepositoryAddress;
   readonly backup: Backup['id'];
   readonly disk: string;
+  readonly salvage?: boolean;
 }
 
 export async function findBackupSource(
@@ -43,7 +44,7 @@ export function backupContent(
         backup,
         [{ name, sizeBytes, socketPath, exportName }],
         ({ doneBytes }) => task.control.reportBytes(doneBytes, sizeBytes),
-        { salvage: false },
+        { salvage: source.salvage === true },
       );
       until.catch(() => job.cancel());
       const lacks = await job.done.catch((error: unknown) => {
@@ -51,7 +52,8 @@ export function backupContent(
         if (isError(error, 'backup-damaged')) void refreshStatus(context, at);
         throw error;
       });
-      if (lacks !== null) task.warn(`The backup ${lackText(lacks)}`);
+      if (lacks !== null)
+        task.warn(`${lossText(lacks)}: ${lossLines(abridged(lacks, namedRanges)).join('; ')}`);
     },
   };
 }

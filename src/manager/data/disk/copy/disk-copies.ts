@@ -76,7 +76,8 @@ export function createDiskCopies(context: ManagerContext, temporaryVms: Temporar
         )
       : ofBackup.request(vm, user, async (view) => {
           const at = addressOf({ repository, keyFile });
-          return order(view, await findBackupSource(context, at, backup, disk));
+          const source = await findBackupSource(context, at, backup, disk);
+          return order(view, { ...source, salvage: copyOf.salvage === true });
         });
   };
 }
@@ -89,8 +90,13 @@ function assertOneSource(copyOf: DiskCopySource): void {
     throw refused('copyOf', 'expected either vm or backup, or binItem');
   if (kind === 'backup' && copyOf.repository === undefined)
     throw refused('copyOf.repository', 'required with backup');
-  const owners = { repository: 'backup', keyFile: 'backup', snapshot: 'vm' } as const;
-  for (const key of ['repository', 'keyFile', 'snapshot'] as const) {
+  const owners = {
+    repository: 'backup',
+    keyFile: 'backup',
+    salvage: 'backup',
+    snapshot: 'vm',
+  } as const;
+  for (const key of ['repository', 'keyFile', 'salvage', 'snapshot'] as const) {
     if (copyOf[key] !== undefined && owners[key] !== kind)
       throw refused(`copyOf.${key}`, `not allowed with ${kind}`);
   }

@@ -5,6 +5,7 @@ import type { VmId } from '../../../../model/ids.ts';
 import { limits } from '../../../../model/limits.ts';
 import { readySnapshot } from '../../../../model/snapshots/chain.ts';
 import { definitionAt } from '../../../../model/snapshots/disk-history.ts';
+import { assertWholeSnapshot } from '../../../../model/standby/recovery-points.ts';
 import { assertNoStandby } from '../../../../model/standby/standby.ts';
 import { hardDisks, isObjectDisk, isScratch } from '../../../../model/vm/vm.ts';
 import { UnreadableRanges } from '../../../../ports/nbd/unreadable-ranges.ts';
@@ -46,6 +47,7 @@ export function findVmSource(view: VmView, disk: string, snapshot?: string): VmS
     snapshot === undefined ? spec : definitionAt(spec, readySnapshot(spec, snapshot));
   const owner = snapshot === undefined ? `VM ${name}` : `Snapshot ${snapshot} of VM ${name}`;
   const found = hardDiskNamed(owner, hardDisks(disks), disk);
+  if (snapshot !== undefined) assertWholeSnapshot(readySnapshot(spec, snapshot), disk);
   const text = `${name}/${disk}${snapshot === undefined ? '' : ` in snapshot ${snapshot}`}`;
   const sizeBytes = 'sizeBytes' in found ? found.sizeBytes : limits.minDiskBytes;
   if (!isScratch(found)) return { vm, disk, text, sizeBytes, ...(snapshot && { snapshot }) };

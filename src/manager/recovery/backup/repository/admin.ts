@@ -21,6 +21,7 @@ import type { BackupCardsReply } from '../../../../schema/backup/restore.ts';
 import type { PruneTaskResult, VerifyTaskResult } from '../../../../schema/backup/results.ts';
 import type { Task } from '../../../../schema/tasks.ts';
 import { refreshStatus } from '../../../services/records/backup-status.ts';
+import { isForeign } from '../../../services/records/ownership.ts';
 import {
   addressOf,
   type RepositoryRequest,
@@ -42,7 +43,10 @@ export class RepositoryTasks {
 
   async list(request: VerifyRequestBody): Promise<BackupList> {
     const list = await this.#repositories.list(addressOf(request));
-    return { ...list, backups: backupsOf(this.#context, list, request) };
+    const backups = backupsOf(this.#context, list, request).map((one) =>
+      isForeign(this.#context, one) ? { ...one, isForeign: true as const } : one,
+    );
+    return { ...list, backups };
   }
 
   async cards(from: RepositoryRequest, id: string): Promise<BackupCardsReply> {

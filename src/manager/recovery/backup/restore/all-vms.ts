@@ -28,15 +28,13 @@ import { type JobRestore, restoreJob } from './all-jobs.ts';
 import { ClusterProgress } from './cluster-progress.ts';
 import type { Delegation } from './delegation.ts';
 import { HostSlots } from './host-slots.ts';
-import { type Survey, survey, unreadNotes } from './inheritance.ts';
+import { assertIdentityChosen, type Survey, survey, unreadNotes } from './inheritance.ts';
 import type { BackupChecks, NewVmRestores, Order } from './new-vm.ts';
 import { type Choice, newestBackups } from './newest-backups.ts';
 import { restoreSchedules, withoutJobs } from './saved-schedules.ts';
 import { inStartOrder, type Ordered } from './start-order.ts';
 import { type SharedByAttempts, VmAttempts, type WantedVm } from './vm-attempts.ts';
 
-const twinWarning =
-  'Start the restored VMs only if their former cluster is off. Once they are backed up to this repository, even by a job, they count as the successors of the VMs there. To practise a restore, give --identity new.';
 const begunNote =
   'A VM of this name is being created or removed, and the restore will wait for that';
 
@@ -78,6 +76,10 @@ export async function restoreAll(
   await storage.caughtUp();
   const contents = { ...list, handovers, now: clock.wallTime(), present: originsHere(context) };
   const newest = newestBackups(contents, request);
+  for (const { backup, isSuperseded } of newest) {
+    if (!isSuperseded && !contents.present.has(lineageIdOf(backup)))
+      assertIdentityChosen(context, request, backup);
+  }
   const title = `${request.dryRun ? 'Plan to restore' : 'Restore'} the VMs in ${request.repository}`;
   return tasks.begin({ kind: 'backup.restoreAll', title, user }, async (task) => {
     const { control } = task;
@@ -91,11 +93,6 @@ export async function restoreAll(
     }
     const surveyed = await survey(context, at);
     for (const note of unreadNotes(surveyed)) task.warn(`${note}.`);
-    if (
-      request.identity !== 'new' &&
-      choices.some(({ backup }) => backup.clusterId !== context.clusterId)
-    )
-      task.warn(twinWarning);
     const savedJobs = new Map<string, SavedJob>();
     const ids = request.dryRun ? [] : choices.map(({ backup }) => backup.id);
     const sample = { at, repositoryId: list.repository.id, backup: ids[0] ?? '' };

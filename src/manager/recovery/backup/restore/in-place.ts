@@ -3,7 +3,13 @@
 
 import type { Backup, RepositoryAddress } from '../../../../model/backup/backup.ts';
 import { assertRestored } from '../../../../model/backup/live-restore.ts';
-import { type Losses, lackNotes } from '../../../../model/backup/losses.ts';
+import {
+  abridged,
+  type Losses,
+  lackNotes,
+  lossLines,
+  namedRanges,
+} from '../../../../model/backup/losses.ts';
 import {
   keptDisks,
   type Replacement,
@@ -12,6 +18,8 @@ import {
 import { HoldfastError, isError } from '../../../../model/errors.ts';
 import { action, advise } from '../../../../model/facts/action.ts';
 import type { Control } from '../../../../model/operations/control.ts';
+import { sum } from '../../../../model/primitives/totals.ts';
+import { roundSize } from '../../../../model/quantities.ts';
 import { coveredDisks } from '../../../../model/snapshots/chain.ts';
 import { backingOf } from '../../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../../model/storage/storage.ts';
@@ -59,6 +67,8 @@ interface Order {
   readonly backup: Backup;
   readonly replacement: Replacement;
   readonly salvage: boolean;
+  /** The most that may read as zeros afterwards. */
+  readonly lostBytes?: number;
   /** From feature level 6 on. */
   readonly isLive?: true;
   readonly bin?: Keeping;
@@ -105,7 +115,8 @@ export function createRestoreInPlace(context: ManagerContext) {
         at: addressOf(request),
         backup: source.backup,
         replacement: await replacementOf(context, view, source.copy, request),
-        salvage: request.salvage === true,
+        salvage: request.salvage === true && !request.live,
+        lostBytes: request.lostBytes ?? source.backup.lacks?.bytes ?? 0,
         ...(request.live && { isLive: true }),
         bin: keepingFor(context, view, { user, purge: request.purge }),
       })),
@@ -117,8 +128,8 @@ export function createRestoreInPlace(context: ManagerContext) {
     user: string | null,
   ) => {
     upgrade.require(request.live ? 'liveReplacement' : feature);
-    if (request.live && request.salvage)
-      throw refused('salvage', 'a live restore never writes zeros unasked');
+    if (request.lostBytes !== undefined && (request.live || !request.salvage))
+      throw refused('lostBytes', 'it needs salvage, and excludes live');
     const detail = await repositoriesOf(context).read(addressOf(request), request.backup);
     const saved = planRestore(context, detail, request, check);
     const copy = isByMember ? withoutBootImage(saved, context.views.find(vm).spec.boot) : saved;
@@ -191,7 +202,7 @@ function successorOf(former: DiskSpec, saved: DiskRequest, isPlaced: boolean): D
 async function replace(
   context: ManagerContext,
   { vm, name, spec }: VmView,
-  { at, backup, replacement, salvage, isLive, bin }: Order,
+  { at, backup, replacement, salvage, lostBytes = backup.lacks?.bytes ?? 0, isLive, bin }: Order,
   control: Control,
 ): Promise<RestoreTaskResult> {
   const sources = backup.disks.filter((disk) =>
@@ -207,11 +218,15 @@ async function replace(
     const source = sources.find((disk) => disk.name === served.name);
     if (source === undefined) return; // firmware state that reads as zeros is initialised at the next start
     const target = { ...source, socketPath: served.socket, exportName: served.name };
-    job = repositoriesOf(context).restore(at, backup.id, [target], onProgress, { salvage });
+    job = repositoriesOf(context).restore(at, backup.id, [target], onProgress, {
+      salvage,
+      mayLack: true,
+    });
     refreshAfterDamage(context, at, job.done);
     const lost = await job.done;
     if (lost !== null) losses.push(lost);
     earlierBytes += source.sizeBytes;
+    if (earlierBytes === totalBytes) assertAcceptable(name, losses, lostBytes);
     await flush();
   };
   const result = { vm, name, backup: backup.id, notes: notesOf(spec, replacement) };
@@ -243,6 +258,16 @@ async function replace(
   }
   const outcome = bin?.keep ? { laterBinItem: bin.keep.id } : outcomeOf(context, vm, bin);
   return startRestoring(context, at, { ...result, notes, ...outcome });
+}
+
+/** The present disks may be better than a salvage, and only now is it known how much that has lost. */
+function assertAcceptable(vm: string, losses: readonly Losses[], acceptedBytes: number): void {
+  const bytes = sum(losses.map((one) => one.bytes));
+  if (bytes <= acceptedBytes) return;
+  const lost = abridged({ bytes, ranges: losses.flatMap(({ ranges }) => ranges) }, namedRanges);
+  const text = `VM ${vm} keeps its disks, because the salvage would lose ${roundSize(bytes)}: ${lossLines(lost).join('; ')}`;
+  const hint = `To accept that, add \`--lost-bytes ${bytes}\`. Or salvage into a new VM.`;
+  throw new HoldfastError('backup-damaged', text, { hint });
 }
 
 function notesOf(before: VmSpec, replacement: Replacement): string[] {

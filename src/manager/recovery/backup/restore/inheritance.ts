@@ -18,8 +18,10 @@ import {
 import type { VmId } from '../../../../model/ids.ts';
 import { originOf } from '../../../../model/standby/standby.ts';
 import { type Moment } from '../../../../model/vm/moment.ts';
+import { refused } from '../../../refused.ts';
 import {
   changeOwnership,
+  isForeign,
   isGone,
   namedAddress,
   newEntry,
@@ -144,6 +146,20 @@ export function barNotes(inheritance: Inheritance | null, name: string): string[
   ];
 }
 
+/** This cluster cannot tell whether another cluster's VM is lost, and a restore with its identity displaces it. */
+export function assertIdentityChosen(
+  context: ManagerContext,
+  { identity }: { readonly identity?: 'keep' | 'new' },
+  backup: Backup,
+): void {
+  if (identity !== undefined || !isForeign(context, backup)) return;
+  throw refused(
+    'identity',
+    `VM ${backup.vmName} is of another cluster (${backup.cluster}), where it may still run, so choose keep or new`,
+    'To practise a restore, or to run a second VM, give `--identity new`. To take the place of a VM that is off for good, give `--identity keep`.',
+  );
+}
+
 /** For a VM that may start although its original may exist. */
 export function twinNotes(
   context: ManagerContext,
@@ -153,7 +169,7 @@ export function twinNotes(
   if (inheritance === null || 'owner' in inheritance || !inheritance.isRestore) return [];
   if (isGone(context, backup)) return [];
   return [
-    `It stands in for the VM of cluster ${backup.cluster}: start it only if that is off. Its first backup to this repository, also by a job, takes over from that VM. For a rehearsal, restore with --identity new`,
+    `It stands in for the VM of cluster ${backup.cluster}, and takes over from that with its first backup to this repository`,
   ];
 }
 

@@ -11,7 +11,6 @@ import type { Task } from '../../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../../schema/vm/vm-request-check.ts';
 import { assertMappingFits, assertPoolMapping } from '../../../cluster/pools/supply.ts';
 import { blockedCards } from '../../../network/cards/changes.ts';
-import { refused } from '../../../refused.ts';
 import type { Remote } from '../../../services/forward/forwarding.ts';
 import { addressOf, repositoriesOf } from '../../../services/repositories/requests.ts';
 import { warnOfNewObjects } from '../../../services/tasks/degraded-warning.ts';
@@ -27,6 +26,7 @@ import {
 } from '../../../vms/projects/privileges.ts';
 import { withRestoredClients } from '../../../vms/shares/restored-clients.ts';
 import {
+  assertIdentityChosen,
   barNotes,
   inheritanceOf,
   leftOutNotes,
@@ -91,10 +91,10 @@ export class NewVmRestores {
       throw unknownProject(request.project);
     const isLive = request.live === true;
     if (isLive) context.upgrade.require('liveRestore');
-    if (isLive && request.salvage)
-      throw refused('salvage', 'a live restore never writes zeros unasked');
     const at = addressOf(request);
     const detail = await repositoriesOf(this.#context).read(at, id);
+    await storage.caughtUp();
+    assertIdentityChosen(context, request, detail.backup);
     // Backups move with their VM.
     const present = storage.vm(detail.backup.vm as VmId)?.spec;
     const project = request.project ?? present?.project;
@@ -143,7 +143,8 @@ export class NewVmRestores {
         notes: [...own, ...leftOut, ...kept.notes],
       },
       renewed: renewed && { ...renewed, notes: [...leftOut, ...renewed.notes] },
-      salvage: request.salvage === true,
+      // A live restore gives up damaged data only through `backup live accept`.
+      salvage: request.salvage === true && !isLive,
       isLive,
       schedules: savedSchedulesOf(detail, checks.isSchedule),
     };

@@ -63,7 +63,7 @@ export function newestBackups(contents: Contents, request: RestoreAllRequestBody
   const names = new Set<string>();
   return wanted.map((machine) => {
     const { last } = machine;
-    const choice = choiceFor(machine, contents.now, request.salvage === true);
+    const choice = choiceFor(machine, contents.now, request.salvage === true && !request.live);
     if (!own.includes(machine)) {
       const note = `Cluster ${siteText(last)} has taken it over. Follow it with \`holdfast standby add\`, or if that cluster is lost too, give it to --cluster`;
       return { ...choice, isSuperseded: true, notes: [note] };

@@ -85,7 +85,8 @@ export function restoreVm(
         : { ...disk, socketPath, exportName: disk.name, ...more };
     });
     if (disks.length === 0) return;
-    const job = repositories.restore(at, id, targets, onProgress, { salvage });
+    // `planRestore` has refused a backup that lacks blocks, unless the request accepts it.
+    const job = repositories.restore(at, id, targets, onProgress, { salvage, mayLack: true });
     refreshAfterDamage(context, at, job.done);
     work.done.catch(() => job.cancel());
     const lost = await job.done;

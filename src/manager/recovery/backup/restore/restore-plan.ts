@@ -1,7 +1,7 @@
 // The definition of a restored VM: that of the backup, without what this cluster cannot offer.
 
 import type { BackupDetail } from '../../../../model/backup/backup.ts';
-import { lackNotes } from '../../../../model/backup/losses.ts';
+import { assertWhole, lackNotes } from '../../../../model/backup/losses.ts';
 import { cpuChoiceOf } from '../../../../model/cpu/cpu.ts';
 import { backingOf, namedStorageOf } from '../../../../model/storage/backing.ts';
 import { unmetText } from '../../../../model/vm/capabilities.ts';
@@ -24,6 +24,7 @@ export function planRestore(
   check: RequestCheck,
   origin: Origin = wanted.identity === 'new' ? 'renewedRestore' : 'restore',
 ): VmCopy {
+  if (!wanted.salvage) assertWhole(`Backup ${backup.id}`, backup.lacks);
   const { name = backup.vmName, project, allowDegraded } = wanted;
   const saved = { place: `backup ${backup.id}`, check };
   const source = {

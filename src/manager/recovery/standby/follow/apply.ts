@@ -7,6 +7,7 @@ import type { Control } from '../../../../model/operations/control.ts';
 import { coveredDisks } from '../../../../model/snapshots/chain.ts';
 import { diskIn, sizeOf } from '../../../../model/standby/reshape.ts';
 import { pointOf, standbyOf } from '../../../../model/standby/standby.ts';
+import type { OnProgress } from '../../../../ports/backup-repositories.ts';
 import type { NextPoint } from '../../../../runner/api.ts';
 import type { VmView } from '../../../../storage/api/storage.ts';
 import { withGroupCopies } from '../../../network/firewall/group-copies.ts';
@@ -63,9 +64,10 @@ export async function applyBackup(
         ...(base !== undefined && { base }),
       };
       begunBytes += sizeBytes;
-      return repositories.restore(at, id, [target], ({ doneBytes }) =>
-        control.reportBytes(begunBytes - sizeBytes + doneBytes, totalBytes),
-      );
+      const onProgress: OnProgress = ({ doneBytes }) =>
+        control.reportBytes(begunBytes - sizeBytes + doneBytes, totalBytes);
+      // The recovery point records what it lacks, and whoever reads it must accept that.
+      return repositories.restore(at, id, [target], onProgress, { mayLack: true });
     },
   };
   const claim = { vm, name: view.name, values: identityOf(definition, vm) };

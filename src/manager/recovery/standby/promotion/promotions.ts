@@ -11,6 +11,7 @@ import type { VmId } from '../../../../model/ids.ts';
 import type { Control } from '../../../../model/operations/control.ts';
 import { assertSameDemotion, type Demotion } from '../../../../model/standby/demotion.ts';
 import {
+  assertWholePoint,
   type KeptPoint,
   lacksOfPoint,
   recoveryPoints,
@@ -202,8 +203,11 @@ export class Promotions {
     if (mode === 'planned' && standby === undefined) return;
     const point = await this.#reach(group, view, decision.plan, report);
     report.point = point;
-    if (point !== null)
-      report.notes.push(...lacksOfPoint(point, recoveryPoints(context.views.find(vm).spec)));
+    if (point !== null) {
+      const points = recoveryPoints(context.views.find(vm).spec);
+      if (!order.salvage) assertWholePoint(point, points);
+      report.notes.push(...lacksOfPoint(point, points));
+    }
     const backup = point?.backup ?? null;
     group.step(`Promoting ${name}`);
     await this.#claim(view, decision, point);

@@ -1,7 +1,11 @@
 // `standby test`: clones a recovery point of each standby as a temporary VM, and boots the copies in their start order.
 
 import type { VmId } from '../../../../model/ids.ts';
-import { lacksOfPoint, recoveryPoints } from '../../../../model/standby/recovery-points.ts';
+import {
+  assertWholePoint,
+  lacksOfPoint,
+  recoveryPoints,
+} from '../../../../model/standby/recovery-points.ts';
 import { standbyOf } from '../../../../model/standby/standby.ts';
 import { isBridged } from '../../../../model/vm/nic.ts';
 import type { Outcomes, StandbyTestRequest } from '../../../../schema/standby/promotion.ts';
@@ -122,6 +126,7 @@ export class StandbyTests {
       const point = chosenPoint(points, request);
       if (!point?.snapshot) throw noPoint(view.name, request);
       report.point = point;
+      if (!request.salvage) assertWholePoint(point, points);
       report.notes.push(...lacksOfPoint(point, points));
       group.step(`Copying ${view.name}`);
       const mark = { host: self, task: group.task.id };

@@ -55,11 +55,11 @@ it('does not start a restored VM that belongs to the second site', async () => {
   expect(a.data).toBe('v2');
 });
 
-it('lets a rehearsal of a restore leave the original alone', async () => {
+it("lets a restore with the original's identity leave the running original alone", async () => {
   const { sites, a, r1 } = await started();
   const lab = await sites.build(1, 'r1');
   const [backup] = r1.backups.keys();
-  expect((await ok(lab.restore(backup!))).said).toContain('--identity new');
+  expect((await ok(lab.restore(backup!))).said).toContain('takes over from that');
   await ok(lab.startVm());
   await ok(lab.use(sites.addRepository()));
   await save(lab, 'rehearsed');

@@ -182,14 +182,14 @@ export class Site extends Cluster {
 
   restore = (backup: string, more = {}) =>
     this.#command(async () => {
-      const request = { repository: this.repository, ...more };
+      const request = { repository: this.repository, identity: 'keep' as const, ...more };
       const begun = this.manager.restores.asNewVm(backup, request, checks, null);
       return { backup, said: (await this.#result(begun)).notes.join('. ') };
     });
 
   restoreAll = (more: Partial<RestoreAllRequestBody> = {}) =>
     this.#command(async () => {
-      const request = { repository: this.repository, ...more };
+      const request = { repository: this.repository, identity: 'keep' as const, ...more };
       const { vms } = await this.#result(this.manager.restores.all(request, checks, null));
       const { outcome, error, notes, backup } = vms[0]!;
       return { isOk: outcome === 'restored', said: error ?? notes.join('. '), backup };

@@ -14,14 +14,25 @@ import { given } from '../../../given.ts';
 import { reportAddedDisk, useVmChoice } from '../../vms/hardware/disk-copy.tsx';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
+import { SalvageField } from '../salvage-field.tsx';
 
 export function BackupDiskDialog({ backup, at }: { backup: BackupReply; at: RepositoryForm }) {
   const disks = backup.disks.filter(({ name }) => diskNames.includes(name));
-  const [form, bind] = useForm({ disk: disks[0]?.name ?? '', vm: '', placement: defaultPlacement });
+  const [form, bind] = useForm({
+    disk: disks[0]?.name ?? '',
+    vm: '',
+    salvage: false,
+    placement: defaultPlacement,
+  });
   const { options, chosen } = useVmChoice(form.vm);
   async function add(): Promise<void> {
     if (chosen === undefined) return;
-    const copyOf = { ...repositoryKeys(at), backup: backup.id, disk: form.disk };
+    const copyOf = {
+      ...repositoryKeys(at),
+      backup: backup.id,
+      disk: form.disk,
+      ...(form.salvage && { salvage: true }),
+    };
     const body = { ...given(form.placement), copyOf };
     reportAddedDisk(await call('POST /v1/vms/:vm/disks', { vm: chosen.id, body }), chosen);
   }
@@ -45,6 +56,7 @@ export function BackupDiskDialog({ backup, at }: { backup: BackupReply; at: Repo
         <SelectField<string> label="Add it to" options={options} {...bind('vm')} />
         <PlacementFields defaultPolicyLabel="That of the VM" {...bind('placement')} />
       </div>
+      {(backup.lacks || backup.damaged) && <SalvageField {...bind('salvage')} />}
       <p class="muted">The VM keeps its other disks, and may run. {sameIdsNote}</p>
     </Dialog>
   );

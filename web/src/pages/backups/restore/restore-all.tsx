@@ -17,6 +17,8 @@ import { formatTime, plural } from '../../../format.ts';
 import { given } from '../../../given.ts';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
+import { SalvageField } from '../salvage-field.tsx';
+import { foreignIdentities, noIdentity } from './identity-choice.ts';
 
 interface Props {
   readonly at: RepositoryForm;
@@ -83,12 +85,13 @@ function clustersOf(backups: readonly BackupReply[]): Record<string, string> {
 
 export function RestoreAllDialog({ at, backups }: Props) {
   const clusters = clustersOf(backups);
-  const [{ isRehearsal, live, placement, pools, perHost, ...form }, bind] = useForm({
+  const [{ identity, salvage, live, placement, pools, perHost, ...form }, bind] = useForm({
     cluster: Object.keys(clusters)[0] ?? '',
     bridge: '',
     pools: '',
     placement: defaultPlacement,
-    isRehearsal: false,
+    identity: '' as keyof typeof foreignIdentities,
+    salvage: false,
     live: false,
     perHost: String(restoresPerHost.default),
   });
@@ -96,12 +99,17 @@ export function RestoreAllDialog({ at, backups }: Props) {
     ...repositoryKeys(at),
     ...given({ ...form, ...placement }),
     ...(live ? { live } : { perHost: Number(perHost) }),
-    ...(isRehearsal && { identity: 'new' as const }),
+    ...(identity && { identity }),
+    ...(salvage && { salvage }),
   };
+  const isForeign = backups.some(
+    (one) => one.isForeign && [one.cluster, one.clusterId].includes(form.cluster),
+  );
   return (
     <Dialog
       title="Restore the missing VMs of a cluster"
       submitLabel="Continue"
+      disabledReason={isForeign && identity === '' ? noIdentity : null}
       onSubmit={async () => askToRestore({ ...body, ...(pools && { pools: parsePools(pools) }) })}
     >
       <SelectField label="Cluster" options={clusters} {...bind('cluster')} />
@@ -115,10 +123,12 @@ export function RestoreAllDialog({ at, backups }: Props) {
         placeholder="The same"
         {...bind('pools')}
       />
-      <CheckField
-        label="Rehearsal: give them new MAC addresses and UUIDs"
-        {...bind('isRehearsal')}
+      <SelectField
+        label="MAC addresses and UUIDs"
+        options={isForeign ? foreignIdentities : { ...foreignIdentities, '': 'Default: keep' }}
+        {...bind('identity')}
       />
+      {backups.some(({ lacks }) => lacks) && <SalvageField {...bind('salvage')} />}
       <CheckField
         label="Start at once"
         hint="In the order of their priority. Their disks are filled while they run."

@@ -12,7 +12,13 @@ import { once, useResource } from '../../../api/resource.ts';
 import { refusal } from '../../../api/session.ts';
 import { resultOf } from '../../../api/task.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
-import { CheckField, SelectField, TextField, useForm } from '../../../components/fields.tsx';
+import {
+  CheckField,
+  NumberField,
+  SelectField,
+  TextField,
+  useForm,
+} from '../../../components/fields.tsx';
 import { Notice } from '../../../components/states.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
@@ -23,6 +29,8 @@ import { ProjectField } from '../../projects/project-field.tsx';
 import { toastWarning } from '../../vms/change-report.ts';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
+import { SalvageField } from '../salvage-field.tsx';
+import { foreignIdentities, noIdentity } from './identity-choice.ts';
 
 interface Props {
   readonly backup: BackupReply;
@@ -75,6 +83,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
     target: 'new' as keyof typeof targets,
     vm: backup.vmName,
     salvage: false,
+    lostBytes: '',
     live: false,
     name,
     identity: '' as keyof typeof identities,
@@ -83,7 +92,8 @@ export function RestoreDialog({ backup, name, at }: Props) {
     project: '',
     placement: defaultPlacement,
   });
-  const { target, vm, salvage, live, placement, pools, ...ofNewVm } = form;
+  const { target, vm, salvage, lostBytes, live, placement, pools, ...ofNewVm } = form;
+  const maySalvage = !live || backup.lacks !== undefined;
   const { data: saved } = useResource('GET /v1/backups/:backup/cards', {
     backup: backup.id,
     query: repositoryKeys(at),
@@ -97,9 +107,12 @@ export function RestoreDialog({ backup, name, at }: Props) {
     const common = {
       ...repositoryKeys(at),
       ...given(placement),
-      ...(live ? { live } : { salvage }),
+      ...(live && { live }),
+      salvage: salvage && maySalvage,
     };
-    if (target === 'replace') return askToReplace(vm, backup, { ...common, backup: backup.id });
+    const accepted = salvage && !live && lostBytes !== '' && { lostBytes: Number(lostBytes) };
+    if (target === 'replace')
+      return askToReplace(vm, backup, { ...common, ...accepted, backup: backup.id });
     const body = {
       ...common,
       ...given(ofNewVm),
@@ -113,6 +126,9 @@ export function RestoreDialog({ backup, name, at }: Props) {
     <Dialog
       title={`Restore ${backup.vmName} from ${formatTime(backup.createdAt)}`}
       submitLabel="Restore"
+      disabledReason={
+        backup.isForeign && target === 'new' && form.identity === '' ? noIdentity : null
+      }
       onSubmit={restore}
     >
       {backup.lacks && <Notice tone="warning">This backup {lackText(backup.lacks)}.</Notice>}
@@ -127,7 +143,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
           )}
           <SelectField
             label="MAC addresses and UUID"
-            options={live ? liveIdentities : identities}
+            options={backup.isForeign ? foreignIdentities : live ? liveIdentities : identities}
             {...bind('identity')}
           />
           {fields}
@@ -155,11 +171,14 @@ export function RestoreDialog({ backup, name, at }: Props) {
         hint="Its disks are filled while it runs."
         {...bind('live')}
       />
-      {!live && (
-        <CheckField
-          label="Salvage"
-          hint="Damaged parts become zeros, and are listed."
-          {...bind('salvage')}
+      {maySalvage && <SalvageField {...bind('salvage')} />}
+      {target === 'replace' && salvage && !live && (
+        <NumberField
+          label="Bytes that may be lost"
+          hint="If the salvage loses more, the VM keeps its disks, and the error says how much."
+          placeholder={String(backup.lacks?.bytes ?? 0)}
+          min={0}
+          {...bind('lostBytes')}
         />
       )}
     </Dialog>
