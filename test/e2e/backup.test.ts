@@ -141,6 +141,7 @@ test('a database keeps its rows through a snapshot, backups, a failover, a resto
     later.id,
     '--from',
     repository,
+    '--identity=keep',
     '--allow-degraded',
   );
   await fresh.ask('host-1', 'vm', 'start', 'db');

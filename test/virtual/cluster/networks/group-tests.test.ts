@@ -126,7 +126,12 @@ it('gives a standby VM, and a restored one, the private network that its cluster
   const { backups } = await first.machine('host-1').virtual.repositories!.list({ path: 'shared' });
   await pair.wait(
     second.result(
-      second.manager.restores.asNewVm(backups[0]!.id, { repository: 'shared' }, checks, null),
+      second.manager.restores.asNewVm(
+        backups[0]!.id,
+        { repository: 'shared', identity: 'keep' },
+        checks,
+        null,
+      ),
     ),
   );
   await pair.wait(second.manager.startVm('db', {}));
