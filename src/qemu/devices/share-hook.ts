@@ -67,8 +67,9 @@ if [ -n "$is_changed" ]; then
 fi
 [ "$(systemctl is-active nfs-server nfs-mountd nfsdcld | uniq)" = active ] || systemctl start nfs-server
 rpcinfo -T tcp -a 127.0.0.1.8.1 100003 4 || ${exit('server')}
-# Many kernels list a file system as rw after an error has stopped it. This change needs no free space.
-touch -c ${mountPoint} || ${exit('readOnly')}
+# Many kernels still list a file system as rw after an error has stopped it. e2fsck resets the count.
+! grep -qsxE '[1-9][0-9]*' "/sys/fs/ext4/\${disk##*/}/errors_count" || ${exit('readOnly')}
+! grep -qxE 'ro|emergency_ro' "/proc/fs/ext4/\${disk##*/}/options" || ${exit('readOnly')}
 
 size=$(blockdev --getsize64 "$disk")
 [ "$size" != "$(cat /run/holdfast-share.size)" ] || exit 0

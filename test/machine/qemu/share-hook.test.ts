@@ -38,11 +38,11 @@ function guest() {
   put('findmnt', 'exit 1');
   put('lsblk', `echo ${disk} holdfast-share`);
   put('blockdev', `stat -c %s ${disk}`);
-  const moved = shareScript.replace(/\/(run|var|etc|srv|proc)\//g, `${root}$&`);
+  const moved = shareScript.replace(/\/(run|var|etc|srv|proc|sys)\//g, `${root}$&`);
   put('share', moved.replace('PATH=', `PATH=${root}/bin:`).replace('[ -b', '[ -f'));
   return {
     disk,
-    put,
+    root,
     run(clients: string[], version: number, before = '') {
       const command = shareCommand(clients, version).replace(shareProgram, `${root}/bin/share`);
       return spawnSync('sh', ['-c', before + command]).status;
@@ -67,10 +67,13 @@ it('a list that cannot be written shuts no client out', () => {
   expect([status, served()]).toEqual([shareFailures.exports[0], ['192.0.2.7']]);
 });
 
-it('a file system that refuses a change fails the check, whatever its options say', () => {
-  const { run, put } = guest();
+it('a file system that has had an error fails the check, whatever its options say', () => {
+  const { run, root } = guest();
+  const folder = join(root, 'sys/fs/ext4/disk');
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, 'errors_count'), '0\n');
   expect(run([], 1)).toBe(0);
-  put('touch', 'exit 1');
+  writeFileSync(join(folder, 'errors_count'), '1\n');
   expect(run([], 1)).toBe(shareFailures.readOnly[0]);
 });
 
