@@ -108,7 +108,7 @@ function importSection(): string[] {
         ['`disk export`, `disk serve`', verbs.refuse],
         ['a backup job, repair, balancing', 'leaves the VM out'],
         ['another import of its source', 'waits, and takes over when the first command has ended'],
-        ['`vm remove`', 'is refused during a copy, and otherwise goes ahead'],
+        ['`vm remove`', 'is refused during a copy, and otherwise needs `--purge`'],
         [
           '`cluster update`, a restart of the daemon, the shutdown of a host',
           'goes ahead, and the command continues the copy afterwards or through another host',
@@ -157,7 +157,7 @@ export function operationsPage(): string {
           'goes ahead, and the next daemon continues the copy',
         ],
         ['a stop, `cluster shutdown`', 'goes ahead, and the copy continues while the VM is off'],
-        ['`vm set`, `disk set-policy`, `vm remove`, a prune of the backup', verbs.overlap],
+        ['`vm set`, `disk set-policy`, `vm remove --purge`, a prune of the backup', verbs.overlap],
         ['`backup repository remove`', verbs.refuse],
       ],
     ),

@@ -278,6 +278,8 @@ export const plainErrorKinds = {
   'repository-gone': 'The cluster had a repository there. `newRepository` creates another.',
   'cancelled-by-user': 'A user has cancelled the task.',
   'import-cancelled': 'The import was cancelled, or its client has left.',
+  'needs-purge':
+    'The request would destroy an item of the recycle bin, or delete data that the bin cannot keep. `purge` allows that.',
   'pause-too-long':
     "The guest's QEMU has a defect, and avoiding it would pause the guest for too long.",
   'image-in-use': "A Ceph client that is not the VM's has its image open. `force` starts the VM.",

@@ -48,6 +48,11 @@ export const irreversible = {
     option: '--purge',
     loss: "The disk's data is deleted.",
   },
+  'storage remove': {
+    route: 'DELETE /v1/storages/:storage',
+    option: '--purge',
+    loss: 'The items of the recycle bin that have images there are deleted.',
+  },
   'disk accept': {
     route: 'POST /v1/vms/:vm/disks/:disk/accept',
     loss: 'The guest can no longer tell the damaged blocks from good ones.',
@@ -63,7 +68,7 @@ export const irreversible = {
   },
   'snapshot remove': {
     route: 'DELETE /v1/vms/:vm/snapshots/:snapshot',
-    loss: 'The VM keeps its present data, but can no longer be reverted to the snapshot. What the recycle bin keeps on top of it, removed disks too, is deleted.',
+    loss: 'The VM keeps its present data, but can no longer be reverted to the snapshot.',
   },
   'backup prune': {
     route: 'POST /v1/backups/prune',

@@ -197,6 +197,16 @@ export type Point =
   | { readonly at: 'growth.reserved'; readonly object: ObjectId }
   /** The record has the larger size; no component has it yet. */
   | { readonly at: 'growth.committed'; readonly object: ObjectId }
+  // --- the recycle bin ---
+  /** The host is about to purge an item of the VM early: for the space that its device lacks, or because this object has no other
+   * place. `demandBytes` is what thick replicas wait for. */
+  | {
+      readonly at: 'bin.yielding';
+      readonly vm: VmId;
+      readonly to:
+        | { readonly file: ComponentId; readonly demandBytes: number }
+        | { readonly leaving: ObjectId; readonly lacks: 'room' | 'hosts' };
+    }
   // --- guests and protection ---
   /** The disks are open and served; the host is about to start the guest's process. */
   | { readonly at: 'guest.starting'; readonly vm: VmId; readonly epoch: Epoch }

@@ -23,7 +23,7 @@ import type { SizeChange } from '../model/storage/disk-resize.ts';
 import { type LinkParent } from '../model/storage/links.ts';
 import type { ImagesByStorage } from '../model/storage-problem.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
-import { type KeepRequest } from '../model/vm/disk-mark.ts';
+import { type Disposal, type KeepRequest } from '../model/vm/disk-mark.ts';
 import type { ServiceStatus } from '../model/vm/service-checks.ts';
 import type { RestoreSource } from '../model/vm/snapshot.ts';
 import type { RecoveryPoint, Standby } from '../model/vm/standby-mark.ts';
@@ -168,7 +168,7 @@ export interface DiskChanger {
     replacement: Replacement,
     control: Control,
     fill: FillDisk,
-    keep?: KeepRequest,
+    disposal?: Disposal,
   ): Promise<void>;
   /** Returns whether a guest has the image. A running guest loses its former one first, also if this rejects. */
   insert(
@@ -185,7 +185,7 @@ export interface DiskChanger {
     disk: string,
     control: Control,
     check: () => void,
-    keep?: KeepRequest,
+    disposal?: Disposal,
   ): Promise<void>;
   /** Gives the VM a removed disk back from the recycle bin, under its former name if that is free. */
   bringBack(vm: VmId, item: string, control: Control): Promise<AddedDisk>;
@@ -201,7 +201,7 @@ export interface Snapshotter {
     name: string,
     removeLater: boolean,
     control: Control,
-    keep?: KeepRequest,
+    disposal?: Disposal,
   ): Promise<void>;
   /** Gives a stopped VM the state from before a restore or a revert, which is an item of the recycle bin. The present one
    * takes its place there. */
@@ -226,7 +226,7 @@ export interface Snapshotter {
    * is gone, a start completes that even if this rejects. */
   promote(vm: VmId, backup: string, control: Control, seen?: Demotion): Promise<void>;
   /** Resolves when the snapshot is gone. Once it is `removing`, the work goes on even if this rejects. */
-  remove(vm: VmId, name: string, control: Control): Promise<void>;
+  remove(vm: VmId, name: string, control: Control, mayPurge?: boolean): Promise<void>;
   /** The `CaptureSource` for snapshots. A VM may have several such captures. Until the last is closed, the VM does not
    * migrate, and its disks and snapshots cannot be changed; if it is off, it cannot start. */
   read(vm: VmId, request: SnapshotCaptureRequest): Promise<VmCapture>;
@@ -452,7 +452,7 @@ export interface LiveReplacer {
     source: Pick<RestoreSource, 'at' | 'backup'>,
     control: Control,
     fill: FillDisk,
-    keep?: KeepRequest,
+    disposal?: Disposal,
   ): Promise<void>;
   /** Gives the former disks back, if the restore that has the snapshot with this id has not ended. */
   undo(vm: VmId, snapshot: number): Promise<void>;

@@ -4,6 +4,7 @@ import { Command } from '@commander-js/extra-typings';
 import { withoutClientPrefix } from '../../model/storage/ceph-conf.ts';
 import type { StorageSavedReply } from '../../schema/storage/ceph.ts';
 import { plainName } from '../shell/arguments.ts';
+import { confirmLoss } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
@@ -41,11 +42,18 @@ export function storageCommands(session: Session): Command {
 
   storage
     .command('remove')
-    .description('Remove a storage that no VM uses; nothing is deleted in Ceph')
+    .description('Remove a storage that no VM uses')
     .argument('<name>', help.name)
+    .option('--purge', 'also purge the items of the recycle bin that have images there')
+    .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .note('Without `--purge`, nothing is deleted in Ceph.')
     .examples('holdfast storage remove fast')
-    .action(async (name) => {
-      const write = await session.call('DELETE /v1/storages/:storage', { storage: name });
+    .action(async (name, { purge, yes }) => {
+      if (purge && !yes) await confirmLoss(session.io, 'storage remove', `Remove storage ${name}`);
+      const write = await session.call('DELETE /v1/storages/:storage', {
+        storage: name,
+        query: { purge },
+      });
       printSaved(session, { removed: name, ...write }, `Removed storage ${name}.`);
     });
   return storage;

@@ -56,7 +56,7 @@ export function addDiskChanges(disk: Command, session: Session): void {
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .option('--purge', 'delete its data at once')
     .note(
-      'Unmount the disk in the guest first. If the guest does not release it within 30 s, the disk stays. A file or an adopted image is not deleted. Snapshots keep the disk until you remove it a second time.',
+      'Unmount the disk in the guest first. If the guest does not release it within 30 s, the disk stays. A file or an adopted image is not deleted. Snapshots keep the disk until you remove it again with `--purge`.',
     )
     .examples('holdfast disk remove web/disk1')
     .action(async (name, { yes, purge }) => {
@@ -118,6 +118,7 @@ async function confirmRemoval(
   const { name, spec } = await session.call('GET /v1/vms/:vm', { vm: place.vm });
   const disk = spec.disks.find((one) => one.name === place.disk);
   if (disk === undefined || 'path' in disk || 'adopted' in disk) return;
+  if ('media' in disk && !purge) return; // it is refused
   const what = `${name}/${disk.name} (${roundSize(disk.sizeBytes)})`;
   const data = spec.snapshots ? 'the data that no snapshot has' : 'all its data';
   const stay = await stayText(session, purge || 'scratch' in disk);

@@ -67,7 +67,10 @@ function addRevertAndRemove(group: Command, session: Session): void {
     .argument('<vm>', 'name or id of the VM')
     .argument('[snapshot]', 'name of the snapshot (default: the newest)')
     .option('--remove-later', 'remove the snapshots that were taken after it')
-    .option('--purge', 'discard the present state at once')
+    .option(
+      '--purge',
+      'discard the present state at once, and purge the items of the recycle bin that are in the way',
+    )
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
       'The VM also gets the hardware and the disks that it had then, so disks that were added since are removed. A running guest is killed, and the VM is started again. With a snapshot that has memory, the guest continues from there instead of booting. The snapshot stays.',
@@ -104,17 +107,24 @@ function addRevertAndRemove(group: Command, session: Session): void {
     .description('Remove a snapshot; the VM keeps its present data')
     .argument('<vm>', 'name or id of the VM')
     .argument('[snapshot]', 'name of the snapshot (default: the only one)')
+    .option('--purge', 'also purge the items of the recycle bin that build on it')
     .option('--no-wait', 'return while its layers are being merged')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
       'Ctrl-C ends only the wait. The merge goes on, also after a restart or a failover. `holdfast task cancel` stops it, and this command resumes it.',
     )
     .examples('holdfast snapshot remove db before-upgrade')
-    .action(async (vm, wanted, { wait, yes }) => {
+    .action(async (vm, wanted, { wait, yes, purge }) => {
       const snapshot = wanted ?? (await onlyOf(session, vm));
       if (!yes)
-        await confirmLoss(session.io, 'snapshot remove', () => removalText(session, vm, snapshot));
-      const begun = await session.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot });
+        await confirmLoss(session.io, 'snapshot remove', () =>
+          removalText(session, vm, snapshot, purge),
+        );
+      const begun = await session.call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
+        vm,
+        snapshot,
+        query: { purge },
+      });
       if (wait || begun.error !== null) await resultOf(session, begun);
       session.print({ vm, snapshot, task: begun.id }, () =>
         wait
@@ -125,10 +135,18 @@ function addRevertAndRemove(group: Command, session: Session): void {
 }
 
 /** Null if there is no such snapshot, or the command only resumes its removal. */
-async function removalText(session: Session, vm: string, name: string): Promise<string | null> {
+async function removalText(
+  session: Session,
+  vm: string,
+  name: string,
+  purge = false,
+): Promise<string | null> {
   const all = await session.call('GET /v1/vms/:vm/snapshots', { vm });
   const found = all.find((one) => one.name === name && one.state !== 'removing');
-  return found ? `Remove snapshot ${name} of VM ${vm}, from ${timeText(found.createdAtMs)}` : null;
+  const items = purge ? ', and purge what the recycle bin keeps on top of it' : '';
+  return found
+    ? `Remove snapshot ${name} of VM ${vm}, from ${timeText(found.createdAtMs)}${items}`
+    : null;
 }
 
 async function newestOf(session: Session, vm: string): Promise<string> {

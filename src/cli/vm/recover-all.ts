@@ -36,7 +36,7 @@ function outcomesText(io: Io, { vms }: RecoverAllResult): string {
   if (vms.some(({ outcome }) => outcome === 'recovered')) {
     notes.push(
       'The copies are powered off, and the originals are unchanged. Start and check each copy.',
-      'Then remove its original with `holdfast vm remove`, and rename the copy with `holdfast vm set --name`.',
+      'Then remove its original with `holdfast vm remove --purge`, and rename the copy with `holdfast vm set --name`.',
     );
   }
   return withNotes(table, notes);

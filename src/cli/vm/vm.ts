@@ -156,10 +156,8 @@ async function confirmRemoval(session: Session, vm: VmReply, purge: boolean): Pr
   if (disks.length === 0 || power === 'running' || power === 'paused') return;
   const { io } = session;
   if (!isInteractive(io)) return;
-  const isSkipped = purge || !goesToBin(vm);
-  const bin = isSkipped
-    ? null
-    : await session.call('GET /v1/cluster/recycle-bin').catch(() => null);
+  const bin = purge ? null : await session.call('GET /v1/cluster/recycle-bin').catch(() => null);
+  if (bin?.isOn && !goesToBin(vm)) return; // it is refused
   const question = bin?.isOn
     ? `Remove VM ${name}, and keep it in the recycle bin for up to ${keepTimeText(bin.keepMs)}?`
     : `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`;

@@ -56,8 +56,8 @@ export function recordedStorage(store: Storage, emit: Emit): Storage {
             ),
           ),
     spareDisks: extended<SpareDisks>(spareDisks, {
-      editSpec: (vm, epoch, change) =>
-        recording(vm, change, (edit) => spareDisks.editSpec(vm, epoch, edit)),
+      editSpec: (vm, epoch, change, ...rest) =>
+        recording(vm, change, (edit) => spareDisks.editSpec(vm, epoch, edit, ...rest)),
       changeDisks: (vm, epoch, id, change, ...rest) =>
         recording(vm, change, (edit) => spareDisks.changeDisks(vm, epoch, id, edit, ...rest)),
     }),

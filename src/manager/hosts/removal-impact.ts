@@ -14,12 +14,15 @@ export function dependentOn(
   hosts: readonly HostId[],
   objects: readonly ObjectInfo[],
 ): string[] {
-  const all = new Set([...hosts, host]);
-  const others = new Set(hosts.filter((one) => one !== host));
   return objects
-    .filter(({ votes, components }) => [...votes, ...components].some((one) => one.host === host))
-    .filter((object) => isUsable(object, all, true) && !isUsable(object, others, false))
+    .filter((object) => dependsOn(host, hosts, object))
     .map(({ vmName, label }) => (label === 'namespace' ? vmName : `${vmName}/${label}`));
+}
+
+export function dependsOn(host: HostId, hosts: readonly HostId[], object: ObjectView): boolean {
+  if ([...object.votes, ...object.components].every((one) => one.host !== host)) return false;
+  const others = new Set(hosts.filter((one) => one !== host));
+  return isUsable(object, new Set([...hosts, host]), true) && !isUsable(object, others, false);
 }
 
 /** The disks of which `host` may have the only in-sync replica by now. If a majority of their voters is unreachable,

@@ -14,7 +14,7 @@ import type { ManagerMessages } from '../messages.ts';
 import type { VmContext } from '../services/vm/context.ts';
 import { isOnHaNetwork, isOnline } from '../services/vm/views.ts';
 import { assertAwakeSince } from '../stalls.ts';
-import { dependentOn, possiblyOnlyOn, tiedTo } from './removal-impact.ts';
+import { dependentOn, dependsOn, possiblyOnlyOn, tiedTo } from './removal-impact.ts';
 
 /** How long it takes until all hosts have learned of a removal. */
 const propagationMs = 3000;
@@ -178,7 +178,12 @@ export class HostRemoval {
   }
 
   #lostWithout(host: HostId): string[] {
-    return dependentOn(host, this.#allHosts(), listObjects(this.#context, {}));
+    const hosts = this.#allHosts();
+    const items = this.#context.storage.bin
+      .objects()
+      .filter(({ object }) => dependsOn(host, hosts, object))
+      .map(({ item }) => `${item} in the recycle bin`);
+    return [...dependentOn(host, hosts, listObjects(this.#context, {})), ...new Set(items)];
   }
 
   #allHosts(): HostId[] {

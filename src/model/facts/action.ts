@@ -127,6 +127,7 @@ export interface ActionInputs {
   'POST /v1/vms/:vm/migrate': { body?: { to: string } };
   'POST /v1/vms/:vm/disks/:disk/policy': { body: { policy: string } };
   'POST /v1/vms/:vm/disks/:disk/accept': { body?: { host: string } };
+  'DELETE /v1/vms/:vm/disks/:disk': { query?: { purge: true } };
   'GET /v1/objects': { query?: { vm?: string; problems?: true } };
   'PUT /v1/hosts/:host/site': { body?: { site: string } };
   'POST /v1/images': { body?: { from: string } };
@@ -211,7 +212,7 @@ const flagNames: Readonly<Record<string, string>> = { separate: 'anti-affinity',
 function flagOf(key: string, value: unknown): string {
   const name = flagNames[key] ?? key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   if (value === null || Array.isArray(value)) return `--unset ${name}`;
-  if (['force', 'problems', 'acceptDataLoss'].includes(key)) return `--${name}`;
+  if (['force', 'purge', 'problems', 'acceptDataLoss'].includes(key)) return `--${name}`;
   if (key === 'source') return `--${shellWord(value)}`;
   if (key === 'memoryBytes') return `--memory ${formatSize(Number(value))}`;
   return `--${name} ${typeof value === 'boolean' ? (value ? 'yes' : 'no') : shellWord(value)}`;

@@ -45,7 +45,21 @@ export function trunkOf(whole: VmSpec, id: number): VmSpec {
     .reduce(withDiskDeleted, cut);
 }
 
-export function withoutKeeps({ keeps: _, ...snapshot }: VmSnapshot): VmSnapshot {
+/** Takes back the first commit of a revert, which has changed no disk for as long as the snapshot has `keeps`. */
+export function withRevertCalledOff(spec: VmSpec, id: number): VmSpec {
+  const { snapshots: all = [] } = spec;
+  const keeps = all.find((one) => one.id === id)?.keeps;
+  if (keeps === undefined) return spec;
+  const snapshots = all.map(
+    (one): VmSnapshot =>
+      one.id === id || keeps.ready.includes(one.id)
+        ? { ...withoutKeeps(one), state: 'ready' }
+        : one,
+  );
+  return { ...withHardwareOf(spec, keeps), snapshots };
+}
+
+function withoutKeeps({ keeps: _, ...snapshot }: VmSnapshot): VmSnapshot {
   return snapshot;
 }
 

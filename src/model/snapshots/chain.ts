@@ -76,7 +76,10 @@ export function withoutSnapshots(whole: VmSpec): VmSpec {
 }
 
 /** The definition with the hardware of the snapshot. `efivars` and `tpm` may be in it although the snapshot has none. */
-export function withHardwareOf(spec: VmSpec, { settings, attachments }: VmSnapshot): VmSpec {
+export function withHardwareOf(
+  spec: VmSpec,
+  { settings, attachments }: Pick<VmSnapshot, 'settings' | 'attachments'>,
+): VmSpec {
   const others = Object.entries(spec).filter(([key]) => !startFields.some((one) => one === key));
   const covered = coveredDisks(spec);
   const disks = spec.disks.map((disk) => {

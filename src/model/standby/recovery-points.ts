@@ -107,8 +107,12 @@ export function pointName(
 }
 
 /** Gives up all but the newest recovery points and the `fullerPoints`, and resumes the removals that a full device has stopped. While the
- * snapshot with the id `read` is being read, the points up to it stay, and the newest. */
-export function withOldPointsRemoving(spec: VmSpec, read?: number): VmSpec {
+ * snapshot with the id `read` is being read, the points up to it stay, and the newest. So do the `needed` ones. */
+export function withOldPointsRemoving(
+  spec: VmSpec,
+  read?: number,
+  needed: readonly number[] = [],
+): VmSpec {
   const ready =
     spec.snapshots?.filter(({ recovery, state }) => recovery && state === 'ready') ?? [];
   const old =
@@ -118,7 +122,7 @@ export function withOldPointsRemoving(spec: VmSpec, read?: number): VmSpec {
   const fuller = fullerPoints(recoveryPoints(spec)).map(({ snapshot }) => snapshot);
   const snapshots = spec.snapshots?.map((one) => {
     const { stopped: _, ...resumed } = one;
-    if (old.includes(one) && !fuller.includes(one.name))
+    if (old.includes(one) && !fuller.includes(one.name) && !needed.includes(one.id))
       return { ...one, state: 'removing' as const };
     return one.recovery ? resumed : one;
   });

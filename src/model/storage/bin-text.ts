@@ -43,9 +43,14 @@ export function diskItemName(item: DiskItem, vm: string): string {
   return item.kind === 'disk' ? `${vm}/${item.disk.name}` : vm;
 }
 
+/** For `itemsInTheWay`. */
+export function namedItem(item: DiskItem, vm: string) {
+  return { id: item.mark.id, text: itemText({ kind: item.kind, name: diskItemName(item, vm) }) };
+}
+
 /** Begins a sentence. */
 export function diskItemText(item: DiskItem, vm: string): string {
-  const text = itemText({ kind: item.kind, name: diskItemName(item, vm) });
+  const { text } = namedItem(item, vm);
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 

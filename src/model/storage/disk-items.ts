@@ -5,6 +5,7 @@ import { HoldfastError } from '../errors.ts';
 import type { JsonValue } from '../json.ts';
 import type { NamespaceRecord } from '../record.ts';
 import { layersOf } from '../snapshots/chain.ts';
+import { sizeAt, snapshotsWith } from '../snapshots/disk-history.ts';
 import {
   diskName,
   isRbdDisk,
@@ -14,6 +15,7 @@ import {
   type VmSnapshot,
   type VmSpec,
 } from '../vm/vm.ts';
+import { namedItem } from './bin-text.ts';
 import {
   type DiskItem,
   diskMovesKey,
@@ -22,7 +24,7 @@ import {
   type SpareDisk,
 } from './disk-move.ts';
 import { recordBytes } from './record-room.ts';
-import { binLimits } from './recycle-bin.ts';
+import { itemsInTheWay } from './recycle-bin.ts';
 
 export function moveStateOf({ metadata }: NamespaceRecord): MoveState {
   return readMoveState(metadata[runnerService]?.[diskMovesKey]);
@@ -62,31 +64,60 @@ export function withItems(state: MoveState, items: readonly DiskItem[]): MoveSta
 /** Purges the item, and those that build on it. */
 export function withoutItem(record: NamespaceRecord, id: string): NamespaceRecord {
   const others = diskItemsOf(record).filter(({ mark }) => mark.id !== id);
-  return withWholeItems(withMoveState(record, withItems(moveStateOf(record), others)));
+  const next = withMoveState(record, withItems(moveStateOf(record), others));
+  return keepingItems(record, next, true);
 }
 
-/** Purges the items that could no longer come back as they were. It is part of each change of the definition. */
-export function withWholeItems(record: NamespaceRecord): NamespaceRecord {
+/** The other items that the purge of this one would destroy. */
+export function itemsBuiltOn(record: NamespaceRecord, id: string): DiskItem[] {
+  const left = diskItemsOf(withoutItem(record, id));
+  return wholeItems(record).filter((one) => one.mark.id !== id && !left.includes(one));
+}
+
+/** The rule that each change of a VM's definition passes: it is refused if an item could not come back afterwards. With
+ * `mayPurge`, such items are purged instead. */
+export function keepingItems(
+  before: NamespaceRecord,
+  next: NamespaceRecord,
+  mayPurge = false,
+): NamespaceRecord {
+  const whole = wholeItems(next);
+  const broken = diskItemsOf(next).filter((one) => !whole.includes(one));
+  if (broken.length === 0) return next;
+  // Work that release 0.8.0 has begun may have doomed an item already, and must be able to end.
+  const guarded = mayPurge ? [] : wholeItems(before).map(({ mark }) => mark.id);
+  const lost = broken.filter(({ mark }) => guarded.includes(mark.id));
+  if (lost.length > 0) throw itemsInTheWay(lost.map((one) => namedItem(one, next.name)));
+  return withMoveState(next, withItems(moveStateOf(next), whole));
+}
+
+/** The items that can still come back when all work that the record has begun is complete. So the commit that begins a revert, a
+ * removal or a live restore is the one that breaks an item, and no later step is refused. */
+function wholeItems(record: NamespaceRecord): readonly DiskItem[] {
   const state = moveStateOf(record);
-  if (state.items === undefined) return record;
+  if (state.items === undefined) return [];
   const spec = specOf(record) as VmSpec;
   let whole = state.items;
   for (let count = Infinity; whole.length < count;) {
     count = whole.length;
     const known = intactSnapshots(spec, state, whole);
-    const aside = objectsAside(record, whole);
+    const aside = storageAside(record, whole);
     whole = whole.filter((item) => {
-      const displaced = displacedTops(record, item);
-      if (item.kind === 'disk') return displaced.every((top) => aside.includes(top));
-      if (displaced.length > 0) return false;
+      if (!displacedTops(record, item).every((top) => aside.includes(top))) return false;
       if (item.kind !== 'revert') return true;
       const sizes = known.find(({ id }) => id === item.snapshot)?.disks;
       return sizes !== undefined && item.shared.every((name) => typeof sizes[name] === 'number');
     });
   }
-  return whole.length === state.items.length
-    ? record
-    : withMoveState(record, withItems(state, whole));
+  return whole;
+}
+
+/** The ids of the snapshots that the items build on. */
+export function snapshotsUnder(spec: VmSpec, { items = [] }: MoveState): number[] {
+  return items.flatMap((item) => [
+    ...(item.kind === 'revert' ? [item.snapshot] : []),
+    ...Object.keys(item.tops ?? {}).flatMap((name) => snapshotsWith(spec, name).at(-1)?.id ?? []),
+  ]);
 }
 
 /** The item's `tops` that the definition does not have as such. */
@@ -94,15 +125,26 @@ function displacedTops(record: NamespaceRecord, { tops = {} }: DiskItem): string
   return Object.entries(tops).flatMap(([name, top]) => (topOf(record, name) === top ? [] : top));
 }
 
-/** The objects that these items or a live restore keep unchanged. Before a revert exchanges its branch, it writes to none. */
-function objectsAside(record: NamespaceRecord, items: readonly DiskItem[]): string[] {
-  const kept = moveStateOf(record).spares.filter(
-    ({ role, item }) =>
-      role === 'former' ||
-      (role === 'binned' && items.some(({ kind, mark }) => kind !== 'disk' && mark.id === item)),
+/** The objects and images that these items, or a live restore that will become one, keep unchanged. */
+function storageAside(record: NamespaceRecord, items: readonly DiskItem[]): string[] {
+  const { spares, formerMark } = moveStateOf(record);
+  const kept = spares.filter(
+    ({ role, item, keepsImage }) =>
+      !keepsImage &&
+      ((role === 'former' && formerMark !== undefined) ||
+        (role === 'binned' && items.some(({ kind, mark }) => kind !== 'disk' && mark.id === item))),
   );
-  const isExchanging = specOf(record).snapshots?.some(({ keeps }) => keeps !== undefined);
-  return [...kept.flatMap(({ object }) => object?.id ?? []), ...(isExchanging ? record.disks : [])];
+  const aside = kept.flatMap(
+    ({ disk, object }) => object?.id ?? (isRbdDisk(disk) ? disk.image : []),
+  );
+  const spec = specOf(record) as VmSpec;
+  const base = spec.snapshots?.find(({ keeps }) => keeps !== undefined);
+  if (base === undefined) return aside;
+  // A revert is about to exchange its branch. It writes to no object before that, but rolls the snapshot's images back.
+  const spared = spec.disks
+    .filter(isRbdDisk)
+    .filter(({ name }) => sizeAt(spec, base, name) === null);
+  return [...aside, ...record.disks, ...spared.map(({ image }) => image)];
 }
 
 /** Why the item has to wait for another one; null if it need not. */
@@ -120,7 +162,10 @@ export function assertNotWaiting(record: NamespaceRecord, item: DiskItem): void 
 function intactSnapshots(spec: VmSpec, state: MoveState, items: readonly DiskItem[]): VmSnapshot[] {
   const own = spec.snapshots ?? [];
   const toBeKept = own.flatMap(({ keeps }) => keeps?.ready ?? []);
-  const aside = [...(state.former?.snapshots ?? []), ...items.flatMap(snapshotsIn)];
+  const aside = [
+    ...((state.formerMark && state.former?.snapshots) ?? []),
+    ...items.flatMap(snapshotsIn),
+  ];
   return [
     ...own.filter(({ id, state }) => state !== 'removing' || toBeKept.includes(id)),
     ...aside.filter(({ state }) => state === 'ready'),
@@ -137,7 +182,11 @@ export function topOf(record: NamespaceRecord, name: string): string | null {
   const spec = specOf(record) as VmSpec;
   const disk = spec.disks.find((one) => one.name === name && isRemovedDisk(one));
   if (disk === undefined) return null;
-  if (isRbdDisk(disk)) return disk.image;
+  if (isRbdDisk(disk)) {
+    // An image is deleted with the last snapshot that has it, and a revert to one of them overwrites it.
+    const states = snapshotsWith(spec, name).map(({ state }) => state);
+    return states.includes('ready') && !states.includes('reverting') ? disk.image : null;
+  }
   const top = layersOf(spec, name).at(-1);
   // Once the snapshot of the top layer is given up, lower layers may be dropped without a merge.
   if (spec.snapshots?.find(({ id }) => id === top?.snapshot)?.state !== 'ready') return null;
@@ -149,11 +198,4 @@ export function lastingBytes(record: NamespaceRecord): number {
   const state = moveStateOf(record);
   const spares = state.spares.filter(({ role }) => role !== 'garbage');
   return recordBytes(withMoveState(record, { ...state, spares }));
-}
-
-/** Why the VM's oldest item has to give way; null if it need not. */
-export function crowdingOf(record: NamespaceRecord): string | null {
-  const { maxItemsOfVm, maxRecordBytes } = binLimits;
-  if (diskItemsOf(record).length > maxItemsOfVm) return `a VM has at most ${maxItemsOfVm} items`;
-  return lastingBytes(record) > maxRecordBytes ? "its VM's record needs the room" : null;
 }

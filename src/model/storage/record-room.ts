@@ -38,7 +38,7 @@ export function withinRoom(
   if (current !== null && bytes <= recordBytes(current) + minorBytes) return next;
   const text = `The record of ${ownerText(next.name)} is full: it would grow to ${bytes} bytes, and the limit is ${roundSize(recordRoom[writer])}`;
   const snapshots = action('GET /v1/vms/:vm/snapshots', { vm: next.name });
-  const hint = advise`Remove metadata, firewall rules or a snapshot first; ${snapshots} shows the snapshots.`;
+  const hint = advise`Remove metadata, firewall rules or a snapshot first, or purge its items of the recycle bin; ${snapshots} shows the snapshots.`;
   throw new HoldfastError('conflict', text, current === null ? {} : { hint });
 }
 

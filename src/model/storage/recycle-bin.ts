@@ -4,6 +4,7 @@
 import { HoldfastError } from '../errors.ts';
 import type { Epoch } from '../ids.ts';
 import type { BinMark, NamespaceRecord } from '../record.ts';
+import { namesText } from '../text/names-text.ts';
 
 const dayMs = 86_400_000;
 
@@ -12,9 +13,7 @@ export const binLimits = {
   maxKeepMs: 365 * dayMs,
   /** Every host has each item's records in memory. */
   maxItems: 2000,
-  /** Of removed and replaced disks. It is the most disks that a VM can have. */
-  maxItemsOfVm: 16,
-  /** Items give way while their VM's record is larger, which leaves 64 KiB for any one change by a user. */
+  /** A VM gets no item that makes its record larger, which leaves 64 KiB for any one change by a user. */
   maxRecordBytes: 160 * 1024,
 } as const;
 
@@ -30,6 +29,45 @@ export function isBinned(record: NamespaceRecord | null): record is BinnedRecord
 /** Whether repair looks after the VM's objects. */
 export function isKept({ lifecycle }: NamespaceRecord): boolean {
   return lifecycle === 'ready' || lifecycle === 'binned';
+}
+
+/** The refusal of a request that would lose data, and does not say `purge`. */
+export function needsPurge(text: string, hint: string): HoldfastError {
+  return new HoldfastError('conflict', text, { hint, details: { kind: 'needs-purge' } });
+}
+
+/** The refusal of a request whose data would skip the bin. `remedy` is a way to avoid that. */
+export function cannotKeep(why: string, remedy?: string): HoldfastError {
+  const purge = 'To go ahead without an undo, add `--purge`.';
+  return needsPurge(
+    `it could not be undone, because ${why}`,
+    remedy ? `${remedy} ${purge}` : purge,
+  );
+}
+
+export function unsettledSnapshot(): HoldfastError {
+  const remedy = 'Try again when that is complete.';
+  return cannotKeep("one of the VM's snapshots is being removed", remedy);
+}
+
+/** The refusal of a request that would destroy these items, the oldest first. */
+export function itemsInTheWay(
+  items: readonly { readonly id: string; readonly text: string }[],
+): HoldfastError {
+  const named = namesText(
+    items.map(({ text }) => text),
+    3,
+  );
+  const id = items[0]?.id;
+  return needsPurge(
+    `it would destroy what the recycle bin keeps: ${named}`,
+    `Bring that back first, or give it up with \`holdfast bin purge ${id}\`. \`--purge\` does the latter, where a command has it.`,
+  );
+}
+
+/** Also for the errors of the API's clients. */
+export function isPurgeNeeded(error: unknown): boolean {
+  return (error as { details?: { kind?: string } } | null)?.details?.kind === 'needs-purge';
 }
 
 export function assertNotBinned(record: NamespaceRecord): void {

@@ -11,6 +11,14 @@ export interface KeepRequest {
   readonly keepMs: number;
 }
 
+/** What may become of the data that a request displaces. */
+export interface Disposal {
+  /** Absent: the data is deleted. */
+  readonly keep?: KeepRequest;
+  /** The request may destroy the items of the recycle bin that are in its way. */
+  readonly purge?: true;
+}
+
 export interface DiskMark extends KeepRequest {
   /** Wall time. It is shown, and decides which item gives way first. */
   readonly atMs: number;

@@ -12,7 +12,7 @@ import { chainOf } from '../../model/snapshots/chain.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/storage/disk-list.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
 import { type LinkParent, linkedTo } from '../../model/storage/links.ts';
-import { type KeepRequest, markAt } from '../../model/vm/disk-mark.ts';
+import { type Disposal, markAt } from '../../model/vm/disk-mark.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
 import {
@@ -26,7 +26,7 @@ import {
 import { pause } from '../../ports/clock.ts';
 import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
-import { type KeptDisks } from '../../storage/api/disk-moves.ts';
+import { type BinChange, type KeptDisks } from '../../storage/api/disk-moves.ts';
 import type { DiskChanger, FillDisk } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import { type ImageWriters } from '../ceph/image-writers.ts';
@@ -110,18 +110,20 @@ export class DiskChanges implements DiskChanger {
     name: string,
     control: Control,
     check: () => void,
-    keep?: KeepRequest,
+    { keep, purge }: Disposal = {},
   ): Promise<void> {
     return this.#run(vm, 'diskRemove', control, `Cannot remove ${name} from VM `, async (held) => {
       const { spec } = viewOf(this.#context, vm);
       const isRemoved = spec.disks.some((disk) => disk.name === name && isRemovedDisk(disk));
       check();
-      withRemovedDisk(spec, name); // throws before the guest is asked
+      const mark = keep && markAt(keep, this.#context.clock.wallTime());
+      const bin = { keep: mark && ({ kind: 'disk', disk: name, mark } as const), purge };
+      // These throw before the guest is asked.
+      withRemovedDisk(spec, name);
+      this.#context.storage.spareDisks.rehearse(vm, (it) => withRemovedDisk(it, name), [], bin);
       held.commit();
       if (held.running !== null && !isRemoved) await this.#unplug(held, held.running, name);
-      const mark = keep && markAt(keep, this.#context.clock.wallTime());
-      const kept = mark && ({ kind: 'disk', disk: name, mark } as const);
-      await this.#drop(held, name, kept, (current) => assertRemovable(current, name));
+      await this.#drop(held, name, bin, (current) => assertRemovable(current, name));
       this.#context.emit('vm.diskRemoved', `Removed ${name} from VM ${held.name}`, held, {
         disk: name,
       });
@@ -155,7 +157,7 @@ export class DiskChanges implements DiskChanger {
     replacement: Replacement,
     control: Control,
     fill: FillDisk,
-    keep?: KeepRequest,
+    { keep, purge }: Disposal = {},
   ): Promise<void> {
     return this.#run(vm, 'restore', control, 'Cannot replace the disks of VM ', async (held) => {
       const { backendOf, diskSets } = this.#parts;
@@ -167,6 +169,7 @@ export class DiskChanges implements DiskChanger {
           replaces,
           mark: markAt(keep, this.#context.clock.wallTime()),
         },
+        purge,
         create: replacement.disks,
         edit: (spec) => withReplacedDisks(spec, replacement),
         placement: { isCopy: true },
@@ -273,7 +276,7 @@ export class DiskChanges implements DiskChanger {
       return await this.#parts.disks.attach(entry, name);
     } catch (error) {
       if (!isError(error, 'guest-failed') || held.isOver()) return false;
-      await this.#drop(held, name, keep);
+      await this.#drop(held, name, { keep });
       throw error;
     }
   }
@@ -313,7 +316,7 @@ export class DiskChanges implements DiskChanger {
   async #drop(
     held: Held,
     name: string,
-    keep?: KeptDisks,
+    bin: BinChange,
     check?: (spec: VmSpec) => void,
   ): Promise<void> {
     const { diskSets } = this.#parts;
@@ -321,7 +324,7 @@ export class DiskChanges implements DiskChanger {
     const before = viewOf(this.#context, held.vm).spec.disks.map((disk) => disk.name);
     // It stays open until the commit, so that nothing is lost if that fails.
     await diskSets.change(held, {
-      keep,
+      ...bin,
       edit(spec) {
         check?.(spec);
         return withRemovedDisk(spec, name);

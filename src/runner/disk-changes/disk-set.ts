@@ -64,10 +64,13 @@ export class DiskSets {
   /** Resolves when the change is committed; after any error but `outcome-unknown` it never will be. The disks that it has
    * dropped and does not `keep` are garbage: close them, and call `collect`. */
   async change(held: HeldVm, change: DiskSetChange): Promise<void> {
-    const { edit, create, returning, placement, prepare, imageSnapshots, keep, back } = change;
+    const { edit, create, returning, placement, prepare, imageSnapshots, keep, purge, back } =
+      change;
     const { storage } = this.#context;
     const { spareDisks } = returning ? storage.unlimited : storage;
     const { vm, epoch } = held;
+    // A restore is not refused after hours of copying.
+    if (create && !back) spareDisks.rehearse(vm, edit, [create].flat(), { keep, purge });
     const endReservation = returning ? null : await storage.reserve(vm, edit);
     // Each change that has written anything has raised the revision.
     const id = (storage.vm(vm)?.revision ?? 0).toString(36);
@@ -104,6 +107,7 @@ export class DiskSets {
       const targets = [...named.map((target) => target.id), ...(returning ?? [])];
       await spareDisks.changeDisks(vm, epoch, id, created, targets, {
         keep,
+        purge,
         ...(back && { back }),
       });
     } catch (error) {

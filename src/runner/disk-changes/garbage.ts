@@ -2,6 +2,7 @@
 // lock is free, any host does, because every step may be repeated.
 
 import type { VmId } from '../../model/ids.ts';
+import { allEnded } from '../../model/primitives/all-ended.ts';
 import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
@@ -47,7 +48,7 @@ export class MoveGarbage {
     const { spareDisks } = this.#context.storage;
     if (!this.#hasSpares(vm)) return;
     const { spares } = await spareDisks.abandon(vm);
-    const results = await Promise.allSettled(
+    await allEnded(
       spares
         .filter(({ role }) => role === 'garbage')
         .map(async (spare) => {
@@ -55,7 +56,6 @@ export class MoveGarbage {
           await spareDisks.forget(vm, spare.id);
         }),
     );
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
   /** The spare must be garbage. */

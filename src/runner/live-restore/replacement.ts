@@ -10,7 +10,7 @@ import { presentSizes } from '../../model/snapshots/disk-history.ts';
 import { newSnapshot } from '../../model/snapshots/edits.ts';
 import { quotaBytesOf } from '../../model/snapshots/quota-bytes.ts';
 import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
-import { type KeepRequest, markAt } from '../../model/vm/disk-mark.ts';
+import { type Disposal, markAt } from '../../model/vm/disk-mark.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import type { RestoreSource } from '../../model/vm/snapshot.ts';
 import {
@@ -66,11 +66,11 @@ export class LiveReplacements implements LiveReplacer {
     source: Pick<RestoreSource, 'at' | 'backup'>,
     control: Control,
     fill: FillDisk,
-    keep?: KeepRequest,
+    disposal?: Disposal,
   ): Promise<void> {
     const { name } = viewOf(this.#context, vm);
     return this.#parts.snapshots
-      .hold(vm, 'restore', control, (held) => this.#swap(held, replacement, source, fill, keep))
+      .hold(vm, 'restore', control, (held) => this.#swap(held, replacement, source, fill, disposal))
       .catch(explainedAs('Cannot replace the disks of', name));
   }
 
@@ -98,7 +98,7 @@ export class LiveReplacements implements LiveReplacer {
     replacement: Replacement,
     source: Pick<RestoreSource, 'at' | 'backup'>,
     fill: FillDisk,
-    keep?: KeepRequest,
+    { keep, purge }: Disposal = {},
   ): Promise<void> {
     const context = this.#context;
     const { backendOf, diskSets } = this.#parts;
@@ -120,6 +120,7 @@ export class LiveReplacements implements LiveReplacer {
         replaces: restore.replaces,
         mark: markAt(keep, context.clock.wallTime()),
       },
+      purge,
       create: [...replacement.disks, ...layers],
       edit(before) {
         const after = withReplacedDisks(before, replacement);

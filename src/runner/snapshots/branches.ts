@@ -2,18 +2,19 @@
 // commit. See docs/internals/protocols/recycle-bin.md, "Disks".
 
 import { withStateBack } from '../../model/backup/item-return.ts';
-import { asHoldfastError, type ErrorCode } from '../../model/errors.ts';
+import { asHoldfastError, type ErrorCode, type HoldfastError } from '../../model/errors.ts';
 import {
   emptyBranch,
   headOf,
   headOnCeph,
   isSeparable,
   trunkOf,
-  withoutKeeps,
+  withRevertCalledOff,
 } from '../../model/snapshots/branch.ts';
 import { deviceDisks } from '../../model/snapshots/chain.ts';
 import { withObject } from '../../model/snapshots/edits.ts';
 import type { RestoreItem, RevertItem } from '../../model/storage/disk-move.ts';
+import { cannotKeep, isPurgeNeeded, unsettledSnapshot } from '../../model/storage/recycle-bin.ts';
 import type { DiskMark } from '../../model/vm/disk-mark.ts';
 import {
   type DiskSpec,
@@ -47,34 +48,54 @@ export class Branches {
     this.#parts = parts;
   }
 
-  /** The first step of a revert after the guest has ended. Afterwards the snapshot has no `keeps`, whether or not the branch
-   * could be kept: a revert must work with hosts down and devices full. */
-  async keep(held: SnapshotVm, base: VmSnapshot): Promise<void> {
-    const { objects, vm, name } = held;
-    const { keeps, id } = base;
-    if (keeps === undefined) return;
+  /** Throws if `keep` would fail now, so that no guest is killed for a revert that is then called off. */
+  assertKeepable(held: SnapshotVm, base: VmSnapshot, mark: DiskMark): void {
+    const { spareDisks } = this.#context.storage;
+    const { keep, create, edit, placement } = this.#exchange(held, base, this.#head(held), mark);
+    spareDisks.rehearse(held.vm, edit, create, { keep });
     try {
-      if (isSeparable(objects.spec, base)) {
-        const { attachments: _, ...present } = this.#head(held);
-        const { mark, ready: __, ...hardware } = keeps;
-        const empty = emptyBranch(objects.spec, id);
-        return await this.#parts.diskSets.change(held, {
-          ...this.#keeping(held, base, { ...present, ...hardware }, mark),
-          create: empty,
-          edit: (spec) => empty.reduce(withObject, trunkOf(spec, id)),
-          placement: (disk) => ({ preferred: objects.hostsOf(nearOf(disk)), isCopy: true }),
-        });
-      }
+      for (const disk of create)
+        spareDisks.assertPlaceable(held.vm, disk, { ...placement(disk), toleratesOutage: true });
     } catch (error) {
-      const { code, message } = asHoldfastError(error);
-      if (passing.includes(code) || objects.obstacle !== null) throw error;
-      const text = `${name}: its state before the revert does not go to the recycle bin: ${message}`;
-      this.#context.log.warn(text, { vm });
+      throw notKept(error);
     }
-    await objects.complete((spec) => ({
-      ...spec,
-      snapshots: (spec.snapshots ?? []).map(withoutKeeps),
-    }));
+  }
+
+  /** The first step of a revert after the guest has ended. Afterwards the snapshot has no `keeps`. If the branch cannot be kept
+   * after all, the revert is called off, and this rejects. */
+  async keep(held: SnapshotVm, base: VmSnapshot): Promise<void> {
+    const { keeps, id, name: snapshot } = base;
+    if (keeps === undefined) return;
+    const { attachments: _, ...present } = this.#head(held);
+    const { mark, ready: __, ...hardware } = keeps;
+    try {
+      const change = this.#exchange(held, base, { ...present, ...hardware }, mark);
+      await this.#parts.diskSets.change(held, change);
+    } catch (error) {
+      if (passing.includes(asHoldfastError(error).code) || held.objects.obstacle !== null)
+        throw error;
+      await held.objects.complete((spec) => withRevertCalledOff(spec, id));
+      const failure = notKept(error);
+      const text = `The revert of VM ${held.name} to snapshot ${snapshot} was called off: ${failure.message}`;
+      this.#context.log.warn(text, { vm: held.vm });
+      this.#context.emit('snapshot.failed', text, held, { snapshot }, failure.subjects);
+      throw failure;
+    }
+  }
+
+  /** The change that puts the branch into the bin, and empty objects in its place. */
+  #exchange(held: SnapshotVm, base: VmSnapshot, head: VmSnapshot, mark: DiskMark) {
+    const { objects } = held;
+    const skipped = Object.entries(base.disks ?? {}).find(([, sizeBytes]) => sizeBytes === null);
+    if (skipped) throw cannotKeep(`the snapshot has skipped the optional ${skipped[0]}`);
+    if (!isSeparable(objects.spec, base)) throw unsettledSnapshot();
+    const create = emptyBranch(objects.spec, base.id);
+    return {
+      ...this.#keeping(held, base, head, mark),
+      create,
+      edit: (spec: VmSpec) => create.reduce(withObject, trunkOf(spec, base.id)),
+      placement: (disk: DiskSpec) => ({ preferred: objects.hostsOf(nearOf(disk)), isCopy: true }),
+    };
   }
 
   /** Afterwards a snapshot with `isForUndo` may be `reverting`. */
@@ -120,6 +141,13 @@ export class Branches {
     const take = () => imageSnapshots.takeAlone(held, onCeph);
     return { keep, imageSnapshots: { id: head.id, images, take } };
   }
+}
+
+function notKept(error: unknown): HoldfastError {
+  const failure = asHoldfastError(error);
+  if (isPurgeNeeded(failure)) return failure;
+  const remedy = 'Free some space, or bring back the hosts that are down.';
+  return cannotKeep(`the present state cannot be set aside (${failure.reason})`, remedy);
 }
 
 /** The object on whose hosts a new layer or firmware state belongs. */

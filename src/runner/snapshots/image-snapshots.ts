@@ -137,7 +137,8 @@ export class ImageSnapshots implements SnapshotParticipant {
       .filter(({ name }) => sizeAt(spec, snapshot, name) !== null);
     if (disks.length === 0) return;
     await this.#fence(held, held.running === null ? 'all' : 'snapshot');
-    await this.#writers.assertGuestWatches(held, disks);
+    // The record still lists the guest's client of a disk that was removed while it ran.
+    await this.#writers.assertGuestWatches(held, rbdDisks(disks));
     // Only earlier ids: a host that has lost the lock does not know the later snapshots.
     const isStray = (other: number): boolean =>
       other < id &&

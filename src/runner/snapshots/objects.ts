@@ -90,7 +90,7 @@ export class VmObjects {
         objectDisks(this.spec.disks).find((it) => it.name === name) ?? {};
       const isRemoved = this.spec.disks.some((it) => it.name === of && isRemovedDisk(it));
       const remedy = isRemoved ? 'delete it from the snapshots' : 'remove it first';
-      const hint = advise`If ${of} is lost for good, ${remedy}: ${action('DELETE /v1/vms/:vm/disks/:disk', { vm: vmName, disk: of })}.`;
+      const hint = advise`If ${of} is lost for good, ${remedy}: ${action('DELETE /v1/vms/:vm/disks/:disk', { vm: vmName, disk: of, ...(isRemoved && { query: { purge: true } }) })}.`;
       return new HoldfastError('inaccessible', accessible.text, media === 'saved' ? {} : { hint });
     }
     return null;
@@ -102,8 +102,13 @@ export class VmObjects {
   }
 
   /** Changes the definition, but not its list of disks. */
-  edit(edit: SpecEditor): Promise<void> {
-    return this.#context.storage.spareDisks.editSpec(this.#held.vm, this.#held.epoch, edit);
+  edit(edit: SpecEditor, mayPurge = false): Promise<void> {
+    return this.#context.storage.spareDisks.editSpec(
+      this.#held.vm,
+      this.#held.epoch,
+      edit,
+      mayPurge,
+    );
   }
 
   /** Like `edit`, for the last step of a change that is past its commit point. No quota stops it. */

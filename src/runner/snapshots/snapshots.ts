@@ -42,10 +42,10 @@ import type { StaticIp } from '../../model/snapshots/guest-conversion.ts';
 import { assertSameDemotion, type Demotion } from '../../model/standby/demotion.ts';
 import { snapshotFor, withPromotion } from '../../model/standby/recovery-points.ts';
 import { standbyOf } from '../../model/standby/standby.ts';
-import { type KeepRequest, markAt } from '../../model/vm/disk-mark.ts';
+import { type Disposal, type KeepRequest, markAt } from '../../model/vm/disk-mark.ts';
 import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/vm/snapshot.ts';
 import type { Standby } from '../../model/vm/standby-mark.ts';
-import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
+import { objectDisks, type VmSnapshot, type VmSpec } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
 import type { NextPoint, Snapshotter } from '../api.ts';
@@ -178,16 +178,18 @@ export class Snapshots implements Snapshotter {
     name: string,
     removeLater: boolean,
     control: Control,
-    keep?: KeepRequest,
+    { keep, purge }: Disposal = {},
   ): Promise<void> {
     const { spec } = viewOf(this.#context, vm);
     const { id } = assertMayRevert(spec, name, removeLater);
     const begin = async (held: SnapshotVm): Promise<void> => {
       await this.#steps.abandonCreations(held);
       assertRevertible(this.#context, held, readySnapshot(held.objects.spec, name));
-      held.commit();
       const mark = keep && markAt(keep, this.#context.clock.wallTime());
-      await held.objects.edit((current) => withRevertBegun(current, name, removeLater, mark));
+      const begun = (current: VmSpec) => withRevertBegun(current, name, removeLater, mark);
+      if (mark) this.#branches.assertKeepable(held, readySnapshot(held.objects.spec, name), mark);
+      held.commit();
+      await held.objects.edit(begun, purge);
       this.#context.probe.reached({ at: 'snapshot.revertBegun', vm, snapshot: id });
       if (held.running === null) await this.#revertNow(held);
     };
@@ -291,7 +293,7 @@ export class Snapshots implements Snapshotter {
     });
   }
 
-  async remove(vm: VmId, name: string, control: Control): Promise<void> {
+  async remove(vm: VmId, name: string, control: Control, mayPurge = false): Promise<void> {
     const { storage } = this.#context;
     const { spec } = viewOf(this.#context, vm);
     const { id, state, stopped } = snapshotNamed(spec, name);
@@ -305,7 +307,7 @@ export class Snapshots implements Snapshotter {
       return held.objects.edit((current) => {
         assertNotReverting(current);
         return withState(current, id, 'ready', { state: 'removing' });
-      });
+      }, mayPurge);
     };
     if (state !== 'removing') {
       await this.hold(vm, 'snapshotRemoval', control, mark).catch((error: unknown) => {

@@ -22,9 +22,12 @@ import {
   withSettingsOf,
 } from '../../model/standby/reshape.ts';
 import { standbyOf } from '../../model/standby/standby.ts';
+import { snapshotsUnder } from '../../model/storage/disk-items.ts';
+import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { type RecoveryPoint, type Standby } from '../../model/vm/standby-mark.ts';
-import { type DiskSpec, isScratch, type VmSpec } from '../../model/vm/vm.ts';
+import { type DiskSpec, isScratch, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { NextPoint } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
@@ -236,7 +239,13 @@ export class StandbyUpdate {
 
   async #prune(): Promise<void> {
     const read = this.#readers?.newest;
-    await this.#held.objects.edit((spec) => withOldPointsRemoving(spec, read));
+    // A demoted VM may have items in the recycle bin.
+    const state = readMoveState(
+      knownValue(this.#context.storage, runnerService, diskMovesKey, this.#held.vm),
+    );
+    await this.#held.objects.edit((spec) =>
+      withOldPointsRemoving(spec, read, snapshotsUnder(spec, state)),
+    );
     for (const one of this.#spec.snapshots ?? []) {
       if (one.state === 'removing' && one.stopped === undefined && one.id > (read ?? -1))
         await this.#parts.steps.completeRemoval(this.#held, one);

@@ -13,6 +13,7 @@ import {
   numberOrNull,
   objects,
   optional,
+  QueryFlag,
   text,
   textOrNull,
   texts,
@@ -170,3 +171,11 @@ export type StorageRecoveryReply = Infer<typeof StorageRecoverySchema>;
 export type HostAccess = Infer<typeof HostAccess>;
 export type FoundVm = Infer<typeof FoundVm>;
 export type ListedStorage = Infer<typeof ListedStorageSchema>;
+
+export const RemoveStorageQuerySchema = closed({
+  purge: optional(
+    QueryFlag,
+    'Also purge the items of the recycle bin that have images there.',
+    '`false`',
+  ),
+});

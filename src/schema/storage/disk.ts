@@ -79,7 +79,7 @@ export type RemovedDisk = Infer<typeof RemovedDiskSchema>;
 export const RemoveDiskQuerySchema = closed({
   purge: optional(
     QueryFlag,
-    'Delete it at once, instead of keeping it in the recycle bin.',
+    'Delete it at once, instead of keeping it in the recycle bin. A disk that only snapshots have is deleted from them.',
     '`false`',
   ),
 });

@@ -4,7 +4,17 @@ import { Type } from 'typebox';
 import { vmNameRule } from '../../model/names.ts';
 import { maxDescriptionLength, snapshotStates } from '../../model/vm/snapshot.ts';
 import { removalKeys } from '../bin-item.ts';
-import { closed, field, type Infer, integer, marked, number, optional, text } from '../common.ts';
+import {
+  closed,
+  field,
+  type Infer,
+  integer,
+  marked,
+  number,
+  optional,
+  QueryFlag,
+  text,
+} from '../common.ts';
 import { recoveryPoint } from './standby-mark.ts';
 
 const SnapshotName = Type.String({ pattern: vmNameRule.pattern, description: vmNameRule.syntax });
@@ -68,7 +78,15 @@ export const RevertRequestSchema = closed({
   removeLater: optional(Type.Boolean(), 'Remove the later snapshots instead of refusing.'),
   purge: optional(
     Type.Boolean(),
-    'Discard the present state at once, instead of keeping it in the recycle bin.',
+    'Discard the present state at once, instead of keeping it in the recycle bin, and purge the items that are in the way.',
+  ),
+});
+
+export const RemoveSnapshotQuerySchema = closed({
+  purge: optional(
+    QueryFlag,
+    'Also purge the items of the recycle bin that build on it.',
+    '`false`',
   ),
 });
 

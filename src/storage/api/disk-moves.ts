@@ -3,7 +3,7 @@
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { MoveState, SpareDisk } from '../../model/storage/disk-move.ts';
 import { type DiskMark } from '../../model/vm/disk-mark.ts';
-import { type VmSnapshot } from '../../model/vm/vm.ts';
+import { type DiskSpec, type VmSnapshot } from '../../model/vm/vm.ts';
 import type { ChangeCheck, SpecEditor } from './catalog.ts';
 
 /** How a target in the built-in store is placed. */
@@ -29,6 +29,8 @@ export type KeptDisks = { readonly mark: DiskMark } & (
 export interface BinChange {
   /** Absent: what the change displaces is garbage. */
   readonly keep?: KeptDisks | undefined;
+  /** The change may destroy items. Otherwise it is refused if one is in its way. */
+  readonly purge?: true | undefined;
   /** The item whose spares become disks again. `as`: the name that a single disk gets. */
   readonly back?: { readonly item: string; readonly as?: string };
 }
@@ -56,8 +58,12 @@ export interface SpareDisks {
     targets: readonly string[],
     bin?: BinChange,
   ): Promise<void>;
+  /** Throws if the recycle bin would refuse that change now. `created` stands for its targets. Nothing is changed. */
+  rehearse(vm: VmId, edit: SpecEditor, created: readonly DiskSpec[], bin: BinChange): void;
+  /** Throws if `add` would find no place for the disk now. */
+  assertPlaceable(vm: VmId, disk: DiskSpec, placement: SparePlacement): void;
   /** Like `changeSpec`, under the lock of this epoch, which may be that of the VM's creation. */
-  editSpec(vm: VmId, epoch: Epoch, edit: SpecEditor): Promise<void>;
+  editSpec(vm: VmId, epoch: Epoch, edit: SpecEditor, mayPurge?: boolean): Promise<void>;
   /** Makes every target garbage, so that no commit can take effect later. Afterwards this host's directory has every
    * commit that did. */
   abandon(vm: VmId): Promise<MoveState>;

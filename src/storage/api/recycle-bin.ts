@@ -6,6 +6,7 @@ import { type BinnedContent } from '../../model/storage/binned-content.ts';
 import { type DiskItem, type MoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { SpecEditor, VmView } from './catalog.ts';
+import type { ObjectView } from './inventory.ts';
 
 export interface BinnedVm {
   /** With the name that the VM had. Its lifecycle is `removing` once a purge has begun. */
@@ -28,6 +29,14 @@ export interface BinnedDisks extends Pick<BinnedVm, 'view' | 'leftMs'> {
 /** `epoch` is that of the item's mark. A call rejects with `unknown-item` if that item has left the bin. */
 export interface RecycleBinStore {
   isEmpty(): boolean;
+  count(): number;
+  /** The objects of all items, for the question what the removal of a host would lose. */
+  objects(): { readonly item: string; readonly object: ObjectView }[];
+  /** Until some time after the returned function is called, the VM's items neither give way nor expire, and their space does not
+   * count as free. Resolves when the devices have reported that. */
+  hold(vm: VmId): Promise<() => void>;
+  /** Whether any host holds the VM's items. */
+  isHeld(vm: VmId): boolean;
   /** Those of all VMs that are not in the bin themselves. */
   disks(): BinnedDisks[];
   diskItem(vm: VmId, id: string): BinnedDisks | null;
@@ -43,7 +52,7 @@ export interface RecycleBinStore {
    * `inaccessible` unless all its required objects can be used. */
   restore(vm: VmId, epoch: Epoch, edit: SpecEditor): Promise<void>;
   /** Deletes the VM for good, or with an id that disk item of it. `reason` is given if no user has asked for it, and completes an event:
-   * "VM web was purged from the recycle bin, because ...". */
+   * "VM web was purged from the recycle bin, because ...". A user's purge is refused while other items build on this one. */
   purge(vm: VmId, key: Epoch | string, reason?: string): Promise<void>;
   /** Deletes the objects that the VM's purged disk items have left. */
   deletePurged(vm: VmId): Promise<void>;

@@ -3,32 +3,47 @@
 
 import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { namedItem } from '../../model/storage/bin-text.ts';
 import { contentOf } from '../../model/storage/binned-content.ts';
-import { moveStateOf } from '../../model/storage/disk-items.ts';
+import { diskItemsOf, moveStateOf, sparesOf } from '../../model/storage/disk-items.ts';
+import { storedDisks } from '../../model/storage/kept-spares.ts';
 import {
   asRestored,
   assertItem,
   type BinnedRecord,
   isBinned,
+  isKept,
   nameInBin,
 } from '../../model/storage/recycle-bin.ts';
 import { specOf, type VmSpec } from '../../model/vm/vm.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
 import type { SpecEditor } from '../api/catalog.ts';
 import type { BinnedVm, RecycleBinStore } from '../api/recycle-bin.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { VmCreator } from '../objects/create.ts';
+import type { ObjectViews } from '../objects/object-views.ts';
 import type { VmRemover } from '../objects/remove.ts';
 import { changedSpec } from '../objects/spec-change.ts';
+import { assertWithinRatio, type RatioView } from '../placement/ratio.ts';
 import { DiskItems, type DiskItemsOptions, purgeEvent } from './disks.ts';
+import type { BinHolds } from './holds.ts';
 
-interface BinOptions extends DiskItemsOptions {
+/** A device's host notices a hold and measures again within this time. Its next heartbeat has the result. */
+const noticeMs = 1000;
+
+interface BinOptions extends DiskItemsOptions, RatioView {
+  readonly clock: Clock;
+  readonly timings: Timings;
+  readonly binHolds: BinHolds;
+  readonly objectViews: ObjectViews;
   readonly creator: VmCreator;
   readonly remover: VmRemover;
 }
 
 export function createBin(options: BinOptions): RecycleBinStore {
-  const { binItems, records, vmViews, creator, remover, emit } = options;
+  const { binItems, binHolds, records, vmViews, creator, remover, emit } = options;
 
   const diskItems = new DiskItems(options);
 
@@ -65,6 +80,7 @@ export function createBin(options: BinOptions): RecycleBinStore {
     if (!accessible.accessible) {
       throw new HoldfastError('inaccessible', aboutVm(nameInBin(record), accessible.text));
     }
+    assertWithinRatio(options, nameInBin(record), record.disks);
     await creator.holdingName(name, () => records.changeNamespace(vm, restored));
   }
 
@@ -80,6 +96,27 @@ export function createBin(options: BinOptions): RecycleBinStore {
 
   return {
     isEmpty: () => binItems.isEmpty,
+    count: () => binItems.count,
+    objects: () =>
+      binItems.all().flatMap(({ record, key }) => {
+        if (!isKept(record)) return [];
+        const disks = diskItemsOf(record).find(({ mark }) => mark.id === key);
+        const { text: item } = disks
+          ? namedItem(disks, record.name)
+          : { text: `VM ${nameInBin(record as BinnedRecord)}` };
+        const ids = disks
+          ? sparesOf(moveStateOf(record), disks).flatMap(({ object }) => object?.id ?? [])
+          : [record.id, ...storedDisks(record)];
+        return ids
+          .flatMap((id) => options.objectViews.evenInBin(id) ?? [])
+          .map((object) => ({ item, object }));
+      }),
+    async hold(vm) {
+      const release = binHolds.begin(vm);
+      await pause(options.clock, noticeMs + options.timings.heartbeatIntervalMs);
+      return release;
+    },
+    isHeld: (vm) => binHolds.all().has(vm),
     vms: () => binItems.all().flatMap(({ record }) => binnedVm(record.vm) ?? []),
     vm: binnedVm,
     disks: () => binItems.all().flatMap((one) => (isBinned(one.record) ? [] : diskItems.view(one))),

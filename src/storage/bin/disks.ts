@@ -1,12 +1,15 @@
 // Shows and purges the items of the recycle bin that hold disks. One change of the VM's record makes their spares garbage, so
 // its register decides between a purge and the commit that brings them back.
 
+import { reworded } from '../../model/errors.ts';
 import type { Emit, EventType } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
+import { allEnded } from '../../model/primitives/all-ended.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { diskItemText } from '../../model/storage/bin-text.ts';
+import { diskItemText, namedItem } from '../../model/storage/bin-text.ts';
 import {
   diskItemsOf,
+  itemsBuiltOn,
   moveStateOf,
   requireItem,
   sparesOf,
@@ -14,7 +17,7 @@ import {
   withoutItem,
 } from '../../model/storage/disk-items.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
-import { assertNotBinned } from '../../model/storage/recycle-bin.ts';
+import { assertNotBinned, itemsInTheWay } from '../../model/storage/recycle-bin.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmImages } from '../api/catalog.ts';
 import type { SpareDisks } from '../api/disk-moves.ts';
@@ -73,6 +76,11 @@ export class DiskItems {
       // An earlier round of this very change may have been committed.
       if (before && diskItemsOf(current).every(({ mark }) => mark.id !== id)) return current;
       requireItem(moveStateOf(current), id);
+      const others = reason === undefined ? itemsBuiltOn(current, id) : [];
+      if (others.length > 0) {
+        const refusal = itemsInTheWay(others.map((one) => namedItem(one, current.name)));
+        throw reworded(refusal, (why) => `Other items build on this one, so ${why}`);
+      }
       before = current;
       return withoutItem(current, id);
     });
@@ -91,11 +99,14 @@ export class DiskItems {
   async deletePurged(vm: VmId): Promise<void> {
     const { directory, spareDisks } = this.#options;
     const record = directory.namespace(vm);
-    for (const spare of record === null ? [] : moveStateOf(record).spares) {
-      if (spare.role !== 'garbage' || !spare.item || !spare.object) continue;
-      await spareDisks.removeObject(vm, spare);
-      await spareDisks.forget(vm, spare.id);
-    }
+    const purged = (record === null ? [] : moveStateOf(record).spares).filter(
+      ({ role, item, object }) => role === 'garbage' && item && object,
+    );
+    await allEnded(
+      purged.map((spare) =>
+        spareDisks.removeObject(vm, spare).then(() => spareDisks.forget(vm, spare.id)),
+      ),
+    );
   }
 
   /** The sweep for garbage deletes what is left. Only that removes RBD snapshots, because a guest may have their image. */

@@ -4,9 +4,9 @@ import { expect, it } from 'vitest';
 import { ballot, h1, h2, namespace, vm } from '../../../test/support/records.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
-import { epoch, type HostId, objectId, vmId } from '../../model/ids.ts';
+import { epoch, type HostId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { asBinned, binLimits } from '../../model/storage/recycle-bin.ts';
+import { asBinned } from '../../model/storage/recycle-bin.ts';
 import { Jobs } from '../../ports/jobs.ts';
 import { createDirectory } from '../directory/directory.ts';
 import { BinExpiry } from './expiry.ts';
@@ -30,6 +30,7 @@ function world() {
       records: { changeNamespace: async (id, decide) => commit(decide(recordOf(id))) },
       remover: { hasLostQuorum: () => false },
       bin: {
+        isHeld: () => false,
         async purge(id) {
           purged.push({ vm: id, atMs: clock.now() });
           commit({ ...recordOf(id), lifecycle: 'removing' });
@@ -67,15 +68,4 @@ it('keeps the age over restarts, and does not count the time without a daemon', 
   expect(purged).toEqual([]);
   await clock.run(0.2 * hourMs);
   expect(purged).toHaveLength(1);
-});
-
-it('purges the oldest items beyond the limit of their number', async () => {
-  const { clock, commit, daemon, purged } = world();
-  for (let atMs = 0; atMs < binLimits.maxItems + 2; atMs += 1) {
-    const record = namespace(1, { id: objectId(`ns-${atMs}`), vm: vmId(`vm-${atMs}`) });
-    commit(asBinned(record, { ...mark, atMs }));
-  }
-  daemon(h1);
-  await clock.run(30_000);
-  expect(purged.map((one) => one.vm)).toEqual(['vm-0', 'vm-1']);
 });

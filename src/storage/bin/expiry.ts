@@ -1,23 +1,16 @@
-// Purges the items of the recycle bin whose time is over, and those beyond the limit of their number. An item ages by
+// Purges the items of the recycle bin whose time is over. An item ages by
 // monotonic clocks alone, and its record keeps the sum, so no step of a wall clock shortens its time.
 
 import type { HostId } from '../../model/ids.ts';
 import { type NamespaceRecord } from '../../model/record.ts';
 import {
-  crowdingOf,
   diskItemsOf,
+  itemsBuiltOn,
   moveStateOf,
   requireItem,
   withMoveState,
 } from '../../model/storage/disk-items.ts';
-import {
-  assertItem,
-  binLimits,
-  givingWay,
-  isBinned,
-  isKept,
-} from '../../model/storage/recycle-bin.ts';
-import { specOf } from '../../model/vm/vm.ts';
+import { assertItem, isBinned, isKept } from '../../model/storage/recycle-bin.ts';
 import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { RecycleBinStore } from '../api/recycle-bin.ts';
 import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
@@ -61,28 +54,36 @@ export class BinExpiry {
   async #round(job: Job): Promise<void> {
     const { binItems } = this.#options;
     const items = binItems.all().filter(({ record }) => isKept(record));
-    const surplus = surplusOf(items);
     for (const listed of items) {
       const { vm } = listed.record;
       const item = binItems.find(vm, listed.key);
       if (job.isStopped) return;
       if (item === null || !isKept(item.record) || !this.#isResponsible(item.record)) continue;
-      const step = this.#stepFor(item, surplus.has(listed));
+      const step = this.#stepFor(item);
       if (step !== null) await job.attempt(vm, step);
     }
   }
 
-  #stepFor(item: Item, isSurplus: boolean): (() => Promise<unknown>) | null {
+  #stepFor(item: Item): (() => Promise<unknown>) | null {
     const { binItems, bin, records, remover } = this.#options;
     const { record, key } = item;
     const isLost = remover.hasLostQuorum(record);
     // Nobody can change the record of a lost VM. Its disk items go when it is removed.
     if (isLost && !isBinned(record)) return null;
-    const reason = binItems.leftMs(item) === 0 ? 'its time is over' : excessOf(item, isSurplus);
-    if (reason !== null) return () => bin.purge(record.vm, key, reason);
+    if (this.#isOver(item)) return () => bin.purge(record.vm, key, 'its time is over');
     const passedMs = binItems.uncountedMs(item);
     if (passedMs < agingStepMs || isLost) return null;
     return () => records.changeNamespace(record.vm, (current) => aged(current, item, passedMs));
+  }
+
+  /** An item stays while it is being copied, and for as long as the items that build on it. */
+  #isOver(item: Item): boolean {
+    const { binItems, bin } = this.#options;
+    const { record, key } = item;
+    if (binItems.leftMs(item) > 0 || bin.isHeld(record.vm)) return false;
+    return (typeof key === 'string' ? itemsBuiltOn(record, key) : [])
+      .flatMap(({ mark }) => binItems.find(record.vm, mark.id) ?? [])
+      .every((other) => binItems.leftMs(other) === 0);
   }
 
   #isResponsible(record: NamespaceRecord): boolean {
@@ -91,11 +92,6 @@ export class BinExpiry {
     const isFirst = firstReachableVoter(record, isReachable) === self;
     return isFirst && objectAccessibility(record, isReachable).accessible;
   }
-}
-
-function excessOf({ record, key }: Item, isSurplus: boolean): string | null {
-  if (isSurplus) return `the bin holds ${binLimits.maxItems} items`;
-  return diskItemsOf(record)[0]?.mark.id === key ? crowdingOf(record) : null;
 }
 
 /** Changes nothing if another host has counted the same time. */
@@ -113,14 +109,4 @@ function aged(current: NamespaceRecord, { key, mark }: Item, passedMs: number): 
     one === item ? { ...item, mark: { ...item.mark, agedMs } } : one,
   );
   return withMoveState(current, { ...state, items });
-}
-
-function surplusOf(items: readonly Item[]): Set<Item> {
-  const count = items.length - binLimits.maxItems;
-  const weighed = (count > 0 ? items : []).map((item) => weighedAs(item, 1));
-  return new Set(givingWay(weighed, count).map(({ item }) => item));
-}
-
-export function weighedAs(item: Item, weight: number) {
-  return { item, project: specOf(item.record).project, atMs: item.mark.atMs, weight };
 }

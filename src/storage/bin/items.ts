@@ -1,6 +1,7 @@
 // The index of the recycle bin's items, and how long this host has seen each of them wait.
 
 import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import type { BinMark, NamespaceRecord } from '../../model/record.ts';
 import { diskItemsOf } from '../../model/storage/disk-items.ts';
 import { keptSpare } from '../../model/storage/kept-spares.ts';
@@ -31,6 +32,10 @@ export class BinItems {
 
   get isEmpty(): boolean {
     return this.#entries.size === 0;
+  }
+
+  get count(): number {
+    return sum([...this.#entries.values()].map(({ length }) => length));
   }
 
   all(): Item[] {

@@ -1,7 +1,9 @@
 // Purges the items of the recycle bin that hold up the drain of one of this host's devices, or its evacuation. Repair moves
 // them like stopped VMs, so this concerns only those that have no other place.
 
-import type { HostId, StoreId } from '../../model/ids.ts';
+import { isError } from '../../model/errors.ts';
+import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
+import { hostsNeeded } from '../../model/policy.ts';
 import {
   type DiskRecord,
   homeVoters,
@@ -12,17 +14,21 @@ import {
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Job, Jobs } from '../../ports/jobs.ts';
+import type { Probe } from '../../ports/probe.ts';
 import { flatMapOf, inSlices } from '../../ports/slices.ts';
 import type { RecycleBinStore } from '../api/recycle-bin.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import { isStranded } from '../directory/stranded-items.ts';
-import type { ResyncReports } from '../objects/resync-progress.ts';
+import type { HostViews } from '../objects/host-views.ts';
+import type { Moves } from '../repair/moves.ts';
+import { isAnyHostAway } from '../repair/relocation/drain-plan.ts';
+import type { Relocations } from '../repair/relocation/relocations.ts';
 import type { BinItems } from './items.ts';
 
 const intervalMs = 5000;
-/** How long nothing but items may be left, while none of them moves. */
-const standstillMs = 30_000;
+/** For so long an item must have had no place, while nothing but items was left. Other moves may free some. */
+const patienceMs = 30_000;
 
 interface LeavingOptions {
   readonly self: HostId;
@@ -31,7 +37,11 @@ interface LeavingOptions {
   readonly directory: Directory;
   readonly binItems: BinItems;
   readonly bin: RecycleBinStore;
-  readonly resyncReports: Pick<ResyncReports, 'of'>;
+  readonly probe: Probe;
+  readonly moves: Moves;
+  readonly relocations: Relocations;
+  readonly hostViews: Pick<HostViews, 'placementHosts' | 'workingHosts'>;
+  readonly memberHosts: () => readonly HostId[];
   readonly isReachable: StoreReachable;
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'>;
 }
@@ -39,15 +49,13 @@ interface LeavingOptions {
 type Live = NamespaceRecord | DiskRecord;
 
 interface Place {
-  readonly key: string;
   readonly reason: string;
   holds(record: Live): boolean;
 }
 
 export class BinLeaving {
   readonly #options: LeavingOptions;
-  /** By the key of a place: how many objects were left there, and since when. */
-  #standstills = new Map<string, { readonly count: number; readonly sinceMs: number }>();
+  #placelessSinceMs = new Map<ObjectId, number>();
 
   constructor(options: LeavingOptions) {
     this.#options = options;
@@ -57,7 +65,7 @@ export class BinLeaving {
     const { jobs, binItems, settings } = this.#options;
     const isWanted = (): boolean => {
       const isAny = !binItems.isEmpty && this.#places().length > 0;
-      if (!isAny) this.#standstills.clear();
+      if (!isAny) this.#placelessSinceMs.clear();
       return isAny;
     };
     const job = jobs.start('bin-drains', { intervalMs, isWanted, run: (job) => this.#round(job) });
@@ -72,39 +80,59 @@ export class BinLeaving {
       .filter(([, { host }]) => host === self)
       .map(([key]): Place => {
         const holds = (one: Live) => componentsOf(one).some((it) => it.store === (key as StoreId));
-        return { key, reason: `it cannot leave a device of ${self} that is being drained`, holds };
+        return { reason: `it cannot leave a device of ${self} that is being drained`, holds };
       });
     if (settings.get('maintenance', self)?.evacuateData !== true) return drains;
     const holds = (one: Live): boolean =>
-      [...votersOf(one), ...homeVoters(one), ...componentsOf(one)].some((it) => it.host === self);
-    return [
-      ...drains,
-      { key: '', reason: `it cannot leave ${self}, which is being evacuated`, holds },
-    ];
+      hasVote(one, self) || componentsOf(one).some((it) => it.host === self);
+    return [...drains, { reason: `it cannot leave ${self}, which is being evacuated`, holds }];
   }
 
   async #round(job: Job): Promise<void> {
-    const { clock, directory, binItems, bin, resyncReports, isReachable } = this.#options;
-    const before = this.#standstills;
-    this.#standstills = new Map();
-    for (const { key, reason, holds } of this.#places()) {
+    const { clock, directory, binItems, bin, isReachable, probe } = this.#options;
+    const before = this.#placelessSinceMs;
+    this.#placelessSinceMs = new Map();
+    for (const { reason, holds } of this.#places()) {
       const search = flatMapOf([...directory.entries()], ({ record }) =>
         record.kind !== 'tombstone' && holds(record) && !isStranded(directory, record, isReachable)
           ? [record]
           : [],
       );
       const left = await inSlices(clock, search);
-      const isStuck = (one: Live): boolean =>
-        binItems.holding(one) !== null && resyncReports.of(one.id) === null;
-      if (!left.every(isStuck)) continue;
-      const last = before.get(key);
-      const sinceMs = last?.count === left.length ? last.sinceMs : clock.now();
-      this.#standstills.set(key, { count: left.length, sinceMs });
-      if (clock.now() - sinceMs < standstillMs) continue;
-      for (const one of left) {
+      if (left.some((one) => binItems.holding(one) === null)) continue;
+      const placeless = flatMapOf(left, (one) => (this.#lackOf(one.id) ? [one] : []));
+      for (const one of await inSlices(clock, placeless)) {
+        const sinceMs = before.get(one.id) ?? clock.now();
+        this.#placelessSinceMs.set(one.id, sinceMs);
         const item = binItems.holding(one);
-        if (item !== null) await job.attempt(one.vm, () => bin.purge(one.vm, item.key, reason));
+        if (item === null || clock.now() - sinceMs < patienceMs) continue;
+        const lacks = this.#lackOf(one.id);
+        if (lacks === null || bin.isHeld(one.vm)) continue;
+        probe.reached({ at: 'bin.yielding', vm: one.vm, to: { leaving: one.id, lacks } });
+        await job.attempt(one.vm, () => bin.purge(one.vm, item.key, reason));
       }
     }
   }
+
+  /** `room`: the chooser finds no place for the object's replica. `hosts`: too few stay for its votes. Null also if its move is slow,
+   * waits or fails. */
+  #lackOf(object: ObjectId): 'room' | 'hosts' | null {
+    const { self, directory, relocations, moves, hostViews, memberHosts } = this.#options;
+    const record = directory.get(object)?.record;
+    if (record === undefined || record.kind === 'tombstone') return null;
+    const lacksHosts = relocations.stayingHosts() < hostsNeeded(relocations.votingPolicy(record));
+    if (lacksHosts && relocations.isEvacuated(self) && hasVote(record, self)) return 'hosts';
+    if (record.kind !== 'disk' || isAnyHostAway(memberHosts(), hostViews.workingHosts()))
+      return null;
+    try {
+      moves.planRequired(record, hostViews.placementHosts());
+      return null;
+    } catch (error) {
+      return isError(error, 'no-capacity') ? 'room' : null;
+    }
+  }
+}
+
+function hasVote(record: Live, host: HostId): boolean {
+  return [...votersOf(record), ...homeVoters(record)].some((one) => one.host === host);
 }

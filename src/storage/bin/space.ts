@@ -9,9 +9,11 @@ import { sum } from '../../model/primitives/totals.ts';
 import { allComponents, isQuorum } from '../../model/record.ts';
 import { moveStateOf } from '../../model/storage/disk-items.ts';
 import { givingWay } from '../../model/storage/recycle-bin.ts';
+import { specOf } from '../../model/vm/vm.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
+import type { Probe } from '../../ports/probe.ts';
 import type { RecycleBinStore } from '../api/recycle-bin.ts';
 import { objectOf } from '../block/orphans.ts';
 import { dataPath } from '../component/layout.ts';
@@ -23,7 +25,7 @@ import type { StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Usage } from '../directory/usage.ts';
 import { availableBytesOn } from '../placement/offers.ts';
-import { weighedAs } from './expiry.ts';
+import type { BinHolds } from './holds.ts';
 import { type BinItems, type Item } from './items.ts';
 
 const pollMs = 500;
@@ -43,11 +45,13 @@ interface BinSpaceOptions {
   readonly clock: Clock;
   readonly jobs: Jobs;
   readonly log: Log;
+  readonly probe: Probe;
   readonly directory: Directory;
   readonly usage: Usage;
   readonly devices: HostDevices;
   readonly binFiles: BinFiles;
   readonly binItems: BinItems;
+  readonly binHolds: BinHolds;
   readonly bin: RecycleBinStore;
   readonly fullAtPercent: number;
   readonly isReachable: StoreReachable;
@@ -62,6 +66,8 @@ export class BinSpace {
   readonly #seenAtMs = new Map<ComponentId, number>();
   /** A device that hangs does not hold up the others. */
   readonly #busy = new Set<StoreId>();
+  /** The VMs whose items are being copied. */
+  #held: ReadonlySet<VmId> = new Set();
   /** Thick replicas that wait for their space. */
   readonly #demands = new Set<{ readonly store: StoreId; readonly bytes: number }>();
 
@@ -102,6 +108,7 @@ export class BinSpace {
     const { clock, devices, binFiles } = this.#options;
     for (const [vm, atMs] of this.#failedAtMs)
       if (clock.now() - atMs > retryMs) this.#failedAtMs.delete(vm);
+    this.#held = this.#options.binHolds.all();
     const working = devicesOf(devices.report()).filter(({ problem }) => problem === null);
     binFiles.keepOnly(working.map(({ id }) => id));
     for (const report of working) {
@@ -129,7 +136,9 @@ export class BinSpace {
     if (usage.of(store).binnedComponents === 0 && known.length === 0) return;
     const isShort = known.length > 0 && this.#lackingBytes(store, device) > 0;
     const isOld = clock.now() - (this.#measuredAtMs.get(store) ?? -Infinity) >= measureMs;
-    if (isShort || isOld || known.some(isLeaving)) await this.#measure(store, device);
+    const isHeld = (id: ComponentId) => this.#held.size > 0 && this.#purgeableOwner(id) === null;
+    if (isShort || isOld || known.some(isLeaving) || known.some(isHeld))
+      await this.#measure(store, device);
     const files = [...binFiles.on(store)];
     const leavingBytes = sum(files.map(([id, bytes]) => (isLeaving(id) ? bytes : 0)));
     const reason = `the device ${device.name} of ${this.#options.self} needs its space`;
@@ -199,7 +208,7 @@ export class BinSpace {
     const { directory, binItems, isReachable } = this.#options;
     const disk = directory.disk(objectOf(id));
     const owner = disk && binItems.holding(disk);
-    if (!disk || !owner || this.#failedAtMs.has(disk.vm)) return null;
+    if (!disk || !owner || this.#failedAtMs.has(disk.vm) || this.#held.has(disk.vm)) return null;
     const canVote = [owner.record, disk].every((one) =>
       isQuorum(one, ({ host, store }) => isReachable(host, store)),
     );
@@ -212,17 +221,29 @@ export class BinSpace {
     reason: string,
   ): Promise<void> {
     if (lackingBytes <= 0) return;
-    const { clock, log, bin } = this.#options;
+    const { clock, log, bin, probe } = this.#options;
+    this.#held = this.#options.binHolds.all(); // a measurement may have taken long
     const bytesOf = new Map<Item, number>();
     for (const [id, bytes] of files) {
       const owner = this.#purgeableOwner(id);
       if (owner !== null && bytes > 0) bytesOf.set(owner, (bytesOf.get(owner) ?? 0) + bytes);
     }
-    const items = [...bytesOf].map(([item, bytes]) => weighedAs(item, bytes));
+    const items = [...bytesOf].map(([item, weight]) => ({
+      item,
+      project: specOf(item.record).project,
+      atMs: item.mark.atMs,
+      weight,
+    }));
     // The hosts of an item's other replicas may have begun to purge it.
     const begun = items.filter(({ item }) => item.record.lifecycle === 'removing');
     const others = items.filter((item) => !begun.includes(item));
     const chosen = givingWay(others, lackingBytes - sum(begun.map(({ weight }) => weight)));
+    const demandBytes = sum([...this.#demands].map(({ bytes }) => bytes));
+    for (const { item } of chosen) {
+      const [file] = files.find(([id]) => this.#purgeableOwner(id) === item) ?? [];
+      if (file)
+        probe.reached({ at: 'bin.yielding', vm: item.record.vm, to: { file, demandBytes } });
+    }
     const purges = [...begun, ...chosen].map(
       ({
         item: {

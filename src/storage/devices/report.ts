@@ -7,7 +7,7 @@ import {
   mainDeviceName,
 } from '../../model/device.ts';
 import type { GraceReport } from '../../model/ha/keeper.ts';
-import type { HostId, StoreId } from '../../model/ids.ts';
+import type { HostId, StoreId, VmId } from '../../model/ids.ts';
 import type { SpaceOutlook } from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { ScrubReport } from '../api/inventory.ts';
@@ -62,6 +62,8 @@ export interface StoreReport extends DeviceReport {
   readonly thresholds?: FullnessThresholds;
   /** By the id of a device of any host: what this host's operations are going to write there. */
   readonly reservedBytes?: Readonly<Record<string, number>>;
+  /** The VMs whose items of the recycle bin this host is copying; absent: there are none. */
+  readonly binHolds?: readonly VmId[];
   /** Absent: there are none, or the host runs an older release. */
   readonly hostFaults?: HostFaults;
   /** The host is shutting down, so its votes retreat at once. */

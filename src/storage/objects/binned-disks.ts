@@ -2,24 +2,20 @@
 // docs/internals/protocols/recycle-bin.md, "Disks".
 
 import { formerSettingsOf } from '../../model/backup/live-replacement.ts';
-import { HoldfastError } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { coveredDisks } from '../../model/snapshots/chain.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import {
   diskItemsOf,
+  keepingItems,
   lastingBytes,
   moveStateOf,
   topOf,
-  withItems,
   withMoveState,
-  withoutItem,
-  withWholeItems,
 } from '../../model/storage/disk-items.ts';
 import type { DiskItem, MoveState, RevertItem, SpareDisk } from '../../model/storage/disk-move.ts';
 import { diskResizeKey, readPendingResize } from '../../model/storage/disk-resize.ts';
-import { recordRoom } from '../../model/storage/record-room.ts';
-import { binLimits } from '../../model/storage/recycle-bin.ts';
+import { binLimits, cannotKeep, unsettledSnapshot } from '../../model/storage/recycle-bin.ts';
 import {
   type DiskSpec,
   isPathDisk,
@@ -40,38 +36,25 @@ export interface Displacement {
   readonly spares: readonly string[];
 }
 
-/** `next` with an item for what the change has displaced. Unless `isRequired`, there is none if the record has no room. */
-export function withKept(
-  next: NamespaceRecord,
-  change: Displacement,
-  kept: KeptDisks,
-  isRequired: boolean,
-): NamespaceRecord {
+/** `next` with an item for what the change has displaced. Throws if that could not come back. */
+export function withKept(next: NamespaceRecord, change: Displacement, kept: KeptDisks) {
   const item = itemOf(next, change, kept);
-  if (item === null) return withWholeItems(next);
+  if (item === null) return keepingItems(change.before, next);
   const state = moveStateOf(next);
   const spares = [...state.spares, ...keptImageSnapshots(next, item)].map((one): SpareDisk => {
     const isPart = change.spares.includes(one.id) && !isScratch(one.disk);
     return isPart ? { ...one, role: 'binned', item: item.mark.id } : one;
   });
-  const only = (items: readonly DiskItem[]) =>
-    withMoveState(next, withItems({ ...state, spares }, items));
-  if (lastingBytes(only([item])) > binLimits.maxRecordBytes) {
-    const text = "the VM's record has no room to keep its present disks in the recycle bin";
-    const hint = 'Remove metadata, firewall rules or a snapshot first.';
-    // A revert that keeps nothing takes other steps.
-    if (isRequired || item.kind === 'revert') throw new HoldfastError('conflict', text, { hint });
-    return withWholeItems(next);
-  }
-  let record = withWholeItems(only([...(state.items ?? []), item]));
-  if (isRequired && !diskItemsOf(record).includes(item)) {
-    const hint = 'Try again when that is complete.';
-    throw new HoldfastError('conflict', 'an earlier snapshot is being removed', { hint });
-  }
-  // The bin's expiry makes room long before this, unless changes follow each other very quickly.
-  for (const { mark } of diskItemsOf(record).slice(0, -1))
-    if (lastingBytes(record) > recordRoom.user) record = withoutItem(record, mark.id);
+  const items = [...(state.items ?? []), item];
+  const record = keepingItems(change.before, withMoveState(next, { ...state, spares, items }));
+  if (!diskItemsOf(record).includes(item)) throw unsettledSnapshot();
   return record;
+}
+
+export function assertRoomForItems(record: NamespaceRecord): void {
+  if (lastingBytes(record) <= binLimits.maxRecordBytes) return;
+  const remedy = 'Purge its older items, or remove snapshots or metadata.';
+  throw cannotKeep("the VM's record has no room for another item of the recycle bin", remedy);
 }
 
 /** Null: nothing is displaced that could come back. */
@@ -91,7 +74,8 @@ function itemOf(next: NamespaceRecord, change: Displacement, kept: KeptDisks): D
   if (disk === undefined || isPathDisk(disk)) return null;
   if (leaving.length > 0) return { ...common, kind: 'disk', disk };
   const top = topOf(next, disk.name);
-  return top === null ? null : { ...common, kind: 'disk', disk, tops: { [disk.name]: top } };
+  if (top === null) throw unsettledSnapshot();
+  return { ...common, kind: 'disk', disk, tops: { [disk.name]: top } };
 }
 
 function branchOf(

@@ -144,24 +144,10 @@ export class VmCreator {
   async createDisk(
     vm: VmId,
     spec: VmSpec,
-    {
-      preferred = [],
-      mayOvercommit = false,
-      isCopy = false,
-      isFilled = isCopy,
-      toleratesOutage = false,
-    }: SparePlacement,
+    placement: SparePlacement,
     name: (disk: DiskRecord) => Promise<void>,
   ): Promise<void> {
-    const creation = { mayOvercommit: [mayOvercommit || isCopy], isFilled };
-    const { disks } = this.#plan(
-      vm,
-      spec,
-      { toleratesOutage, isCopy, offersDegraded: false },
-      creation,
-      [],
-      preferred,
-    );
+    const disks = this.planDisk(vm, spec, placement);
     this.#disks.set(vm, disks);
     try {
       for (const disk of disks) {
@@ -172,6 +158,23 @@ export class VmCreator {
     } finally {
       this.#disks.delete(vm);
     }
+  }
+
+  /** Places the one disk of `spec`, and creates nothing. */
+  planDisk(
+    vm: VmId,
+    spec: VmSpec,
+    {
+      preferred = [],
+      mayOvercommit = false,
+      isCopy = false,
+      isFilled = isCopy,
+      toleratesOutage = false,
+    }: SparePlacement,
+  ): readonly DiskRecord[] {
+    const creation = { mayOvercommit: [mayOvercommit || isCopy], isFilled };
+    const placement = { toleratesOutage, isCopy, offersDegraded: false };
+    return this.#plan(vm, spec, placement, creation, [], preferred).disks;
   }
 
   trial(): TrialPlacement {

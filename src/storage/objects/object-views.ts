@@ -71,6 +71,11 @@ export class ObjectViews {
     return isBinned(this.#options.directory.namespace(record.vm)) ? null : this.#view(record);
   }
 
+  evenInBin(object: ObjectId): ObjectView | null {
+    const record = this.#options.directory.get(object)?.record;
+    return record === undefined || record.kind === 'tombstone' ? null : this.#view(record);
+  }
+
   /** The namespace object first, then the disks. */
   ofVm(namespace: NamespaceRecord): ObjectView[] {
     const { directory } = this.#options;

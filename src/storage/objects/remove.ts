@@ -6,6 +6,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { protectionOf, stillProtectedError } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { ownerText } from '../../model/names.ts';
+import { allEnded } from '../../model/primitives/all-ended.ts';
 import {
   type BinMark,
   isQuorum,
@@ -159,23 +160,23 @@ export class VmRemover {
     // The devices count the space of an item of the recycle bin as free, so that must not wait for Ceph.
     const isItem = namespace.binned !== undefined;
     if (hasImages(namespace) && !isItem) await removeImages();
-    for (const object of namespace.disks) {
+    const removeDisk = async (object: ObjectId): Promise<void> => {
       const voting = directory.disk(object) ?? initialVoting(namespace, object);
-      if (directory.isDeleted(object)) continue;
-      if (!isQuorum(voting, (voter) => !isGone(voter))) {
-        // Without a tombstone, the disk's components would be kept forever if their host came back.
-        if (directory.get(object) === null) records.abandon(object, namespace.vm, voting);
-        continue;
-      }
-      await records.writeTombstone(object, namespace.vm, votingOf(voting));
-    }
-    // The janitor would delete these too, but later.
-    for (const { object } of keptSpares(namespace)) {
-      const disk = directory.disk(object.id);
-      if (disk === null || !isQuorum(disk, (voter) => !isGone(voter))) continue;
-      await records.writeTombstone(disk.id, namespace.vm, votingOf(disk));
-    }
-    if (hasImages(namespace) && isItem) await removeImages();
+      if (directory.isDeleted(object)) return;
+      if (isQuorum(voting, (voter) => !isGone(voter)))
+        return records.writeTombstone(object, namespace.vm, votingOf(voting));
+      // Without a tombstone, the disk's components would be kept forever if their host came back.
+      if (directory.get(object) === null) records.abandon(object, namespace.vm, voting);
+    };
+    // The janitor would delete the kept spares too, but later.
+    const spares = keptSpares(namespace).flatMap(
+      ({ object }) => directory.disk(object.id)?.id ?? [],
+    );
+    // A disk whose voters are away must not keep the others from freeing their space.
+    await allEnded([
+      ...[...namespace.disks, ...spares].map(removeDisk),
+      hasImages(namespace) && isItem && removeImages(),
+    ]);
     await records.writeTombstone(namespace.id, namespace.vm, votingOf(namespace));
     dropLease(holder, namespace.vm);
   }

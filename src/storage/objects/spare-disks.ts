@@ -12,16 +12,17 @@ import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
   assertNotWaiting,
   diskItemsOf,
+  keepingItems,
   moveStateOf,
   requireItem,
   sparesOf,
   withItems,
   withMoveState,
-  withWholeItems,
 } from '../../model/storage/disk-items.ts';
 import { type MoveState, movedAt, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { diskResizeKey, readPendingResize } from '../../model/storage/disk-resize.ts';
 import { withinRoom, withinRoomOfStep } from '../../model/storage/record-room.ts';
+import { isPurgeNeeded } from '../../model/storage/recycle-bin.ts';
 import { withDiskSettings } from '../../model/vm/disk-settings.ts';
 import { effectiveSettings } from '../../model/vm/effective-limits.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
@@ -47,38 +48,43 @@ import { type Directory, requireVm } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import type { Locks } from '../lock/locks.ts';
 import { withMetadata } from '../lock/record-edits.ts';
-import { withKept } from './binned-disks.ts';
+import { assertWithinRatio, type RatioView } from '../placement/ratio.ts';
+import { assertRoomForItems, withKept } from './binned-disks.ts';
 import type { VmCreator } from './create.ts';
 import { readDescriptor } from './disk-descriptor.ts';
 import { withOptional } from './optional-disks.ts';
 import type { VmRemover } from './remove.ts';
 import { changedByHolder, changedDisks, changedSpec } from './spec-change.ts';
 
-export function createSpareDisks(parts: {
-  readonly self: HostId;
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly locks: Locks;
-  readonly creator: VmCreator;
-  readonly remover: VmRemover;
-  readonly isReachable: StoreReachable;
-  readonly emit: (type: EventType, text: string, vm: Parameters<Emit>[2]) => void;
-}): SpareDisks {
+export function createSpareDisks(
+  parts: RatioView & {
+    readonly self: HostId;
+    readonly directory: Directory;
+    readonly records: Records;
+    readonly locks: Locks;
+    readonly creator: VmCreator;
+    readonly remover: VmRemover;
+    readonly isReachable: StoreReachable;
+    readonly emit: (type: EventType, text: string, vm: Parameters<Emit>[2]) => void;
+  },
+): SpareDisks {
   const { self, directory, records, locks, creator, remover, isReachable, emit } = parts;
 
-  /** Tells of the items of the recycle bin that the change has ended, except the one that it brings back. */
-  async function noting(vm: VmId, change: () => Promise<void>, back?: string): Promise<void> {
+  /** Tells of the items of the recycle bin that a change with `purge` has destroyed. */
+  async function noting(vm: VmId, mayPurge: boolean, change: () => Promise<void>): Promise<void> {
     const before = directory.namespace(vm);
     await change();
     const after = directory.namespace(vm);
-    if (before === null || after === null) return;
-    const left = [back, ...diskItemsOf(after).map(({ mark }) => mark.id)];
-    const whole = diskItemsOf(withWholeItems(withState(after, { items: diskItemsOf(before) })));
-    for (const item of diskItemsOf(before)) {
-      if (left.includes(item.mark.id) || whole.includes(item)) continue;
-      const text = `${diskItemText(item, after.name)} left the recycle bin, because a snapshot that it builds on has changed`;
-      emit('bin.gaveWay', text, after);
+    if (!mayPurge || before === null || after === null) return;
+    const left = diskItemsOf(after).map(({ mark }) => mark.id);
+    for (const item of diskItemsOf(before).filter(({ mark }) => !left.includes(mark.id))) {
+      const text = `${diskItemText(item, after.name)} was purged from the recycle bin, together with what it builds on`;
+      emit('bin.purged', text, after);
     }
+  }
+
+  function specWithOnly(vm: VmId, disk: DiskSpec): VmSpec {
+    return { ...(specOf(requireVm(directory, vm, self)) as VmSpec), disks: [disk] };
   }
 
   /** An object has the name of its disk. That of a spare does not count, so this may precede a commit that fails. */
@@ -103,8 +109,7 @@ export function createSpareDisks(parts: {
         });
       };
       if (!isObjectDisk(target.disk)) return name(target);
-      const spec = { ...(specOf(requireVm(directory, vm, self)) as VmSpec), disks: [target.disk] };
-      await creator.createDisk(vm, spec, placement, ({ id, voters }) =>
+      await creator.createDisk(vm, specWithOnly(vm, target.disk), placement, ({ id, voters }) =>
         name({ ...target, object: { id, voters } }),
       );
     },
@@ -118,13 +123,21 @@ export function createSpareDisks(parts: {
       if (bin.back) await renameObject(vm, bin.back);
       const change = (current: NamespaceRecord) => {
         const next = withChangedDisks(current, { id, edit, targets, ...bin });
-        return bin.back ? withinRoomOfStep(current, next) : asStep(current, next);
+        if (!bin.back) return asStep(current, next);
+        assertWithinRatio(parts, next.name, next.disks, current.disks);
+        return withinRoomOfStep(current, next);
       };
-      await noting(vm, () => locks.changeLocked(vm, epoch, change), bin.back?.item);
+      await noting(vm, bin.purge === true, () => locks.changeLocked(vm, epoch, change));
     },
-    editSpec: (vm, epoch, edit) =>
-      noting(vm, () =>
-        locks.changeLocked(vm, epoch, (current) => asStep(current, changedByHolder(current, edit))),
+    rehearse: (vm, edit, created, bin) =>
+      rehearse(requireVm(directory, vm, self), edit, created, bin),
+    assertPlaceable: (vm, disk, placement) =>
+      void creator.planDisk(vm, specWithOnly(vm, disk), placement),
+    editSpec: (vm, epoch, edit, mayPurge = false) =>
+      noting(vm, mayPurge, () =>
+        locks.changeLocked(vm, epoch, (current) =>
+          asStep(current, changedByHolder(current, edit, mayPurge)),
+        ),
       ),
     abandon: async (vm) => moveStateOf(await records.changeNamespace(vm, abandoned)),
     async removeObject(vm, { object, disk }) {
@@ -273,7 +286,7 @@ function takenOut(record: NamespaceRecord, { item: id, as }: NonNullable<BinChan
 }
 
 function withChangedDisks(current: NamespaceRecord, change: DisksChange): NamespaceRecord {
-  const { id, keep, back } = change;
+  const { id, keep, purge, back } = change;
   const { changed, formerMark: _, ...state } = moveStateOf(current);
   if (changed?.epoch === current.lock.epoch && changed.id === id) return current;
   const named = state.spares.filter(
@@ -288,15 +301,42 @@ function withChangedDisks(current: NamespaceRecord, change: DisksChange): Namesp
   const targets = [...named, ...returning].filter(({ keepsImage }) => !keepsImage);
   const { next, ...displaced } = withSwappedDisks(rest, change, targets);
   const isLive = liveRestoreOf(specOf(next)) !== null;
-  if (keep !== undefined && isLive)
-    return withWholeItems(withState(next, { formerMark: keep.mark }));
-  const kept = keep
-    ? withKept(next, { before: current, ...displaced }, keep, back !== undefined)
-    : withWholeItems(next);
+  const kept =
+    keep && !isLive
+      ? withKept(next, { before: current, ...displaced }, keep)
+      : keepingItems(current, keep ? withState(next, { formerMark: keep.mark }) : next, purge);
+  // An undo only exchanges one item for another.
+  if (keep && !back) assertRoomForItems(kept);
   if (!resize) return kept;
   if (kept.metadata[runnerService]?.[diskResizeKey])
     throw new HoldfastError('conflict', 'another of its disks is being resized');
   return withMetadata(kept, runnerService, diskResizeKey, resize);
+}
+
+/** Any other failure is left to the change itself. */
+function rehearse(
+  record: NamespaceRecord,
+  edit: SpecEditor,
+  created: readonly DiskSpec[],
+  bin: BinChange,
+): void {
+  const object = { id: record.id, voters: record.voters };
+  const planned = created
+    .filter((disk) => !isPathDisk(disk))
+    .map(
+      (disk): SpareDisk => ({
+        id: `planned-${disk.name}`,
+        role: 'target',
+        disk,
+        ...(isObjectDisk(disk) && { object }),
+      }),
+    );
+  const named = withState(record, { spares: [...moveStateOf(record).spares, ...planned] });
+  try {
+    withChangedDisks(named, { id: 'planned', edit, targets: planned.map(({ id }) => id), ...bin });
+  } catch (error) {
+    if (isPurgeNeeded(error)) throw error;
+  }
 }
 
 const abandonment = () => new HoldfastError('conflict', 'the change was abandoned');

@@ -16,7 +16,7 @@ import {
   savedMemoryOf,
 } from '../../model/snapshots/saved-memory.ts';
 import { standbyKey, standbyService } from '../../model/standby/standby.ts';
-import { withMoveState, withWholeItems } from '../../model/storage/disk-items.ts';
+import { keepingItems, withMoveState } from '../../model/storage/disk-items.ts';
 import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { attachmentOf, type DiskAttachment, withAttachment } from '../../model/vm/disk-settings.ts';
@@ -67,19 +67,26 @@ export function activeSpec(record: NamespaceRecord, spec: VmSpec): VmSpec {
   return { ...active, disks };
 }
 
-/** Returns the record with the changed specification; the same record if `change` changes nothing. */
+/** Returns the record with the changed specification; the same record if `change` changes nothing. For `mayPurge`, see
+ * `keepingItems`. */
 export function changedSpec(
   record: NamespaceRecord,
   change: SpecEditor | SpecPatch,
+  mayPurge = false,
 ): NamespaceRecord {
-  if (typeof change === 'function') return withWholeItems(withOptional(edited(record, change)));
+  if (typeof change === 'function')
+    return keepingItems(record, withOptional(edited(record, change)), mayPurge);
   if ('boot' in change) return bootable(record, withSpec(record, { boot: change.boot }));
   return bootable(record, withRequired(record, change.disk, change.required));
 }
 
 /** Like `changedSpec`, for the holder of the VM's lock. That includes its creator, while it fills the disks. */
-export function changedByHolder(record: NamespaceRecord, edit: SpecEditor): NamespaceRecord {
-  return evenIfCreating(record, (ready) => changedSpec(ready, edit));
+export function changedByHolder(
+  record: NamespaceRecord,
+  edit: SpecEditor,
+  mayPurge = false,
+): NamespaceRecord {
+  return evenIfCreating(record, (ready) => changedSpec(ready, edit, mayPurge));
 }
 
 function evenIfCreating(

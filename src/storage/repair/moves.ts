@@ -73,8 +73,8 @@ export class Moves {
   }
 
   /** The move for an evacuation, a drain or an order. Throws the reason if it cannot begin, unless it only waits for a resync. */
-  planRequired(record: DiskRecord): Move | null {
-    return this.#required(record)[0]?.(this.#options.placementHosts(), 0) ?? null;
+  planRequired(record: DiskRecord, hosts = this.#options.placementHosts()): Move | null {
+    return this.#required(record)[0]?.(hosts, 0) ?? null;
   }
 
   #searches(record: DiskRecord): Search[] {

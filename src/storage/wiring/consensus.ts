@@ -2,10 +2,12 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { supportedLevel } from '../../model/feature-level.ts';
+import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import { daemonGraceMs } from '../../model/settings/settings.ts';
 import { followTimingProfile } from '../../model/settings/timing-profile.ts';
+import { BinHolds } from '../bin/holds.ts';
 import { OperationSpace } from '../devices/operation-space.ts';
 import { SlowDevices } from '../devices/slow-devices.ts';
 import { type DirectoryEntry } from '../directory/directory.ts';
@@ -48,7 +50,7 @@ export function addConsensus(parts: Local) {
     beatNow: (hosts) => heartbeats.beatNow(hosts),
   });
   const slowDevices = wireSlowDevices(parts, () => heartbeats);
-  const space = wireSpace(parts, () => heartbeats);
+  const { space, binHolds } = wireSpace(parts, () => heartbeats);
   const heartbeats: Heartbeats = new Heartbeats({
     peer,
     clock,
@@ -62,6 +64,7 @@ export function addConsensus(parts: Local) {
       ...slowDevices.judge(parts.outlooks.addTo(parts.scrubs.addTo(devices.report()))),
       ...commitLatency(journal),
       ...space.report(),
+      ...binHolds.report(),
       ...parts.formerStores.report(),
       ...faultsOf(options),
       ...(options.isShuttingDown?.() === true && { isShuttingDown: true as const }),
@@ -126,6 +129,7 @@ export function addConsensus(parts: Local) {
     isReadable: storeReadability(heartbeats),
     inForce,
     space,
+    binHolds,
   };
 }
 
@@ -162,18 +166,22 @@ function wireVoter(parts: Local, heartbeats: () => Heartbeats): LeaseVoter {
   });
 }
 
-function wireSpace(parts: Local, heartbeats: () => Heartbeats): OperationSpace {
+function wireSpace(parts: Local, heartbeats: () => Heartbeats) {
   const { clock, directory } = parts;
-  return new OperationSpace({
-    self: parts.self,
+  const reports = {
     clock,
     members: parts.memberHosts,
-    reportOf: (host) =>
+    reportOf: (host: HostId) =>
       (heartbeats().isReachable(host) && heartbeats().lastFrom(host)?.store) || null,
+    announce: () => heartbeats().beatNow(parts.memberHosts()),
+  };
+  const space = new OperationSpace({
+    ...reports,
+    self: parts.self,
     reportedAtMs: (host) => heartbeats().lastFrom(host)?.receivedAtMs ?? 0,
     diskOf: (object) => directory.disk(object),
-    announce: () => heartbeats().beatNow(parts.memberHosts()),
   });
+  return { space, binHolds: new BinHolds(reports) };
 }
 
 function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {

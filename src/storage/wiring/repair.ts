@@ -7,6 +7,7 @@ import type { DiskRecord } from '../../model/record.ts';
 import { allComponents } from '../../model/record.ts';
 import { hasPartialReplicas, hasVoteRetreat } from '../../model/settings/settings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import { BinLeaving } from '../bin/leaving.ts';
 import { defaultThresholds } from '../devices/fullness.ts';
 import { DeviceRemover } from '../devices/removal.ts';
 import { devicesOf, deviceWith } from '../devices/report.ts';
@@ -116,9 +117,12 @@ export function addRepair(parts: WithVmObjects) {
     objectsHere: () => components.objects(),
   });
   const drains = wireDrains({ ...parts, audits, work }, view, repair);
+  const { settings } = options;
+  const leaving = settings ? [new BinLeaving({ ...parts, ...view, settings })] : [];
   return {
     ...parts,
     ...drains,
+    binUpkeep: [...parts.binUpkeep, ...leaving],
     audits,
     retirement,
     retreats: wireRetreats(parts, view),

@@ -4,7 +4,6 @@ import { typedPeer } from '../../peer/typed-peer.ts';
 import { createBin } from '../bin/bin.ts';
 import { BinExpiry } from '../bin/expiry.ts';
 import { BinItems } from '../bin/items.ts';
-import { BinLeaving } from '../bin/leaving.ts';
 import { BinSpace } from '../bin/space.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import { type MakeRoom } from '../component/requests/inventory-server.ts';
@@ -74,14 +73,13 @@ export function addVmObjects(parts: WithViews) {
 }
 
 function wireBin(parts: WithViews & { readonly creator: VmCreator; readonly remover: VmRemover }) {
-  const { settings, thresholds = defaultThresholds } = parts.options;
+  const { thresholds = defaultThresholds } = parts.options;
   const binItems = new BinItems(parts.directory, parts.clock);
   const spareDisks = createSpareDisks(parts);
   const bin = createBin({ ...parts, binItems, spareDisks, images: parts.options.images });
   const all = { ...parts, binItems, bin, fullAtPercent: thresholds.fullAtPercent };
   const binSpace = new BinSpace(all);
-  const leaving = settings === undefined ? [] : [new BinLeaving({ ...all, settings })];
-  return { bin, spareDisks, binSpace, binUpkeep: [new BinExpiry(all), binSpace, ...leaving] };
+  return { bin, binItems, spareDisks, binSpace, binUpkeep: [new BinExpiry(all), binSpace] };
 }
 
 /** The server side: the replicas on this host's devices. */

@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { oldKeyTexts } from '../../model/storage/old-keys.ts';
+import { isPurgeNeeded } from '../../model/storage/recycle-bin.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { printable } from '../../model/text/printable.ts';
@@ -43,6 +44,7 @@ async function observe(context: Context, known: Values): Promise<Values | null> 
     ...found,
     id: found.name,
     conf: found.conf?.replace(/^mon_host\b.*\n?/m, ''),
+    purgeOnDestroy: known['purgeOnDestroy'],
     isDefault: known['isDefault'] === undefined ? undefined : found.isDefault,
   };
 }
@@ -74,7 +76,7 @@ async function setDefault(context: Context, name: string, isDefault: unknown): P
 }
 
 async function create(work: Work): Promise<void> {
-  const { isDefault, ...body } = work.config;
+  const { isDefault, purgeOnDestroy: _, ...body } = work.config;
   const saved = await work.client.call('POST /v1/storages', { body: body as StorageRequestBody });
   work.note({ id: saved.name });
   report(work, saved);
@@ -98,7 +100,7 @@ export const storageResource: Resource = {
   type: 'holdfast_storage',
   noun: 'storage',
   meaning:
-    'A Ceph pool for the disks of VMs. Give its `name` to them as `storage`. A new `name`, `pool` or `namespace` replaces the storage, so move those disks first. Destroying it deletes nothing in Ceph.',
+    'A Ceph pool for the disks of VMs. Give its `name` to them as `storage`. A new `name`, `pool` or `namespace` replaces the storage, so move those disks first. Destroying it deletes nothing in Ceph, and fails while the recycle bin has images there, unless you set `purge_on_destroy`.',
   attributes: {
     id: textAttribute('reported', 'Name of the storage.'),
     ...adjusted(requestAttributes, { key: { isSensitive: true } }),
@@ -107,10 +109,16 @@ export const storageResource: Resource = {
       use: 'optional',
       meaning: `Whether new disks that name no storage are created here. ${leftAlone}`,
     },
+    purgeOnDestroy: {
+      shape: { kind: 'bool' },
+      use: 'optional',
+      meaning:
+        'Whether destroying the storage purges the items of the recycle bin that have images there.',
+    },
     fsid: textAttribute('reported', 'Id of the Ceph cluster.'),
   },
   importSyntax: 'NAME',
-  problems: ({ isDefault: _, ...request }) => requestProblems(request),
+  problems: ({ isDefault: _, purgeOnDestroy: __, ...request }) => requestProblems(request),
   replacedBy: (prior, planned) => changedKeys(prior, planned, fixedKeys),
   async check(context, _change, replaced) {
     const hint =
@@ -127,6 +135,14 @@ export const storageResource: Resource = {
       'OpenTofu removes a resource before it changes those that have used it. Apply the change of the VMs first, with -target.';
     await assertUnused(context, prior, hint);
     if (prior['isDefault'] === true) await setDefault(context, storage, false);
-    await context.client.call('DELETE /v1/storages/:storage', { storage });
+    const query = prior['purgeOnDestroy'] === true ? { purge: true } : {};
+    await context.client
+      .call('DELETE /v1/storages/:storage', { storage, query })
+      .catch(async (error: unknown) => {
+        if (prior['isDefault'] === true) await setDefault(context, storage, true);
+        if (!isPurgeNeeded(error)) throw error;
+        const purge = 'To purge those items, first apply `purge_on_destroy = true`.';
+        throw new HoldfastError('conflict', (error as Error).message, { hint: purge });
+      });
   },
 };

@@ -110,7 +110,7 @@ export class ThinDisks {
     await this.#step('revert', 'snapshot revert db second --yes');
     for (const [offset, byte] of content) this.#content.set(offset, byte);
     await this.#step('snapshot removal', 'snapshot remove db first');
-    await this.#ask('snapshot remove db second');
+    await this.#ask('snapshot remove db second --purge');
     await this.#check('db/disk0');
   }
 

@@ -96,7 +96,7 @@ function vmSite(): Site {
   const snapshot = (vm: string, name: string, more = {}) =>
     site.done(site.manager.snapshots.create(vm, { name, ...more }, null));
   const removeSnapshot = (vm: string, name: string) =>
-    site.done(site.manager.snapshots.remove(vm, name, null));
+    site.done(site.manager.snapshots.remove(vm, name, null, true));
   const restore = (more: object) => {
     const backup = cluster.world.kept.newestOf('cold');
     return site.manager.restores.inPlace('cold', { repository, backup, ...more }, () => null, null);
@@ -203,8 +203,8 @@ function vmSite(): Site {
           await snapshot('cold', `undo-${round}`);
           await site.done(manager.snapshots.revert('cold', `undo-${round}`, false, null));
           await site.wait(manager.bin.restore(last()));
-          await removeSnapshot('cold', `undo-${round}`);
           for (const { id } of manager.bin.list()) await site.wait(manager.bin.purge(id));
+          await removeSnapshot('cold', `undo-${round}`);
         },
       },
       {

@@ -125,7 +125,9 @@ it('takes, lists, reverts to and removes snapshots, and fills in a name that is 
   expect(await cli('snapshot revert app snap1')).toMatchObject({ status: 1, out: '' });
   expect(await cli('snapshot revert app snap1 --remove-later')).toMatchObject({ status: 0 });
   expect((await cli('snapshot list app')).out).not.toMatch(/^new .* ready /m);
-  expect((await cli('snapshot remove app')).out).toBe('Removed snapshot snap1 of VM app.\n');
+  expect((await cli('snapshot remove app --purge')).out).toBe(
+    'Removed snapshot snap1 of VM app.\n',
+  );
 });
 
 it('--watch reports an error, and goes on until its output is closed', async () => {

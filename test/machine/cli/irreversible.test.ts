@@ -113,6 +113,11 @@ const cases: Record<IrreversibleCommand, () => Promise<Case>> = {
   },
   'bin purge': async () => [await withWeb('vm remove web'), 'bin purge web', /VM web \(8 MiB\)/],
   'disk remove': async () => [await withWeb(), 'disk remove web/disk1', /web\/disk1 \(4 MiB\)/],
+  'storage remove': async () => [
+    await served(),
+    'storage remove fast --purge',
+    /storage fast.*images there/,
+  ],
   'disk accept': async () => [await withWeb(), 'disk accept web/disk0 --from host-1', /undone/],
   async 'image remove'() {
     const host = await served();
@@ -198,7 +203,7 @@ it('goes ahead after a yes, or with --yes', async () => {
 
 it('has each command that removes something, unless that can be made again', () => {
   const canBeMadeAgain = [
-    ...['cluster address', 'firewall', 'private-network', 'pool', 'policy', 'storage', 'project'],
+    ...['cluster address', 'firewall', 'private-network', 'pool', 'policy', 'project'],
     ...['backup schedule', 'backup job', 'webhook', 'email', 'second-factor'],
   ].map((group) => `${group} remove`);
   canBeMadeAgain.push('network remove-vlan', 'firewall remove-rule', 'pool remove-device');

@@ -58,7 +58,8 @@ it('is named by the status, and copies each VM that has lost its vote', async ()
   expect(out).toMatch(/db +db-recovered-\w{8} +recovered\nweb +web-recovered-\w{8} +recovered/);
   expect(out).not.toContain('lacks later writes');
   expect(outcomesIn((await run(`${command} -o json`)).out)).toEqual(['db present', 'web present']);
-  for (const name of ['db', 'web']) expect((await run(`vm remove ${name} --yes`)).status).toBe(0);
+  for (const name of ['db', 'web'])
+    expect((await run(`vm remove ${name} --yes --purge`)).status).toBe(0);
   expect((await run(`vm set ${/web-recovered-\w+/.exec(out)?.[0]} --name web`)).status).toBe(0);
   await cluster.run(5000);
   expect(await status()).not.toContain('votes');

@@ -36,6 +36,9 @@ it('adds a storage with a VM on it, changes its user, and removes it only withou
   const replaced = await tofu.plan({ ...storage({ pool: 'other' }), ...web });
   expect(replaced.errors).toContain('has disks of VM web');
   await apply(storage({ user: 'second', isDefault: true }));
+  expect((await (await tofu.plan({})).apply()).errors).toContain('purge_on_destroy');
+  expect(await manager.storages.show('fast')).toMatchObject({ isDefault: true });
+  await apply(storage({ user: 'second', isDefault: true, purgeOnDestroy: true }));
   await apply({});
   expect(await manager.storages.list()).toMatchObject([{ name: 'builtin', isDefault: true }]);
 });

@@ -158,7 +158,7 @@ it('flattens the disks of the running guest and Ceph deletes the ancestors with 
   expect(await trash()).toHaveLength(3);
   await cli('vm', 'stop', 'child', '--force');
   await cli('snapshot', 'revert', 'child', 's', '--yes');
-  await cli('snapshot', 'remove', 'child', 's');
+  await cli('snapshot', 'remove', 'child', 's', '--purge');
   await eventually(async () => expect(await trash()).toEqual([]));
   await expectContent('child/disk1', 24 * MiB);
 

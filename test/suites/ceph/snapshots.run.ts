@@ -136,11 +136,11 @@ it('reverts to a snapshot with memory after a failover, without a boot', async (
   await cli('snapshot', 'revert', 'web', 'live', '--yes');
   expect(await lab().writes(id)).toBe(host.name);
   expect(await readReports([host.runDir], id)).toMatchObject({ reads, damage: [] });
-  await cli('snapshot', 'remove', 'web', 'live');
+  await cli('snapshot', 'remove', 'web', 'live', '--purge');
 });
 
 it('removes a snapshot, and then the VM with another one', async () => {
-  await cli('snapshot', 'remove', 'web', 'first');
+  await cli('snapshot', 'remove', 'web', 'first', '--purge');
   expect(await rbdSnapshots()).toEqual([]);
   await cli('vm', 'stop', 'web', '--force');
   await cli('snapshot', 'create', 'web', 'last');

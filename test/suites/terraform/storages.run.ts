@@ -47,6 +47,9 @@ it('adds a storage with a VM, changes its user, and replaces it only without dis
   work.write('main.tf', blue + vm);
   expect(await work.fails('plan')).toContain('has disks of VM web');
   await apply(second);
+  work.write('main.tf', blue);
+  expect(await work.fails('apply')).toContain('recycle bin');
+  await apply(second.replace('"vms"', '"vms"\npurge_on_destroy = true'));
   await apply(blue);
   expect(await shown()).toMatchObject({ namespace: 'blue', isDefault: true });
 

@@ -2,6 +2,7 @@
 
 import {
   ListedStorageSchema,
+  RemoveStorageQuerySchema,
   StorageChangeSchema,
   StorageParamsSchema,
   StorageRecoveryRequestSchema,
@@ -55,8 +56,9 @@ export const cephRoutes = {
   },
   'DELETE /v1/storages/:storage': {
     role: 'admin',
-    summary: 'Remove a storage that no VM uses. Nothing is deleted in Ceph.',
+    summary: 'Remove a storage that no VM uses. Nothing is deleted in Ceph without `purge`.',
     params: StorageParamsSchema,
+    query: RemoveStorageQuerySchema,
     reply: StorageWriteSchema,
   },
   'POST /v1/storages/:storage/recover': {

@@ -3,6 +3,7 @@
 import { Type } from 'typebox';
 import { CloneRequestSchema, CloneResultSchema } from '../../../schema/vm/clone.ts';
 import {
+  RemoveSnapshotQuerySchema,
   RevertRequestSchema,
   SnapshotParamsSchema,
   SnapshotRequestSchema,
@@ -55,6 +56,7 @@ export const snapshotRoutes = {
     details:
       "The reply is the task that follows the merge of the snapshot's layers. Once the snapshot is `removing`, the merge goes on even if the task fails.",
     params: SnapshotParamsSchema,
+    query: RemoveSnapshotQuerySchema,
     taskResult: SnapshotResultSchema,
   },
 } satisfies RouteTable;

@@ -14,7 +14,8 @@ export function cephHandlers(manager: Manager): Handlers<typeof cephRoutes> {
       manager.storages.change(params.storage, body),
     'POST /v1/storages/:storage/default': ({ params }) =>
       manager.storages.setDefault(params.storage),
-    'DELETE /v1/storages/:storage': ({ params }) => manager.storages.remove(params.storage),
+    'DELETE /v1/storages/:storage': ({ params, query }) =>
+      manager.storages.remove(params.storage, query.purge === 'true'),
     'POST /v1/storages/:storage/recover': ({ params, body }) =>
       manager.recoverFromStorage(params.storage, body, vmRequestProblem),
   };

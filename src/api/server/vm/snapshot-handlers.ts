@@ -41,7 +41,7 @@ export function snapshotHandlers(manager: Manager): Handlers<typeof snapshotRout
         body.purge === true,
       );
     },
-    'DELETE /v1/vms/:vm/snapshots/:snapshot': ({ params, user }) =>
-      manager.snapshots.remove(params.vm, params.snapshot, user),
+    'DELETE /v1/vms/:vm/snapshots/:snapshot': ({ params, query, user }) =>
+      manager.snapshots.remove(params.vm, params.snapshot, user, query.purge === 'true'),
   };
 }

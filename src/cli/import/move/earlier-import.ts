@@ -145,7 +145,7 @@ export async function changesSince(
     (key) => earlier[key] !== present[key] && !isOpen(key),
   );
   const hasNewData = disks !== undefined && disks !== copied;
-  const again = `run \`holdfast vm remove ${name}\`, which deletes its disks here, and then this command again`;
+  const again = `run \`holdfast vm remove ${name} --purge\`, which deletes its disks here, and then this command again`;
   const notes = [
     hasNewData &&
       `The old VM's disks have changed since the import, and ${name} lacks those changes. To get them, ${again}.`,

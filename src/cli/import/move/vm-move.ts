@@ -86,7 +86,7 @@ function nameTaken({ name, spec, importing }: VmReply, location: string): UsageE
   const ifSame =
     importing === undefined
       ? 'delete its entry'
-      : `remove the half-imported one with \`holdfast vm remove ${name}\``;
+      : `remove the half-imported one with \`holdfast vm remove ${name} --purge\``;
   return new UsageError(
     `The cluster has a VM named ${name} ${origin}.`,
     `Give this VM another name in the file. If it is the same VM, ${ifSame}.`,

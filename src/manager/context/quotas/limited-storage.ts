@@ -40,8 +40,8 @@ export function limitedStorage(store: Storage, limits: ProjectLimits): Storage &
       },
     }),
     spareDisks: extended<SpareDisks>(spareDisks, {
-      editSpec: (vm, epoch, change) =>
-        editing(vm, change, (edit) => spareDisks.editSpec(vm, epoch, edit)),
+      editSpec: (vm, epoch, change, ...rest) =>
+        editing(vm, change, (edit) => spareDisks.editSpec(vm, epoch, edit, ...rest)),
       changeDisks: (vm, epoch, id, change, ...rest) =>
         editing(vm, change, (edit) => spareDisks.changeDisks(vm, epoch, id, edit, ...rest)),
       commit: (vm, epoch, id) =>

@@ -49,7 +49,8 @@ export class ProjectLimits {
     vm: VmId | null = null,
   ): Promise<Result> {
     if (spec.project === undefined) return create();
-    const release = await this.#admit(vm, spec, gainOf(spec, []));
+    // Such a VM joins no other project, so the rules that bind it are those that somebody was allowed to make.
+    const release = await this.#admit(vm, spec, { ...gainOf(spec, []), isNewcomer: false });
     return create().finally(release);
   }
 

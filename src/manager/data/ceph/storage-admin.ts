@@ -30,7 +30,7 @@ import type {
 } from '../../../schema/storage/ceph.ts';
 import { knownValue } from '../../../storage/api/metadata.ts';
 import { refused } from '../../refused.ts';
-import { purgeWithImage } from '../../services/vm/bin-items.ts';
+import { assertNoItems, itemsWithImage, purgeItem } from '../../services/vm/bin-items.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
 import { agreedFsid, HostCheck } from './host-check.ts';
@@ -131,16 +131,19 @@ export class NamedStorages {
     return write;
   }
 
-  /** Rejects with `conflict` while VMs use it, or it is the default. */
-  async remove(name: string): Promise<SettingWrite> {
+  /** Rejects with `conflict` while VMs use it, or it is the default. Without `purge`, also while the recycle bin has images there. */
+  async remove(name: string, purge = false): Promise<SettingWrite> {
     const { settings, storage, runner, emit } = this.#context;
     await storage.caughtUp();
     this.#assertUnused(name);
-    const reason = `storage ${name} is being removed`;
-    await purgeWithImage(this.#context, (disk) => disk.storage === name, reason);
+    const items = () => itemsWithImage(storage, (disk) => disk.storage === name);
+    const what = `Storage ${name} cannot be removed`;
+    if (!purge) assertNoItems(this.#context, items(), what);
+    for (const one of items()) await purgeItem(storage, one, `storage ${name} is being removed`);
     await runner.baseImages.removeFrom(name);
     return settings.edit(async (set) => {
       this.#assertUnused(name);
+      if (!purge) assertNoItems(this.#context, items(), what);
       const write = await set('storage', null, name);
       if (settings.get('storageMonitors', name) !== null) await set('storageMonitors', null, name);
       emit('storage.removed', `Removed storage ${name}`, undefined, { storage: name });

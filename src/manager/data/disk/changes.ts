@@ -6,6 +6,7 @@ import { type StoragePolicy, strongestFirst } from '../../../model/policy.ts';
 import { Deferred } from '../../../model/primitives/deferred.ts';
 import { backingOf, namedStorageOf } from '../../../model/storage/backing.ts';
 import { withRemovedDisk } from '../../../model/storage/disk-list.ts';
+import { needsPurge } from '../../../model/storage/recycle-bin.ts';
 import { assertDistinctLabels } from '../../../model/vm/device-labels/labels.ts';
 import { unusableText } from '../../../model/vm/path-disk.ts';
 import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
@@ -38,7 +39,6 @@ import { withChangedHardware } from '../../vms/definition/parts/hardware.ts';
 import {
   assertImagesFree,
   assertUnowned,
-  releaseAdopted,
   withDefaultStorage,
   withImages,
 } from '../../vms/definition/rbd-disks.ts';
@@ -70,14 +70,9 @@ export function createDiskChanges(context: ManagerContext) {
     work({ vm, name, spec }, { change }, { control }) {
       const alone = { ...spec, disks: [change.add] };
       return identities.holding({ vm, name, values: externalDisksOf(alone.disks) }, () =>
-        runner.diskChanges.add(vm, change.add, control, async () => {
+        runner.diskChanges.add(vm, change.add, control, () => {
           assertPathsFree(alone, identities.owners.besides(null));
           assertImagesFree(alone, () => storage.vms());
-          await releaseAdopted(alone, context, async () => {
-            const view = views.find(vm);
-            const grown = { ...view.spec, disks: [...view.spec.disks, change.add] };
-            await context.projectLimits.trial()(grown, view);
-          });
         }),
       );
     },
@@ -90,7 +85,7 @@ export function createDiskChanges(context: ManagerContext) {
     describe: ({ name }, { change }) => ({ title: `Remove ${name}/${change.remove}` }),
     async work({ vm }, { change }, { control }) {
       const check = () => assertAsAsked(context, views.find(vm), change);
-      await runner.diskChanges.remove(vm, change.remove, control, check, change.bin?.keep);
+      await runner.diskChanges.remove(vm, change.remove, control, check, change.bin);
       return { disk: change.remove, ...outcomeOf(context, vm, change.bin) };
     },
   });
@@ -114,9 +109,7 @@ export function createDiskChanges(context: ManagerContext) {
           const found = diskNamed(view.spec, disk);
           assertRemovable(view.spec, disk);
           assertNotServed(context, view, found);
-          const bin = isUsers(found)
-            ? {}
-            : keepingFor(context, view, { user, purge }, whyNotKept(found));
+          const bin = disposalOf(context, view, found, { user, purge });
           const change = { remove: disk, backing: dataIdOf(context, view, found), bin };
           await pinAddresses(context, view, found);
           return { change: { ...change, ...(isRemovedDisk(found) && { fromSnapshots: true }) } };
@@ -176,9 +169,19 @@ function assertNotServed({ views }: ManagerContext, view: VmView, disk: DiskSpec
 const isUsers = (disk: DiskSpec): boolean =>
   isPathDisk(disk) || (isRbdDisk(disk) && disk.adopted === true);
 
-function whyNotKept(disk: DiskSpec): string | null {
-  if (isScratch(disk)) return 'it was a scratch disk';
-  return isRemovedDisk(disk) ? 'only snapshots had it' : null;
+function disposalOf(
+  context: ManagerContext,
+  view: VmView,
+  disk: DiskSpec,
+  request: { readonly user: string | null; readonly purge: boolean | undefined },
+): Keeping {
+  if (request.purge === true) return { purge: true };
+  if (isRemovedDisk(disk)) {
+    const text = `${view.name}/${disk.name} is removed already, and only its snapshots have it`;
+    throw needsPurge(text, 'To delete it from the snapshots for good, add `--purge`.');
+  }
+  if (isUsers(disk)) return {};
+  return isScratch(disk) ? { whyNot: 'it was a scratch disk' } : keepingFor(context, view, request);
 }
 
 /** Null if this host does not know the disk's object. */

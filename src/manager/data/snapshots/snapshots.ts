@@ -52,13 +52,13 @@ export function createSnapshots(context: ManagerContext) {
       (vm, name: string, removeLater: boolean, user: string | null, purge?: boolean) =>
         revert.request(vm, user, (view) => {
           const isStandby = view.spec.standby !== undefined;
-          const bin = isStandby ? {} : keepingFor(context, view, { user, purge });
+          const bin = isStandby && !purge ? {} : keepingFor(context, view, { user, purge });
           return { change: { revert: name, removeLater, bin } };
         }),
     ),
     /** The task ends when the snapshot is gone. Cancelling it stops the removal, and another call resumes that. */
-    remove: routed('removeSnapshot', (vm, name: string, user: string | null) =>
-      remove.request(vm, user, () => ({ change: { remove: name } })),
+    remove: routed('removeSnapshot', (vm, name: string, user: string | null, purge?: boolean) =>
+      remove.request(vm, user, () => ({ change: { remove: name, ...(purge && { purge }) } })),
     ),
   };
 }
@@ -122,7 +122,7 @@ function revertTask(
       const target = snapshotNamed(spec, change.revert);
       const values = identityOf(target.settings, vm);
       const revert = () =>
-        runner.snapshots.revert(vm, change.revert, change.removeLater, control, change.bin?.keep);
+        runner.snapshots.revert(vm, change.revert, change.removeLater, control, change.bin);
       await identities.holding({ vm, name, values }, revert).catch((cause: unknown) => {
         if (!(cause instanceof IdentityInUse)) throw cause;
         const more = `and snapshot ${change.revert} would give it to ${name} too`;
@@ -142,7 +142,7 @@ function revertTask(
   };
 }
 
-function removeTask({ runner }: ManagerContext): SnapshotTask<{ remove: string }> {
+function removeTask({ runner }: ManagerContext): SnapshotTask<{ remove: string; purge?: true }> {
   return {
     ...common,
     kind: 'snapshot.remove',
@@ -157,7 +157,7 @@ function removeTask({ runner }: ManagerContext): SnapshotTask<{ remove: string }
     },
     isBegun: ({ spec }, { change }) => snapshotNamed(spec, change.remove).state !== 'ready',
     async work({ vm }, { change }, { control }) {
-      await runner.snapshots.remove(vm, change.remove, control);
+      await runner.snapshots.remove(vm, change.remove, control, change.purge);
       return { snapshot: change.remove };
     },
   };

@@ -14,7 +14,7 @@ export function importWarnings(vms: readonly VmInfo[]): Warning[] {
       warning(
         code,
         `VM ${name} is half imported, and takes space`,
-        `Run the import of its move file again, or free the space with \`holdfast vm remove ${name}\`.`,
+        `Run the import of its move file again, or free the space with \`holdfast vm remove ${name} --purge\`.`,
         vmSubject({ vm: id, name }),
       ),
     );

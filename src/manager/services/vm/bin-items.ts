@@ -1,14 +1,16 @@
 // The items of the recycle bin as users see them, and those that are in the way of a request about Ceph.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { vmSubject } from '../../../model/facts/subject.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import { quotaBytesOf } from '../../../model/snapshots/quota-bytes.ts';
-import { diskItemName } from '../../../model/storage/bin-text.ts';
+import { diskItemName, itemText } from '../../../model/storage/bin-text.ts';
 import { keptSizes, sizesIn } from '../../../model/storage/binned-content.ts';
 import type { SpareDisk } from '../../../model/storage/disk-move.ts';
+import { itemsInTheWay } from '../../../model/storage/recycle-bin.ts';
 import type { RbdDisk } from '../../../model/vm/rbd-disk.ts';
-import { isRbdDisk, rbdDisks, type VmSpec } from '../../../model/vm/vm.ts';
+import { isRbdDisk, type VmSpec } from '../../../model/vm/vm.ts';
 import type { BinItem } from '../../../schema/vm/recycle-bin.ts';
 import type { BinnedDisks, BinnedVm } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
@@ -108,7 +110,7 @@ export function imagesIn(binned: Binned): RbdDisk[] {
     spares.map(({ disk }) => disk).filter(isRbdDisk);
   if ('item' in binned) return ofSpares(binned.spares);
   const spares = binned.state.spares.filter(({ keepsImage }) => !keepsImage);
-  return [...rbdDisks(binned.view.spec.disks), ...ofSpares(spares)];
+  return [...binned.view.spec.disks.filter(isRbdDisk), ...ofSpares(spares)];
 }
 
 export const keyOf = (one: Binned) => ('item' in one ? one.item.mark.id : one.mark.epoch);
@@ -117,30 +119,23 @@ export function purgeItem({ bin }: Context['storage'], one: Binned, reason?: str
   return bin.purge(one.view.vm, keyOf(one), reason);
 }
 
-/** The items that alone have such an image. With `owner`, only those of that VM. */
+/** The items that alone have such an image. */
 export function itemsWithImage(
   storage: Context['storage'],
   test: (disk: RbdDisk) => boolean,
-  owner?: VmId,
 ): Binned[] {
   return allBinned(storage).filter((one) => {
     const spares = 'item' in one && one.spares.filter(({ keepsImage }) => !keepsImage);
-    const images = imagesIn(spares ? { ...one, spares } : one);
-    return one.view.vm === (owner ?? one.view.vm) && images.some(test);
+    return imagesIn(spares ? { ...one, spares } : one).some(test);
   });
 }
 
-/** Purges the items with such an image. */
-export async function purgeWithImage(
-  { storage }: Pick<HostContext, 'storage'>,
-  test: (disk: RbdDisk) => boolean,
-  reason: string,
-): Promise<void> {
-  for (const one of itemsWithImage(storage, test)) await purgeItem(storage, one, reason);
-}
-
-/** Whether the disk is an image that was adopted, and that this definition adopts too. */
-export function isAdoptedBy({ disks }: VmSpec, disk: RbdDisk): boolean {
-  const isSame = (one: RbdDisk) => one.storage === disk.storage && one.image === disk.image;
-  return disk.adopted === true && rbdDisks(disks).some((one) => one.adopted && isSame(one));
+/** Refuses the request that `what` names, because it would destroy these items. */
+export function assertNoItems(context: Context, items: readonly Binned[], what: string): void {
+  if (items.length === 0) return;
+  const named = items.map((one) => binItemOf(context, one));
+  const refusal = itemsInTheWay(named.map((one) => ({ id: one.id, text: itemText(one) })));
+  const { message, hint, details } = refusal;
+  const subjects = items.map(({ view }) => vmSubject(view));
+  throw new HoldfastError('conflict', `${what}: ${message}`, { hint, details, subjects });
 }

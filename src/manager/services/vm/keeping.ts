@@ -1,8 +1,10 @@
 // Decides whether what a user's request removes or replaces goes to the recycle bin, and reports the outcome.
 
+import { reworded } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { binKeepMs } from '../../../model/settings/settings.ts';
-import type { KeepRequest } from '../../../model/vm/disk-mark.ts';
+import { binLimits, cannotKeep } from '../../../model/storage/recycle-bin.ts';
+import type { Disposal, KeepRequest } from '../../../model/vm/disk-mark.ts';
 import type { Removal } from '../../../schema/vm/recycle-bin.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
@@ -12,15 +14,31 @@ import { binItemOf } from './bin-items.ts';
 type Context = Pick<HostContext, 'storage' | 'settings' | 'upgrade' | 'clock'>;
 
 /** Part of a task's order. Without `keep`, `whyNot` says why, unless the user has asked for that. */
-export type Keeping = { readonly keep?: KeepRequest; readonly whyNot?: string };
+export type Keeping = Disposal & { readonly whyNot?: string };
 
 export const belowLevel = 'the upgrade of the cluster is not finished';
 
-/** Null: the recycle bin takes the VM and its disks. */
-export function binRefusal({ storage, settings, upgrade }: Context, { vm }: VmView): string | null {
+/** Why the cluster has no recycle bin; null if it has one. */
+export function whyNoBin({ settings, upgrade }: Context): string | null {
   if (!upgrade.has('recycleBin')) return belowLevel;
-  if (binKeepMs(settings) === 0) return 'the recycle bin is off';
-  return temporaryMarks(storage).has(vm) ? 'it was a temporary VM' : null;
+  return binKeepMs(settings) === 0 ? 'the recycle bin is off' : null;
+}
+
+/** Throws unless the recycle bin takes the VM and its disks. `what` begins the error, and `obstacle` is a reason of the request's own. */
+export function assertBinTakes(
+  { storage }: Context,
+  { vm }: VmView,
+  what: string,
+  obstacle: string | null = null,
+): void {
+  const why = obstacle ?? (temporaryMarks(storage).has(vm) ? 'it is a temporary VM' : null);
+  if (why === null && storage.bin.count() < binLimits.maxItems) return;
+  const remedy = 'Purge some of them, or keep new ones for less time with `holdfast bin keep`.';
+  const refusal =
+    why === null
+      ? cannotKeep(`the recycle bin holds ${binLimits.maxItems} items`, remedy)
+      : cannotKeep(why);
+  throw reworded(refusal, (text) => `${what}: ${text}`);
 }
 
 export function keepRequest({ storage, settings }: Context, view: VmView, user: string | null) {
@@ -34,16 +52,17 @@ export function keepRequest({ storage, settings }: Context, view: VmView, user: 
   return request;
 }
 
-/** `obstacle` is a reason of the request's own. */
+/** Throws if the request's data would skip the bin unasked. */
 export function keepingFor(
   context: Context,
   view: VmView,
   { user, purge }: { readonly user: string | null; readonly purge?: boolean | undefined },
-  obstacle: string | null = null,
 ): Keeping {
-  if (purge === true) return {};
-  const whyNot = obstacle ?? binRefusal(context, view);
-  return whyNot === null ? { keep: keepRequest(context, view, user) } : { whyNot };
+  if (purge === true) return { purge };
+  const whyNot = whyNoBin(context);
+  if (whyNot !== null) return { whyNot };
+  assertBinTakes(context, view, `Cannot change the disks of VM ${view.name}`);
+  return { keep: keepRequest(context, view, user) };
 }
 
 /** For the result of the task, once its change is committed. */
@@ -51,5 +70,5 @@ export function outcomeOf(context: Context, vm: VmId, { keep, whyNot }: Keeping 
   if (keep === undefined) return { binItem: null, whyNotKept: whyNot ?? null };
   const binned = context.storage.bin.diskItem(vm, keep.id);
   if (binned !== null) return { binItem: binItemOf(context, binned), whyNotKept: null };
-  return { binItem: null, whyNotKept: 'the recycle bin could not keep all of it' };
+  return { binItem: null, whyNotKept: 'it has left the recycle bin already' };
 }

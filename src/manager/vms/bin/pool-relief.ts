@@ -44,6 +44,7 @@ export function relievePools(context: ManagerContext): void {
           ? one.obstacle === null
           : one.view.lifecycle === 'binned' && one.view.accessible.accessible,
       )
+      .filter(({ view }) => !storage.bin.isHeld(view.vm))
       .map((one) => ({
         one,
         project: one.view.spec.project,

@@ -17,7 +17,7 @@ import { assertFitsOtherRules } from './contradictions.ts';
 import type { DeviceLayout } from './layout.ts';
 import { needs, type Origin } from './origins.ts';
 import { parts } from './parts.ts';
-import { assertUnowned, releaseAdopted, withDefaultStorage } from './rbd-disks.ts';
+import { assertUnowned, withDefaultStorage } from './rbd-disks.ts';
 import { toSpec } from './spec.ts';
 /** A VM that is about to be created. */
 export interface Draft {
@@ -57,12 +57,6 @@ export async function createVm(
     ...externalDisksOf(spec.disks),
     ...(needs(origin, 'freeAddresses') ? addressValuesOf(spec) : []),
   ];
-  await releaseAdopted(spec, context, async () => {
-    await identities.owners.caughtUp();
-    identities.check({ vm: null, name, values });
-    storage.trialPlacement()(spec, request);
-    if (needs(origin, 'projectLimits')) await context.projectLimits.trial()(spec);
-  });
   const marked: Creation | undefined = mark && {
     fill: (_vm, epoch) => storage.setMetadata(vm, ...mark).then(() => creation.fill?.(vm, epoch)),
   };

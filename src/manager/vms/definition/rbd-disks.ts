@@ -5,17 +5,17 @@ import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.t
 import { action, advise } from '../../../model/facts/action.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
 import type { VmId } from '../../../model/ids.ts';
-import { ownerOf } from '../../../model/storage/image-metadata.ts';
+import { isImageOf } from '../../../model/storage/backing.ts';
 import { isNotProbed, problemText } from '../../../model/storage-problem.ts';
 import { imageNameOf, type RbdDisk } from '../../../model/vm/rbd-disk.ts';
 import { isRbdDisk, rbdDisks, type VmSpec } from '../../../model/vm/vm.ts';
-import { assertAdoptable, ownMetadata } from '../../../runner/ceph/image-ownership.ts';
+import { assertAdoptable } from '../../../runner/ceph/image-ownership.ts';
 import type { CephPools } from '../../../runner/ceph-pools.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { refused } from '../../refused.ts';
 import type { DiskRequest, VmRequest } from '../../requests.ts';
 import { type Owner } from '../../services/identity/identity.ts';
-import { isAdoptedBy, itemsWithImage, purgeWithImage } from '../../services/vm/bin-items.ts';
+import { assertNoItems, itemsWithImage } from '../../services/vm/bin-items.ts';
 import { type VmContext } from '../../services/vm/context.ts';
 
 /** Settings that only the built-in store has choose it, whatever the default is. */
@@ -53,36 +53,14 @@ export async function withImages(
   return { ...spec, disks: await Promise.all(disks) };
 }
 
-/** Throws if the metadata of an adopted image names another VM, of this cluster or of another. An item of the recycle bin
- * does not count, because `releaseAdopted` ends its claim. */
-export async function assertUnowned(
-  spec: VmSpec,
-  vm: VmId,
-  { runner, storage: store }: VmContext,
-): Promise<void> {
+/** Throws if an item of the recycle bin has an adopted image, or the image's metadata names another VM, of this cluster or of
+ * another. */
+export async function assertUnowned(spec: VmSpec, vm: VmId, context: VmContext): Promise<void> {
   for (const disk of rbdDisks(spec.disks).filter(({ adopted }) => adopted === true)) {
-    const provider = runner.cephPools.provider(disk.storage);
-    await assertAdoptable(provider, disk.image, vm).catch(async (error: unknown) => {
-      if (!isError(error, 'name-in-use')) throw error;
-      const owner = ownerOf(await ownMetadata(provider, disk.image))?.vm as VmId;
-      const isIt = (one: RbdDisk) => isAdoptedBy({ ...spec, disks: [disk] }, one);
-      if (itemsWithImage(store, isIt, owner).length === 0) throw error;
-    });
+    const items = itemsWithImage(context.storage, (one) => isImageOf(one, disk));
+    assertNoItems(context, items, `Cannot adopt image ${disk.image}`);
+    await assertAdoptable(context.runner.cephPools.provider(disk.storage), disk.image, vm);
   }
-}
-
-/** Purges the items of the recycle bin that had adopted the same images. A request that is refused must not cost an item,
- * so `trial` first makes the checks that are still to come. */
-export async function releaseAdopted(
-  spec: VmSpec,
-  context: VmContext,
-  trial: () => Promise<void>,
-): Promise<void> {
-  const isTaken = (disk: RbdDisk) => isAdoptedBy(spec, disk);
-  if (!rbdDisks(spec.disks).some(({ adopted }) => adopted)) return;
-  if (itemsWithImage(context.storage, isTaken).length === 0) return;
-  await trial();
-  await purgeWithImage(context, isTaken, 'another VM adopts its image');
 }
 
 async function adopted(disk: RbdDisk, key: string, cephPools: CephPools): Promise<RbdDisk> {

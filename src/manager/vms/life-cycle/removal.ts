@@ -12,7 +12,7 @@ import { knownValue } from '../../../storage/api/metadata.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { binItemOf } from '../../services/vm/bin-items.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
-import { belowLevel, binRefusal } from '../../services/vm/keeping.ts';
+import { assertBinTakes, belowLevel, whyNoBin } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { routedRemove } from './routing.ts';
 
@@ -67,8 +67,15 @@ async function remove(
   function check(current: VmSpec, isLost: boolean): void {
     assertUnlocked({ ...view, spec: current }, isLost, lost);
     specCheck(vm, condition)(current);
+    // The store deletes a lost VM, whose last replicas may be all that is left of it.
+    if (isLost && !purge && !lost)
+      assertBinTakes(context, view, what, 'its votes are lost for good');
   }
-  const obstacle = purge ? null : whyNotKept(context, view);
+  const what = `Cannot remove VM ${name}`;
+  const obstacle = purge ? null : whyNoBin(context);
+  const isWanted = !purge && obstacle === null;
+  if (isWanted && view.lifecycle !== 'removing')
+    assertBinTakes(context, view, what, whyNotKept(view));
   const projectId = settings.get('project', spec.project ?? '')?.id;
   const mark = {
     atMs: Math.floor(clock.wallTime()),
@@ -76,7 +83,6 @@ async function remove(
     ...(user && { by: user }),
     ...(projectId && { projectId }),
   };
-  const isWanted = !purge && obstacle === null;
   const kept = await (isWanted ? storage.bin.put(vm, mark, check) : storage.removeVm(vm, check));
   const restore = liveRestoreOf(spec);
   if (restore !== null) void runner.liveRestores.unpin(vm, restore);
@@ -90,14 +96,12 @@ async function remove(
 }
 
 /** Null: the recycle bin takes the VM. */
-function whyNotKept(context: ManagerContext, view: VmView): string | null {
-  const { spec } = view;
-  const refusal = binRefusal(context, view);
-  if (refusal !== null) return refusal;
-  if (liveRestoreOf(spec) !== null) return 'it was being restored from a backup';
+function whyNotKept({ spec, lifecycle }: VmView): string | null {
+  if (lifecycle === 'creating') return 'it is not complete';
+  if (liveRestoreOf(spec) !== null) return 'it is being restored from a backup';
   // Until its demotion is complete, a standby VM has data that no backup has.
   if (spec.standby !== undefined && spec.standby.demoting === undefined)
-    return 'it was a standby VM';
+    return 'it is a standby VM';
   return null;
 }
 

@@ -3,7 +3,7 @@
 import type { NamespaceRecord } from '../../../model/record.ts';
 import { diskItemsOf, moveStateOf, sparesOf } from '../../../model/storage/disk-items.ts';
 import type { DiskItem, RemovedDiskItem } from '../../../model/storage/disk-move.ts';
-import { hardDisks, specOf } from '../../../model/vm/vm.ts';
+import { hardDisks, isRbdDisk, specOf } from '../../../model/vm/vm.ts';
 import type { DiskTruth } from '../guest/disk-truth.ts';
 import { numberOf } from '../guest/program.ts';
 import { diskRenewals } from './disk-renewals.ts';
@@ -20,16 +20,17 @@ export function returnedItem(before: NamespaceRecord, after: NamespaceRecord): D
 }
 
 /** Such an item has no spares. A revert also makes its disk a hard disk again, and a restore gives its name to another. */
-function isBackOnItsSnapshots(
+export function isBackOnItsSnapshots(
   { mark, tops, disk }: RemovedDiskItem,
   after: NamespaceRecord,
 ): boolean {
   const top = tops?.[disk.name];
   if (top === undefined || idsIn(after).includes(mark.id)) return false;
   const { disks = [], snapshots = [] } = specOf(after);
-  const isHard = hardDisks(disks).some(({ name }) => name === disk.name);
+  const hard = hardDisks(disks).find(({ name }) => name === disk.name);
   const isReverting = snapshots.some(({ state }) => state === 'reverting');
-  return isHard && !isReverting && after.disks.some((object) => object === top);
+  if (hard === undefined || isReverting) return false;
+  return isRbdDisk(hard) ? hard.image === top : after.disks.some((object) => object === top);
 }
 
 function idsIn(record: NamespaceRecord): string[] {

@@ -22,6 +22,7 @@ export function followSnapshots(
     if (former === undefined && liveRestoreOf({ snapshots: were }) === null)
       truth().snapshotBegun(id, after.lock.epoch);
     if (former !== 'reverting' || state === 'reverting') continue;
+    if (were.some(({ keeps }) => keeps !== undefined)) continue; // the revert was called off
     const covered = coveredDisks({ disks })
       .filter(({ name }) => sizes?.[name] !== null)
       .map(({ name }) => numberOf(name));

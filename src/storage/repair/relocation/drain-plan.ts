@@ -34,6 +34,16 @@ export function drainedReplica(
   return { ...replica, alone: alone.sort((a, b) => Number(isBehind(b)) - Number(isBehind(a))) };
 }
 
+/** While a host is down or in maintenance, the lack of a place may pass, so no item of the recycle bin is purged for it. */
+export function isAnyHostAway(
+  members: readonly HostId[],
+  working: readonly PlacementHost[],
+): boolean {
+  const isAway = ({ maintenance }: PlacementHost) =>
+    maintenance !== undefined && maintenance !== 'evacuate';
+  return working.length < members.length || working.some(isAway);
+}
+
 /** A replica that has yet to begin its move. */
 export interface PendingMove {
   readonly record: DiskRecord;

@@ -26,7 +26,7 @@ import { objectName } from '../steps.ts';
 import { measureDevices, measuredShare } from './balance-survey.ts';
 import type { RelocationContext } from './context.ts';
 import type { Measurements } from './disk-growth.ts';
-import { drainedReplica, misfits, type PendingMove } from './drain-plan.ts';
+import { drainedReplica, isAnyHostAway, misfits, type PendingMove } from './drain-plan.ts';
 import { type ReplicaAt, responsibleFor } from './rules.ts';
 
 type Leaver = ReplicaOnDevice & { readonly lacksSpace: boolean };
@@ -75,9 +75,10 @@ function* leaversOf(
   const disks = yield* disksOn(context, isDrained);
   const obstacles = new Map<DiskRecord, string | null>();
   yield* forEachOf(disks, (one) => obstacles.set(one, obstacleOf(context, one, isDrained)));
-  // An item of the recycle bin that cannot move gives way.
-  const isItem = ({ vm, id }: DiskRecord): boolean => isInBin(directory.namespace(vm), id);
-  const unblocked = disks.filter((record) => obstacles.get(record) === null && !isItem(record));
+  const isAnyAway = isAnyHostAway(context.members(), context.workingHosts());
+  const givesWay = ({ vm, id }: DiskRecord): boolean =>
+    !isAnyAway && isInBin(directory.namespace(vm), id);
+  const unblocked = disks.filter((record) => obstacles.get(record) === null && !givesWay(record));
   const shares = yield* usedShares(context, disks);
   const shareOf = (record: DiskRecord, { stripes }: ReplicaAt): number | null => {
     const guessed = Math.max(...stripes.map(({ store }) => shares.get(store) ?? 0));
@@ -93,7 +94,7 @@ function* leaversOf(
     if (here.length === 0 || isStranded(directory, record, context.isStoreReachable)) return [];
     const vm = directory.namespace(record.vm);
     const obstacle = obstacles.get(record) ?? shortages.get(record.id) ?? null;
-    const problem = isItem(record) ? null : (obstacle ?? failures.get(record.id) ?? null);
+    const problem = obstacle ?? failures.get(record.id) ?? null;
     const isMoving = record.blueprint.mirrors.length > replicaCount(record.policy);
     return [
       {

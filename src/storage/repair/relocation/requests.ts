@@ -29,6 +29,7 @@ import type { RepairableRecord } from '../targets.ts';
 import { atHome } from '../targets.ts';
 import { Balancer } from './balancer.ts';
 import type { RelocationContext } from './context.ts';
+import { isAnyHostAway } from './drain-plan.ts';
 import { replicasOn } from './drain-report.ts';
 import { stuckUnencrypted } from './exclusion-report.ts';
 import { replicaMoves } from './move-report.ts';
@@ -160,8 +161,11 @@ function dataOn(context: RelocationContext, host: HostId): ReturnType<StorageRel
 
 function evacuationProblem(context: RelocationContext, host: HostId): string | null {
   if (!context.relocations.isEvacuated(host)) return null;
+  const { directory } = context;
+  // A removed VM that cannot leave gives way, unless a host is away.
+  const isAnyAway = isAnyHostAway(context.members(), context.workingHosts());
   for (const { record } of recordsOn(context, host)) {
-    const vm = listedVm(context.directory, record.vm);
+    const vm = isAnyAway ? directory.namespace(record.vm) : listedVm(directory, record.vm);
     const problem = vm === null ? null : obstacleOf(context, record, vm);
     if (vm !== null && problem !== null) return `${objectName(record, vm)}: ${problem}`;
   }

@@ -1,6 +1,7 @@
 // Starts, stops and removes a VM, and repeats what a failover or another operation has got in the way of.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isPurgeNeeded } from '../../../model/storage/recycle-bin.ts';
 import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
 import { codeOf, nullFor } from '../../diagnostics.ts';
 import type { Values } from '../../schema/values.ts';
@@ -24,7 +25,8 @@ export async function patiently<Result>(request: () => Promise<Result>): Promise
     try {
       return await request();
     } catch (error) {
-      if (!passingCodes.includes(codeOf(error) ?? '') || waitedMs >= timeoutMs) throw error;
+      const isPassing = passingCodes.includes(codeOf(error) ?? '') && !isPurgeNeeded(error);
+      if (!isPassing || waitedMs >= timeoutMs) throw error;
     }
     await sleep(retryMs);
   }
@@ -53,8 +55,9 @@ export async function removeVm(context: Context, prior: Values): Promise<void> {
     prior,
     hardDisksOf(live).map(({ name }) => name),
   );
-  // A clean shutdown matters only for disks that stay.
-  await stop(context, vm, Object.values(disksOf(prior)).every(isOwned));
+  // A clean shutdown matters only for disks that stay, also in the recycle bin.
+  const bin = await context.client.call('GET /v1/cluster/recycle-bin').catch(() => null);
+  await stop(context, vm, bin?.isOn === false && Object.values(disksOf(prior)).every(isOwned));
   await patiently(() =>
     context.client.call('DELETE /v1/vms/:vm', { vm }).catch(nullFor('unknown-vm')),
   );

@@ -39,5 +39,6 @@ it('lets only its import, a stop and a removal through', async () => {
   const refused = await call('POST', 'web/disks/disk0/policy', { policy: 'single' });
   expect(refused.body).toContain('only half imported');
   expect((await call('POST', 'web/unpin', {})).body).toContain('only half imported');
-  expect((await call('DELETE', 'web')).statusCode).toBe(200);
+  expect((await call('DELETE', 'web')).body).toContain('needs-purge');
+  expect((await call('DELETE', 'web?purge=true')).statusCode).toBe(200);
 });

@@ -94,7 +94,7 @@ it('says that the disks or the options have changed since the import', async () 
   );
   old.write('write 0 512');
   expect(await move('1', entry(''))).toMatch(
-    /disks have changed.*`holdfast vm remove web`.*1 imported before. Changed since the import: web/s,
+    /disks have changed.*`holdfast vm remove web --purge`.*1 imported before. Changed since the import: web/s,
   );
 });
 

@@ -178,7 +178,7 @@ export const events = {
       if (web.snapshots.length === 0) await web.snapshot();
       if (web.owner !== undefined) await web.writes();
       const name = web.random.pick(web.snapshots);
-      await web.succeed((manager) => manager.snapshots.remove('web', name, null));
+      await web.succeed((manager) => manager.snapshots.remove('web', name, null, true));
     },
   },
   'restart of the daemon': {
@@ -363,7 +363,7 @@ async function restoreInPlace(web: ChangingWeb): Promise<void> {
 async function acceptDamage(web: ChangingWeb): Promise<void> {
   const { cluster } = web;
   for (const name of web.snapshots) {
-    await web.succeed((manager) => manager.snapshots.remove('web', name, null));
+    await web.succeed((manager) => manager.snapshots.remove('web', name, null, true));
   }
   await web.settle();
   // The block is lost on purpose. The backups are still compared with the disk.

@@ -45,7 +45,7 @@ it('creates, reverts and removes snapshots of a VM with disks of both kinds', as
   expect(marked()).toBe(1);
   await web.writes();
   await web.cluster.until(() => states().length === 1, 10_000);
-  expect((await ended(manager.snapshots.remove('web', 's1', null))).error).toBeNull();
+  expect((await ended(manager.snapshots.remove('web', 's1', null, true))).error).toBeNull();
   expect([states(), image().snapshots.size]).toEqual([[], 0]);
   await web.writes();
 });
@@ -107,7 +107,7 @@ it('reverts images that were added, grown and removed, and deletes those that no
   expect(manager.vm('web').spec.disks).toMatchObject([{ sizeBytes }, { name: 'disk1' }]);
   expect([image().sizeBytes, ceph.images.size]).toEqual([sizeBytes, 2]);
   await done(manager.removeDisk('web', 'disk1', null));
-  await done(manager.snapshots.remove('web', 'a', null));
+  await done(manager.snapshots.remove('web', 'a', null, true));
   expect(ceph.images.size).toBe(1);
 });
 

@@ -151,7 +151,7 @@ it('stripes the layers of snapshots, a clone, and the base after the last merge'
   const clone = await done(manager().cloneVm('web', { name: 'copy' }, null));
   expect([clone.error, manager().object('copy/disk0').components.length]).toEqual([null, 4]);
   for (const name of ['two', 'one'])
-    expect((await done(manager().snapshots.remove('web', name, null))).error).toBeNull();
+    expect((await done(manager().snapshots.remove('web', name, null, true))).error).toBeNull();
   await hasWidth(2);
   expect(cluster.boots('web')).toBe(1);
 });

@@ -36,7 +36,7 @@ it('leaves a disk in its snapshots if it was removed during the wait', async () 
   const refusal: unknown = expect.stringContaining('it was removed meanwhile');
   expect(await queued(remove, remove, resize)).toEqual([null, refusal, refusal]);
   expect(kept()).toBe(MiB);
-  expect(await queued(remove)).toEqual([null]);
+  expect(await queued(() => manager.removeDisk('web', 'disk1', null, true))).toEqual([null]);
   expect(kept()).toBeUndefined();
 });
 

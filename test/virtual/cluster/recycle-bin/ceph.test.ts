@@ -59,45 +59,27 @@ it.each(['nearly full', 'full'])('gives way when the pool is %s', async (state) 
   expect(bin.events('bin.gaveWay')).toEqual([expect.stringContaining('is nearly full')]);
 });
 
-it('gives way to the removal of its storage', async () => {
+it('goes with its storage only if that is removed with purge', async () => {
   const { bin, images } = await removedWeb();
-  await bin.settled(bin.at().storages.remove(storage));
+  await expect(bin.settled(bin.at().storages.remove(storage))).rejects.toThrow('VM web');
+  expect(bin.names()).toEqual(['web']);
+  await bin.settled(bin.at().storages.remove(storage, true));
   expect([bin.names(), images()]).toEqual([[], []]);
 });
 
-it('keeps an adopted image until another VM adopts it', async () => {
+it('keeps an adopted image from other VMs until it is purged', async () => {
   const { cluster, ceph } = await WebOnCeph.empty();
   const bin = binOf(cluster);
   ceph.addImage('legacy', 8 * MiB);
-  const disks = [onCeph, { storage, image: 'legacy' }];
-  await cluster.makeWeb({ disks });
+  const legacy = { storage, image: 'legacy' };
+  await cluster.makeWeb({ disks: [onCeph, legacy] });
   await cluster.makeWeb({ name: 'db', disks: [onCeph] });
   await bin.remove();
-  await expect(cluster.makeWeb({ name: 'db', disks })).rejects.toThrow('There is a VM named db');
-  await bin.restore();
-  await bin.remove();
-  await cluster.makeWeb({ name: 'next', disks });
-  expect(bin.names()).toEqual([]);
-  expect(ceph.images.has('legacy')).toBe(true);
-});
-
-it('is not purged by an adoption that is refused', async () => {
-  const { cluster, ceph } = await WebOnCeph.empty();
-  const bin = binOf(cluster);
-  const done = async (begun) => bin.settled(bin.at().tasks.resultOf(await cluster.wait(begun)));
-  const [legacy, project] = [{ storage, image: 'legacy' }, 'shop'];
-  ceph.addImage('legacy', 8 * MiB);
-  const quota = { diskBytes: 20 * MiB };
-  await bin.settled(bin.at().projects.create(project, { storages: ['*'], policies: ['*'], quota }));
-  await cluster.makeWeb({ disks: [onCeph, legacy] });
-  await cluster.makeWeb({ name: 'db', disks: [onCeph], project });
-  await cluster.makeWeb({ name: 'free', disks: [onCeph] });
-  await bin.remove();
-  await expect(done(bin.at().addDisk('db', legacy, null))).rejects.toThrow('quota');
-  await expect(cluster.makeWeb({ name: 'new', disks: [legacy], project })).rejects.toThrow('quota');
-  expect(bin.names()).toEqual(['web']);
-  await done(bin.at().addDisk('free', legacy, null));
-  expect(bin.names()).toEqual([]);
+  const refusal = { details: { kind: 'needs-purge' } };
+  await expect(cluster.makeWeb({ name: 'next', disks: [legacy] })).rejects.toMatchObject(refusal);
+  await expect(cluster.wait(bin.at().addDisk('db', legacy, null))).rejects.toMatchObject(refusal);
+  await bin.settled(bin.at().bin.purge('web'));
+  await cluster.makeWeb({ name: 'next', disks: [legacy] });
 });
 
 it('does not undo a revert whose RBD snapshot was deleted', async () => {
@@ -123,7 +105,7 @@ it('gives up the reverts that have an image, for the removal of its storage', as
   await done(bin.at().snapshots.create('web', { name: 'two' }, null));
   await done(bin.at().snapshots.revert('web', 'two', true, null));
   await done(bin.at().snapshots.revert('web', 'one', true, null));
-  await bin.settled(bin.at().storages.remove(storage));
+  await bin.settled(bin.at().storages.remove(storage, true));
   await cluster.run(15_000);
   expect([bin.names(), ceph.images.size]).toEqual([[], 0]);
 });

@@ -1,9 +1,11 @@
 // Removed disks and reverted states come back from the recycle bin. The guests check every block that they read.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { HoldfastError } from '../../../../src/model/errors.ts';
 import { components } from '../../../../src/model/record.ts';
-import { binLimits } from '../../../../src/model/storage/recycle-bin.ts';
 import { uefiBuilds } from '../../../../src/model/vm/firmware.ts';
+import type { Storage } from '../../../../src/storage/api/storage.ts';
+import { VmCreator } from '../../../../src/storage/objects/create.ts';
 import { storage, WebOnCeph } from '../ceph/web-on-ceph.ts';
 import { interrupter, MiB, webWithSnapshots } from '../snapshots/web-with-snapshots.ts';
 import { offer } from '../vm/support.ts';
@@ -64,9 +66,38 @@ describe('a removed disk', () => {
     await web.start();
     await web.removeDisk('disk1');
     expect(web.kinds()).toEqual(['disk']);
-    await web.remove('two');
+    expect(await web.outcome(web.snapshots().remove('web', 'two', null))).toContain(
+      'disk web/disk1',
+    );
+    expect([web.kinds(), web.listed()]).toEqual([['disk'], ['two ready']]);
+    await web.remove('two', true);
     expect(web.kinds()).toEqual([]);
-    expect(web.bin.events('bin.gaveWay')).toEqual([expect.stringContaining('a snapshot')]);
+    expect(web.bin.events('bin.purged')).toEqual([expect.stringContaining('Disk web/disk1')]);
+  });
+
+  it('outlasts a second removal without purge', async () => {
+    const web = await webWithBin(true);
+    await web.create('one');
+    await web.writes();
+    await web.removeDisk('disk1');
+    await expect(web.removeDisk('disk1')).rejects.toMatchObject({
+      details: { kind: 'needs-purge' },
+    });
+    await web.undo();
+    await web.writes();
+    await web.removeDisk('disk1');
+    await web.removeDisk('disk1', true);
+    expect([web.items(), web.objects()]).toEqual([[], ['disk0', 'disk0+']]);
+  });
+
+  it('outlasts the item that it waits for', async () => {
+    const { bin, ...web } = await webWithBin(false);
+    await web.create('one');
+    await web.removeDisk('disk1');
+    await bin.settled(bin.at().bin.setKeep(10_000));
+    await web.revert('one');
+    await web.cluster.run(40_000);
+    expect(web.kinds()).toEqual(['disk', 'revert']);
   });
 
   it.each(['undone', 'purged'])('waits for a revert that is then %s', async (end) => {
@@ -83,7 +114,13 @@ describe('a removed disk', () => {
     await expect(web.undo(0)).rejects.toThrow('undo that one first');
     await web.stop();
     if (end === 'purged') {
-      await bin.settled(bin.at().bin.purge(web.items()[1].id));
+      const [disk, revert] = web.items().map(
+        ({ id }) =>
+          () =>
+            bin.settled(bin.at().bin.purge(id)),
+      );
+      await expect(revert()).rejects.toThrow('Other items build on this one');
+      await disk().then(revert);
       return expect(web.items()).toEqual([]);
     }
     await web.undo();
@@ -114,18 +151,23 @@ describe('a removed disk', () => {
     expect(web.items()).toEqual([]);
   });
 
-  it('gives way to the newer items of its VM', async () => {
+  it('stays beside any number of newer items, until the record of its VM is full', async () => {
     const web = await webWithBin(false);
-    let oldest;
-    for (let count = 0; count < binLimits.maxItemsOfVm + 2; count += 1) {
-      await web.removeDisk('disk1');
-      oldest ??= web.items()[0].id;
-      await web.addDisk();
-    }
+    for (let count = 0; count < 18; count += 1)
+      await web.removeDisk('disk1').then(() => web.addDisk());
+    for (const key of 'abcdefghij')
+      await web.bin.settled(
+        (web.owner.host!.catalog as unknown as Storage).setMetadata(
+          web.other().vm('web').id,
+          'test',
+          key,
+          'x'.repeat(15_500),
+        ),
+      );
+    const refusal = await web.outcome(web.other().removeDisk('web', 'disk1', null));
     await web.cluster.run(25_000);
-    expect(web.items()).toHaveLength(binLimits.maxItemsOfVm);
-    expect(web.items().map(({ id }) => id)).not.toContain(oldest);
-    expect(web.components()).toBe(2 * (binLimits.maxItemsOfVm + 2));
+    expect([refusal, web.items().length]).toEqual([expect.stringContaining('has no room'), 18]);
+    await web.removeDisk('disk1', true);
   });
 
   it('goes and comes back with its VM, and is purged with it', async () => {
@@ -224,7 +266,7 @@ describe('a revert', () => {
     expect([state(), web.other().vm('web').spec.cpus]).toEqual([before, 2]);
   });
 
-  it('outlasts the merge of an earlier snapshot, but not the removal of its own', async () => {
+  it('outlasts the merge of an earlier snapshot, and refuses the removal of its own', async () => {
     const web = await webWithBin(true);
     for (const name of ['one', 'two']) await web.create(name).then(web.writes);
     await web.revert('two');
@@ -232,12 +274,15 @@ describe('a revert', () => {
     await web.stop();
     await web.undo();
     await web.start();
-    await web.remove('two');
+    expect(await web.outcome(web.snapshots().remove('web', 'two', null))).toContain(
+      'before a revert',
+    );
+    await web.remove('two', true);
     await web.cluster.until(() => web.components() === 4, 30_000);
     expect(web.items()).toEqual([]);
   });
 
-  it('stays while its snapshot is in a later item, and is purged with that', async () => {
+  it('stays while its snapshot is in a later item', async () => {
     const web = await webWithBin(true);
     for (const name of ['one', 'two']) await web.create(name).then(web.writes);
     for (const name of ['two', 'one']) await web.revert(name).then(web.writes);
@@ -248,9 +293,47 @@ describe('a revert', () => {
     await web.start();
     await web.revert('one');
     expect(web.items()).toHaveLength(3);
-    await web.bin.settled(web.other().bin.purge(web.items()[2].id));
-    expect(web.items()).toHaveLength(1);
+    await expect(web.bin.settled(web.other().bin.purge(web.items()[2].id))).rejects.toThrow(
+      'build on',
+    );
   });
+
+  it('spares the guest if the present state has no place, and goes ahead with purge', async () => {
+    const web = await webWithBin(true);
+    await web.create('one');
+    await web.leaveRoom(-MiB);
+    const [guest] = web.owner.virtual.guests.values();
+    const refusal = await web.outcome(web.snapshots().revert('web', 'one', true, null));
+    expect([refusal, guest.state]).toEqual([
+      expect.stringContaining('could not be undone'),
+      'running',
+    ]);
+    await web.revert('one', true);
+    await web.writes();
+  });
+
+  it.each([true, false])(
+    'is called off if its new layers fail later; running: %s',
+    async (isRunning) => {
+      const web = await webWithBin(true);
+      for (const name of ['one', 'two']) await web.create(name).then(web.writes);
+      await web.stop();
+      await web.bin.settled(web.other().changeVm('web', { cpus: 2 }));
+      if (isRunning) await web.start();
+      const failing = vi
+        .spyOn(VmCreator.prototype, 'createDisk')
+        .mockRejectedValue(new HoldfastError('disk-full', 'a device has filled'));
+      onTestFinished(() => failing.mockRestore());
+      expect(await web.outcome(web.snapshots().revert('web', 'one', true, null))).toContain(
+        'could not be undone',
+      );
+      failing.mockRestore();
+      await web.cluster.run(1000);
+      expect([web.listed(), web.items()]).toEqual([['one ready', 'two ready'], []]);
+      await (isRunning ? web.writes() : web.start());
+      expect(web.other().vm('web')).toMatchObject({ spec: { cpus: 2 }, pending: [] });
+    },
+  );
 
   it('is not undone on a VM that is locked against removal', async () => {
     const web = await reverted();
@@ -310,6 +393,29 @@ describe('on Ceph', () => {
     await bin.stop();
     await bin.settled(bin.at().removeVm('web'));
     expect(ceph.images.size).toBe(0);
+  });
+
+  it('a removed image refuses the revert and the removal of a snapshot that would destroy it', async () => {
+    const { cluster, bin, done, undo, writes } = await onCeph();
+    cluster.allowViolation('removed-by-user');
+    const { snapshots } = bin.at();
+    await done(snapshots.create('web', { name: 'without' }, null));
+    await done(bin.at().addDisk('web', { sizeBytes: MiB, storage }, null));
+    await done(snapshots.create('web', { name: 'with' }, null)).then(writes);
+    await done(bin.at().removeDisk('web', 'disk1', null));
+    await expect(done(snapshots.revert('web', 'with', true, null))).rejects.toThrow(
+      'disk web/disk1',
+    );
+    await expect(done(snapshots.remove('web', 'with', null))).rejects.toThrow('disk web/disk1');
+    // This revert leaves the image alone.
+    await done(snapshots.revert('web', 'without', true, null)).then(writes);
+    await bin.stop();
+    await undo();
+    await cluster.run(10_000);
+    await bin.restore('web/disk1');
+    await bin.runs();
+    await done(bin.at().removeDisk('web', 'disk1', null));
+    await done(snapshots.remove('web', 'with', null, true));
   });
 
   it('a revert is undone, and its RBD snapshots go with its item', async () => {

@@ -1,7 +1,11 @@
-// The recycle bin makes nothing wait or fail.
+// The recycle bin gives way where there really is no room, and nowhere else.
 
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
+import { binLimits } from '../../../../src/model/storage/recycle-bin.ts';
+import { BinItems } from '../../../../src/storage/bin/items.ts';
+import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
+import { Audits } from '../../../../src/storage/repair/audits.ts';
 import { Cluster, fastDevices, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
 import { takeSpace } from '../../../support/taken-space.ts';
 import { onCeph } from '../ceph/web-on-ceph.ts';
@@ -161,7 +165,7 @@ it('gives way under a configured capacity', async () => {
   expect(bin.names().toSorted()).toEqual(['b', 'c']);
 });
 
-it('holds up neither the evacuation nor the removal of a host', async () => {
+it('does not hold up an evacuation, and is lost with a host only by force', async () => {
   const cluster = await Cluster.started({ hosts: 3, diskBytes: GiB });
   const bin = binOf(cluster);
   const disks = [{ sizeBytes: MiB }];
@@ -177,7 +181,10 @@ it('holds up neither the evacuation nor the removal of a host', async () => {
 
   cluster.machine('host-1').crash();
   await cluster.run(10_000);
-  await bin.settled(bin.at().removeHost('host-1'));
+  await expect(bin.settled(bin.at().removeHost('host-1'))).rejects.toThrow(
+    'VM lone in the recycle bin',
+  );
+  await bin.settled(bin.at().removeHost('host-1', { force: true }));
   await expect(bin.restore('lone')).rejects.toMatchObject({ code: 'inaccessible' });
   await bin.settled(bin.at().bin.purge('lone'));
   expect(bin.names()).not.toContain('lone');
@@ -222,7 +229,7 @@ it('frees the space of an item that went with its snapshot, while the merge goes
   const seenBy = layers.seenBy.bind(layers);
   const mergeProgress = async () => ({ copiedBytes: 0, totalBytes: 1, isReady: false });
   layers.seenBy = (daemon) => Object.assign(seenBy(daemon), { mergeProgress });
-  await cluster.wait(web.snapshots().remove('web', 'one', null));
+  await cluster.wait(web.snapshots().remove('web', 'one', null, true));
   await cluster.run(2000);
   await cluster.makeWeb({ name: 'new', disks: [large] });
   expect(web.listed()).toEqual(['one removing']);
@@ -264,4 +271,110 @@ it('gives way before a guest waits, also while other purges wait for Ceph', asyn
     return !bin.names().includes('big');
   }, 200_000);
   expect(leastBytes).toBeGreaterThan(2 * MiB);
+});
+
+it('keeps an item that has a place, however long its move takes', async () => {
+  const cluster = await Cluster.started({
+    hosts: 4,
+    devices: fastDevices,
+    timings: { repairIntervalMs: 500 },
+  });
+  const bin = binOf(cluster);
+  await cluster.run(1000);
+  await cluster.runWeb({ disks: [{ sizeBytes: MiB }], policy: { ...fastPolicy, replicas: 3 } });
+  await bin.stop();
+  await bin.remove();
+  const verification = vi.spyOn(Audits.prototype, 'isDue').mockReturnValue(false);
+  onTestFinished(() => verification.mockRestore());
+  await bin.settled(bin.at().deviceDrains.start('host-1', 'nvme', { force: false }));
+  await cluster.run(60_000);
+  expect([bin.names(), bin.events('storage.deviceDrained')]).toEqual([['web'], []]);
+  expect(cluster.ledger.disks()).toMatchObject([{ retired: [{ host: 'host-1' }] }]);
+});
+
+it('keeps an item whose only other place is on a host that is away, and says so', async () => {
+  const cluster = await Cluster.started({
+    hosts: 4,
+    devices: fastDevices,
+    timings: { repairIntervalMs: 500 },
+  });
+  const bin = binOf(cluster);
+  await cluster.run(1000);
+  await cluster.makeWeb({ disks: [{ sizeBytes: MiB }], policy: { ...fastPolicy, replicas: 3 } });
+  await bin.remove();
+  cluster.machine('host-4').crash();
+  await cluster.run(10_000);
+  const { deviceDrains } = bin.at();
+  await bin.settled(deviceDrains.start('host-1', 'nvme', { force: true }));
+  await cluster.run(60_000);
+  expect((await cluster.wait(deviceDrains.status('host-1', 'nvme'))).replicas).toMatchObject([
+    { state: 'blocked' },
+  ]);
+  await cluster.machine('host-4').boot();
+  await cluster.until(() => bin.events('storage.deviceDrained').length > 0, 90_000);
+  expect(bin.names()).toEqual(['web']);
+});
+
+it('frees the disks of an item that are in reach, while another one is away', async () => {
+  const cluster = await Cluster.started({ hosts: 3, diskBytes: 100 * MiB });
+  const bin = binOf(cluster);
+  const policy = { failuresToTolerate: 0, stripes: 1, thick: true };
+  const disks = [
+    { sizeBytes: MiB },
+    { sizeBytes: MiB, policy, required: false },
+    { sizeBytes: 60 * MiB, policy },
+  ];
+  await cluster.makeWeb({
+    disks,
+    objectHosts: { disk1: [hostId('host-3')], disk2: [hostId('host-1')] },
+  });
+  await bin.remove();
+  cluster.machine('host-3').crash();
+  await cluster.run(15_000);
+  await cluster.makeWeb({
+    name: 'new',
+    disks: [{ sizeBytes: 60 * MiB }],
+    policy,
+    hosts: [hostId('host-1')],
+  });
+  expect(bin.events('bin.gaveWay')).toHaveLength(1);
+});
+
+it('does not give way to its own copy', async () => {
+  const { cluster, bin } = await withItems(['old', 55]);
+  await cluster.makeWeb({ name: 'rescue', disks: [{ sizeBytes: MiB }], policy: thick });
+  const copy = await cluster.wait(
+    bin.at().copyDisk('rescue', {}, { binItem: 'old', disk: 'disk0' }, null),
+  );
+  await expect(bin.settled(bin.at().tasks.resultOf(copy))).rejects.toThrow();
+  await cluster.run(80_000);
+  expect(bin.names()).toEqual(['old']);
+  for (const { diskFreeBytes } of bin.at().hosts()) expect(diskFreeBytes).toBeGreaterThan(80 * MiB);
+});
+
+it('refuses a further item when it has the most', async () => {
+  const { cluster, bin } = await withItems();
+  await cluster.makeWeb({ disks: [{ sizeBytes: MiB }] });
+  const count = vi.spyOn(BinItems.prototype, 'count', 'get').mockReturnValue(binLimits.maxItems);
+  onTestFinished(() => count.mockRestore());
+  await expect(bin.remove()).rejects.toThrow('holds 2000 items');
+  await bin.settled(bin.at().discardVm('web', { purge: true }));
+});
+
+it('comes back only within a configured ratio of overcommitment', async () => {
+  const cluster = new Cluster({ hosts: 3, diskBytes: 100 * MiB });
+  const thresholds = { ...defaultThresholds, overcommit: { ratio: 1, isStrict: true } };
+  for (const { virtual } of cluster.machines)
+    virtual.hostOptions = { ...virtual.hostOptions, thresholds };
+  await cluster.start();
+  cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
+  const bin = binOf(cluster);
+  const [policy, large] = [{ ...thick, thick: false }, { sizeBytes: 60 * MiB }];
+  await cluster.makeWeb({ name: 'old', disks: [large], policy });
+  await bin.remove('old');
+  await cluster.makeWeb({ disks: [{ sizeBytes: MiB }, large], policy });
+  await expect(bin.restore('old')).rejects.toThrow('overcommitRatio 1');
+  await bin.settled(bin.at().removeDisk('web', 'disk1', null));
+  await bin.restore('old');
+  await expect(bin.restore('web/disk1')).rejects.toThrow('overcommitRatio 1');
 });

@@ -218,3 +218,29 @@ it('removes for good until the upgrade is finished, which announces the bin', as
   await bin.settled(bin.at().upgrade.finish());
   expect(bin.events('cluster.upgraded')[0]).toContain('stays in a recycle bin for 7 days');
 });
+
+it("comes back although an admin's rule binds a VM of another project to it", async () => {
+  const cluster = await Cluster.started({ hosts: 3 });
+  const bin = binOf(cluster);
+  for (const name of ['infra', 'shop'])
+    await bin.settled(bin.at().projects.create(name, { policies: ['*'] }));
+  await cluster.makeWeb({ name: 'dns', disks, project: 'infra' });
+  await cluster.makeWeb({ disks, project: 'shop' });
+  await bin.settled(bin.at().changeVm('web', { after: ['dns'] }));
+  await bin.remove('dns');
+  expect(await bin.restore('dns')).toMatchObject({ name: 'dns', notes: [] });
+});
+
+it('deletes a VM whose votes are lost only with purge', async () => {
+  const cluster = await Cluster.started({ hosts: 3 });
+  const bin = binOf(cluster);
+  const policy = { failuresToTolerate: 0, stripes: 1 };
+  await cluster.makeWeb({ disks, policy, hosts: [hostId('host-1')] });
+  await cluster.run(1000);
+  cluster.machine('host-1').crash();
+  await cluster.run(10_000);
+  await bin.settled(bin.at().removeHost('host-1', { force: true }));
+  await expect(bin.remove()).rejects.toThrow('its votes are lost');
+  await bin.settled(bin.at().discardVm('web', { purge: true }));
+  expect(bin.at().vms()).toEqual([]);
+});

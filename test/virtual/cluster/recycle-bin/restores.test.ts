@@ -36,24 +36,38 @@ it.each([
   await web.writes();
 });
 
-it.each([true, false])('keeps a removed disk whose snapshots it takes; live: %s', async (live) => {
-  const { web, cluster, done, begin } = await outdated();
-  const bin = binOf(cluster);
-  await done(web.manager.addDisk('web', { sizeBytes: 2 ** 20 }, null));
-  await done(web.manager.snapshots.create('web', { name: 'one' }, null));
-  await web.start();
-  await web.writes();
-  await web.stop();
-  await done(web.manager.removeDisk('web', 'disk1', null));
-  await done(begin({ live, removeSnapshots: true }));
-  if (live) await web.ends().then(() => web.stop());
-  await cluster.run(12_000);
-  await expect(bin.restore('web/disk1')).rejects.toThrow('undo that one first');
-  await bin.restore();
-  await bin.restore('web/disk1');
-  await web.start();
-  await web.writes();
-});
+it.each([
+  { live: true, ceph: false },
+  { live: false, ceph: false },
+  { live: true, ceph: true },
+  { live: false, ceph: true },
+])(
+  'keeps a removed disk whose snapshots it takes; live: $live, Ceph: $ceph',
+  async ({ live, ceph }) => {
+    const { web, cluster, done, begin } = await outdated(ceph ? { disks: [onCeph] } : {}, { ceph });
+    const bin = binOf(cluster);
+    await done(web.manager.addDisk('web', ceph ? onCeph : { sizeBytes: 2 ** 20 }, null));
+    await done(web.manager.snapshots.create('web', { name: 'one' }, null));
+    await web.start();
+    await web.writes();
+    await web.stop();
+    await done(web.manager.removeDisk('web', 'disk1', null));
+    await bin.settled(bin.at().bin.setKeep(0));
+    const refused = await cluster.wait(begin({ live, removeSnapshots: true }));
+    await expect(cluster.wait(web.manager.tasks.resultOf(refused))).rejects.toThrow(
+      'disk web/disk1',
+    );
+    await bin.settled(bin.at().bin.setKeep(3_600_000));
+    await done(begin({ live, removeSnapshots: true }));
+    if (live) await web.ends().then(() => web.stop());
+    await cluster.run(12_000);
+    await expect(bin.restore('web/disk1')).rejects.toThrow('undo that one first');
+    await bin.restore();
+    await bin.restore('web/disk1');
+    await web.start();
+    await web.writes();
+  },
+);
 
 it('keeps a disk that was added since, unless snapshots have it', async () => {
   const { web, cluster, done, begin } = await outdated();

@@ -120,7 +120,7 @@ it('continues from a snapshot with memory at each revert, and boots after a fail
   await web.writes();
   expect([cluster.boots('web'), web.resumes()]).toEqual([2, 2]);
   await cluster.machine('host-2').boot();
-  await web.remove('a');
+  await web.remove('a', true);
   await cluster.until(() => web.components() === 2, 20_000, 200);
 });
 

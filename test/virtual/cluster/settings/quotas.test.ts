@@ -114,7 +114,7 @@ it('refuses a revert that grows and leaves the guest alone, but reverts to shrin
   await web.revert('a');
   await cluster.until(() => web.listed().join() === 'a ready', 30_000);
   expect(web.usedMiB()).toBe(10);
-  await web.remove('a');
+  await web.remove('a', true);
   await web.removeDisk('disk1');
   expect(web.usedMiB()).toBe(4);
 });

@@ -102,7 +102,7 @@ it('ends a revert that has to replace a lost layer in a full record', async () =
   lost.crash();
   await cluster.run(4000);
   await expect(web.start()).rejects.toThrow('disk0-s');
-  await web.revert('old');
+  await web.revert('old', true);
   await web.start();
 });
 

@@ -30,7 +30,7 @@ it.each([true, false])(
 
     await web.removeDisk('disk1');
     await web.done(manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null));
-    await web.remove('a');
+    await web.remove('a', true);
     await use();
     expect(manager.object('web/disk0').sizeBytes).toBe(2 * MiB);
     await web.cluster.until(() => web.components() === 2, 20_000);

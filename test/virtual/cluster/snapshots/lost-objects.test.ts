@@ -80,9 +80,9 @@ it('starts after the lost disk is removed, and reverts once the snapshots have g
   expect(await web.outcome(web.snapshots().remove('web', 'b', null))).toContain('disk1');
   await web.removeDisk('disk1');
   await web.start();
-  await web.remove('b');
+  await web.remove('b', true);
   expect(await web.outcome(web.snapshots().revert('web', 'a', true, null))).toContain('disk1');
-  await web.removeDisk('disk1');
+  await web.removeDisk('disk1', true);
   await web.revert('a');
   await web.writes();
   expect(web.objects()).toEqual(['disk0', 'disk0+']);
@@ -105,7 +105,7 @@ it('skips a missing optional disk, which a revert then leaves as it is', async (
   await web.start();
   await web.create('b');
   await web.writes();
-  await web.revert('a');
+  await web.revert('a', true);
   await web.writes();
   await cluster.until(() => web.objects().join() === 'disk0,disk0+,disk1', 20_000);
 });

@@ -33,7 +33,7 @@ it('keeps a chain through a migration and a failover, reverts with a host down, 
   expect([other().vm('web').spec.memoryBytes, cluster.boots('web')]).toEqual([96 * MiB, 3]);
   await to.boot();
   await cluster.until(() => web.listed().join() === 'a ready', 10_000);
-  await web.remove('a');
+  await web.remove('a', true);
   await web.writes();
   await cluster.until(() => web.components() === 4, 20_000);
   expect([web.listed(), web.objects()]).toEqual([[], ['disk0', 'disk1']]);
@@ -69,7 +69,7 @@ it('reverts the firmware and the TPM of a VM that is off, and a start interrupts
   expect(web.objects().slice(4)).toEqual(['efivars', 'efivars+']);
 
   await cluster.run(1000); // until no other host's sweep tries for the lock
-  const removal = web.snapshots().remove('web', 'a', null);
+  const removal = web.snapshots().remove('web', 'a', null, true);
   await cluster.until(() => cluster.points.some(({ at }) => at === 'snapshot.merging'), 5000, 1);
   await cluster.wait(web.other().startVm('web', { on: cluster.machine('host-2').name }));
   expect(web.listed()).toEqual(['a removing']);

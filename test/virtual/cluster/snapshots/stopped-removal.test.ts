@@ -49,7 +49,7 @@ it('keeps a cancelled removal stopped through a restart and other snapshots', as
   await web.create('b');
   await web.writes();
   await web.revert('b');
-  await web.remove('b');
+  await web.remove('b', true);
   await web.stop();
   await cluster.run(4000);
   expect([web.listed(), web.stopped()]).toEqual([['a removing'], 'it was cancelled']);

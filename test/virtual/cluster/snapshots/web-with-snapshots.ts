@@ -61,9 +61,9 @@ export async function webWithSnapshots(
     start,
     stop,
     done,
-    removeDisk(disk: string): Promise<void> {
+    removeDisk(disk: string, purge = false): Promise<void> {
       cluster.world.notify('stepApplied', { kind: 'removeDisk', vm: 'web', disk, via: null });
-      return done(owner.manager.removeDisk('web', disk, null));
+      return done(owner.manager.removeDisk('web', disk, null, purge));
     },
     /** The size of each hard disk, in MiB. */
     disks: () =>
@@ -82,8 +82,9 @@ export async function webWithSnapshots(
       await cluster.run(600);
     },
     create: (name: string) => done(snapshots().create('web', { name }, null)),
-    revert: (name: string) => done(snapshots().revert('web', name, true, null)),
-    remove: (name: string) => done(snapshots().remove('web', name, null)),
+    revert: (name: string, purge = false) =>
+      done(snapshots().revert('web', name, true, null, purge)),
+    remove: (name: string, purge = false) => done(snapshots().remove('web', name, null, purge)),
     listed: () => (other().vm('web').spec.snapshots ?? []).map((it) => `${it.name} ${it.state}`),
     /** The kinds of its disk objects. */
     objects: () =>

@@ -111,7 +111,7 @@ it('forwards every operation across a split storage network', async () => {
   await done(manager.snapshots.create('web', { name: 'a' }, null));
   expect(await cluster.wait(manager.snapshots.list('web'))).toMatchObject([{ name: 'a' }]);
   await done(manager.snapshots.revert('web', 'a', false, null));
-  await done(manager.snapshots.remove('web', 'a', null));
+  await done(manager.snapshots.remove('web', 'a', null, true));
   await cluster.wait(manager.startVm('web', { on: hostId('host-2') }));
   await cluster.run(1000);
   const move = cluster.wait(manager.moveDisk('web', 'disk0', { to: 'builtin' }, null));

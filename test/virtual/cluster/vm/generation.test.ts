@@ -31,7 +31,7 @@ it('keeps the id across a suspend and a failover, and changes it at each revert 
   await cluster.wait(owner.manager.changeVm('web', { newGeneration: true }));
   expect(await countIds()).toBe(4);
 
-  await web.remove('a');
+  await web.remove('a', true);
   expect(await web.outcome(owner.manager.cloneVm('web', { name: 'clone' }, null))).toBeNull();
   expect(await countIds('clone')).toBe(5);
 

@@ -2,10 +2,11 @@
 
 import { Undo2 } from 'lucide-preact';
 import { goesToBin, keepTimeText, restoredText } from '../../../../src/model/storage/bin-text.ts';
+import { isPurgeNeeded } from '../../../../src/model/storage/recycle-bin.ts';
 import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import type { BinItem, Removal } from '../../../../src/schema/vm/recycle-bin.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { call } from '../../api/client.ts';
+import { asApiError, call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
@@ -19,12 +20,37 @@ export async function stayText(): Promise<string | null> {
   return `stays in the recycle bin for ${keepTimeText(bin.keepMs)}, while there is room`;
 }
 
-/** What the removal of this VM would do. */
-export async function removalEffect(vm: VmReply): Promise<string> {
-  const stay = goesToBin(vm) ? await stayText() : null;
-  return stay
-    ? `The VM ${stay}.`
-    : 'The VM and the disks that were created for it are destroyed. This cannot be undone.';
+/** What the removal of this VM would do. `purge` is set if the question says that it is final. */
+export async function removalEffect(vm: VmReply): Promise<{ text: string; query: Purge }> {
+  const stay = await stayText();
+  if (stay && goesToBin(vm)) return { text: `The VM ${stay}.`, query: {} };
+  const text =
+    'The VM and the disks that were created for it are destroyed. This cannot be undone.';
+  return { text, query: stay ? { purge: true } : {} };
+}
+
+type Purge = { readonly purge?: true };
+
+/** Makes a request. If that or its task is refused for want of `purge`, asks whether to repeat it with that. `request` resolves when
+ * it has begun, and passes a later failure to `onError`. */
+export async function offeringPurge(
+  title: string,
+  request: (purge: Purge, onError: (error: unknown) => void) => Promise<unknown>,
+): Promise<void> {
+  function offer(error: unknown): void {
+    if (!isPurgeNeeded(error)) return toastError(error);
+    confirm({
+      title: `${title} for good?`,
+      body: `${asApiError(error).message}. If you go ahead, that data is deleted. This cannot be undone.`,
+      action: 'Delete for good',
+      typeToConfirm: 'purge',
+      run: () => request({ purge: true }, toastError),
+    });
+  }
+  await request({}, offer).catch((error: unknown) => {
+    if (!isPurgeNeeded(error)) throw error;
+    offer(error);
+  });
 }
 
 export async function restoreItem({ id }: BinItem, body: { name?: string } = {}): Promise<void> {
@@ -70,6 +96,10 @@ export function toastUndo(
   toastWithButton(text, button, hint);
 }
 
-export function reportUndoable(task: TaskReply<Partial<Removal>>, text: string): void {
-  resultOf(task, toastWarning).then((result) => toastUndo(text, result), toastError);
+export function reportUndoable(
+  task: TaskReply<Partial<Removal>>,
+  text: string,
+  onError = toastError,
+): void {
+  resultOf(task, toastWarning).then((result) => toastUndo(text, result), onError);
 }

@@ -20,7 +20,7 @@ import {
 import { ActiveTasks } from '../../components/task-state.tsx';
 import { toast } from '../../components/toast.tsx';
 import { given } from '../../given.ts';
-import { stayText, toastUndo } from '../bin/bin-actions.tsx';
+import { offeringPurge, stayText, toastUndo } from '../bin/bin-actions.tsx';
 import { useCardContext } from '../firewall/card/card-context.ts';
 import { ProjectField } from '../projects/project-field.tsx';
 import { reportTask, toastWarning } from '../vms/change-report.ts';
@@ -159,9 +159,10 @@ export async function askToRemove({ id, name }: Share, onRemoved: () => void): P
     body: `${fate} A client that still has it mounted waits until it is back.`,
     action: 'Remove',
     typeToConfirm: name,
-    async run() {
-      toastUndo(`Removed share ${name}`, await call('DELETE /v1/shares/:vm', { vm: id }));
-      onRemoved();
-    },
+    run: () =>
+      offeringPurge(`Remove share ${name}`, async (query) => {
+        toastUndo(`Removed share ${name}`, await call('DELETE /v1/shares/:vm', { vm: id, query }));
+        onRemoved();
+      }),
   });
 }

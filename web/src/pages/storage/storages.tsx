@@ -9,7 +9,7 @@ import { useResource } from '../../api/resource.ts';
 import { Badge, badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { Dialog } from '../../components/dialog.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import {
   CheckField,
@@ -18,11 +18,12 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { confirmChange, toastSaved } from '../../components/saved.ts';
+import { toastSaved } from '../../components/saved.ts';
 import { Loaded, Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
+import { offeringPurge } from '../bin/bin-actions.tsx';
 import { ChangeStorageDialog } from './change-storage-dialog.tsx';
 
 const states = {
@@ -87,12 +88,17 @@ function Actions({ storage }: { storage: StorageReply }) {
       await call('POST /v1/storages/:storage/default', { storage: name }),
     );
   const remove = () =>
-    confirmChange({
+    confirm({
       title: `Remove storage ${name}?`,
       body: 'The hosts forget its key. The pool and its images are not touched.',
       action: 'Remove',
-      run: () => call('DELETE /v1/storages/:storage', { storage: name }),
-      done: `Removed storage ${name}`,
+      run: () =>
+        offeringPurge(`Remove storage ${name}`, async (query) =>
+          toastSaved(
+            `Removed storage ${name}`,
+            await call('DELETE /v1/storages/:storage', { storage: name, query }),
+          ),
+        ),
     });
   return (
     <>

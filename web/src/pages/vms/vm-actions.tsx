@@ -20,7 +20,7 @@ import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
-import { removalEffect, toastUndo } from '../bin/bin-actions.tsx';
+import { offeringPurge, removalEffect, toastUndo } from '../bin/bin-actions.tsx';
 import { immobility } from '../pools/request-words.ts';
 import { reportTask } from './change-report.ts';
 import { CloneDialog } from './clone/clone-dialog.tsx';
@@ -106,17 +106,24 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
 
 function RemoveButton({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
-  const remove = async () =>
+  async function remove(): Promise<void> {
+    const { text, query } = await removalEffect(vm);
     confirm({
       title: `Remove ${vm.name}?`,
-      body: await removalEffect(vm),
+      body: text,
       action: 'Remove',
       typeToConfirm: vm.name,
-      async run() {
-        toastUndo(`Removed VM ${vm.name}`, await call('DELETE /v1/vms/:vm', { vm: vm.id }));
-        route('/vms');
-      },
+      run: () =>
+        offeringPurge(`Remove ${vm.name}`, async (purge) => {
+          const removal = await call('DELETE /v1/vms/:vm', {
+            vm: vm.id,
+            query: { ...query, ...purge },
+          });
+          toastUndo(`Removed VM ${vm.name}`, removal);
+          route('/vms');
+        }),
     });
+  }
   const obstacle = lockReason(vm) ?? (vm.power === 'off' ? null : `Shut ${vm.name} down first.`);
   return (
     <Button

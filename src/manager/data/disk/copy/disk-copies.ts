@@ -55,8 +55,11 @@ export function createDiskCopies(context: ManagerContext, temporaryVms: Temporar
     ...common,
     message: 'manager.addDiskFromBin',
     whileOff: 'lockHolder',
-    work: ({ vm }, { request, source }, task) =>
-      addCopy(context, vm, request, binContent(context, vm, source, task), task),
+    async work({ vm }, { request, source }, task) {
+      const content = binContent(context, vm, source, task);
+      const release = await context.storage.bin.hold(source.vm);
+      return addCopy(context, vm, request, content, task).finally(release);
+    },
   });
   return async (vm: string, request: DiskRequest, copyOf: DiskCopySource, user: string | null) => {
     const { disk, snapshot, backup, repository, keyFile, binItem } = copyOf;

@@ -233,7 +233,7 @@ async function replace(
   if (!isLive) {
     await betweenDisks(context, at, backup, () =>
       context.runner.diskChanges
-        .replace(vm, replacement, control, fill, bin?.keep)
+        .replace(vm, replacement, control, fill, bin)
         .finally(() => job?.cancel()),
     );
     return reportRestored(
@@ -248,7 +248,7 @@ async function replace(
   const notes = [...lackNotes(backup), ...result.notes, ...(await pinFor(context, vm, source))];
   try {
     await repositoriesOf(context).read(at, backup.id); // a prune may have come before the pin
-    await liveRestores.replacements.begin(vm, replacement, source, control, fill, bin?.keep);
+    await liveRestores.replacements.begin(vm, replacement, source, control, fill, bin);
   } catch (error) {
     job?.cancel();
     // The pin is also that of a simultaneous restore of this backup over this VM.

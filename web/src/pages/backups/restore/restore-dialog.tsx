@@ -23,7 +23,7 @@ import { Notice } from '../../../components/states.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
 import { given } from '../../../given.ts';
-import { stayText, toastUndo } from '../../bin/bin-actions.tsx';
+import { offeringPurge, stayText, toastUndo } from '../../bin/bin-actions.tsx';
 import { useFilterAddresses } from '../../firewall/card/filter-addresses.tsx';
 import { ProjectField } from '../../projects/project-field.tsx';
 import { toastWarning } from '../../vms/change-report.ts';
@@ -71,10 +71,11 @@ async function askToReplace(
     body: `${foreign}${name} gets the disks of ${backup.vmName} from ${formatTime(backup.createdAt)}. Their present content ${stay ? stay + also : loss}.`,
     action: 'Replace',
     ...(foreign && { typeToConfirm: name }),
-    async run() {
-      const body = { ...request, removeSnapshots: snapshots > 0 };
-      resultOf(await call('POST /v1/vms/:vm/restore', { vm: id, body })).then(report, toastError);
-    },
+    run: () =>
+      offeringPurge(`Replace the disks of ${name}`, async (purge, onError) => {
+        const body = { ...request, removeSnapshots: snapshots > 0, ...purge };
+        resultOf(await call('POST /v1/vms/:vm/restore', { vm: id, body })).then(report, onError);
+      }),
   });
 }
 

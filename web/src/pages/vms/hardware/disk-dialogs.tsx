@@ -15,7 +15,7 @@ import {
 } from '../../../components/fields.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { given } from '../../../given.ts';
-import { reportUndoable, stayText } from '../../bin/bin-actions.tsx';
+import { offeringPurge, reportUndoable, stayText } from '../../bin/bin-actions.tsx';
 import { reportChange, reportTask } from '../change-report.ts';
 import { defaultPlacement, PlacementFields, PolicyField, useStorages } from '../storage-fields.tsx';
 import { CopySourceFields, noCopySource, reportAddedDisk } from './disk-copy.tsx';
@@ -247,10 +247,10 @@ export async function askToRemoveDisk(vm: VmReply, disk: Disk): Promise<void> {
     body: vm.power === 'off' ? fate : `${fate} Unmount it in the guest first.`,
     action: 'Remove',
     ...(isKept ? {} : { typeToConfirm: disk.name }),
-    run: async () =>
-      reportUndoable(
-        await call('DELETE /v1/vms/:vm/disks/:disk', placeOf(vm, disk)),
-        `Removed ${name}`,
-      ),
+    run: () =>
+      offeringPurge(`Remove ${name}`, async (query, onError) => {
+        const task = await call('DELETE /v1/vms/:vm/disks/:disk', { ...placeOf(vm, disk), query });
+        reportUndoable(task, `Removed ${name}`, onError);
+      }),
   });
 }

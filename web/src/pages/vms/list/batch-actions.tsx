@@ -173,7 +173,7 @@ export const batchActions: readonly BatchAction[] = [
     name: 'Remove',
     icon: Trash2,
     effect:
-      'The VMs stay in the recycle bin, if that is on and has room. Otherwise they are destroyed, with the disks that were created for them.',
+      'The VMs stay in the recycle bin, while there is room. If the bin is off, they are destroyed, with the disks that were created for them.',
     harm: 'destroys',
     skipReason: (vm) =>
       isLocked(vm) ? 'Locked against removal' : vm.power !== 'off' && 'Not powered off',

@@ -10,7 +10,7 @@ import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { CheckField, TextField, useForm } from '../../../components/fields.tsx';
 import { formatTime } from '../../../format.ts';
 import { given } from '../../../given.ts';
-import { reportUndoable, stayText } from '../../bin/bin-actions.tsx';
+import { offeringPurge, reportUndoable, stayText } from '../../bin/bin-actions.tsx';
 import { immobility } from '../../pools/request-words.ts';
 import { reportTask } from '../change-report.ts';
 
@@ -74,15 +74,16 @@ export async function askToRevert(vm: VmReply, snapshot: SnapshotReply): Promise
     body: [loss, ...revertEffects(vm, snapshot, later)].join(' '),
     action: 'Revert',
     typeToConfirm: name,
-    async run() {
-      const body = { removeLater: later.length > 0 };
-      const task = await call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
-        vm: vm.id,
-        snapshot: snapshot.name,
-        body,
-      });
-      reportUndoable(task, `Reverted ${vm.name} to snapshot ${name}`);
-    },
+    run: () =>
+      offeringPurge(`Revert ${vm.name} and discard its present state`, async (purge, onError) => {
+        const body = { removeLater: later.length > 0, ...purge };
+        const task = await call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
+          vm: vm.id,
+          snapshot: snapshot.name,
+          body,
+        });
+        reportUndoable(task, `Reverted ${vm.name} to snapshot ${name}`, onError);
+      }),
   });
 }
 
@@ -91,12 +92,14 @@ export function askToRemoveSnapshot(vm: VmReply, snapshot: SnapshotReply): void 
     title: `Remove snapshot ${snapshot.name}?`,
     body: lossText('snapshot remove'),
     action: 'Remove',
-    async run() {
-      const task = await call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
-        vm: vm.id,
-        snapshot: snapshot.name,
-      });
-      reportTask(task, () => `Removed snapshot ${snapshot.name} of ${vm.name}`);
-    },
+    run: () =>
+      offeringPurge(`Remove snapshot ${snapshot.name}`, async (query, onError) => {
+        const task = await call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
+          vm: vm.id,
+          snapshot: snapshot.name,
+          query,
+        });
+        reportUndoable(task, `Removed snapshot ${snapshot.name} of ${vm.name}`, onError);
+      }),
   });
 }
