@@ -20,14 +20,15 @@ export function requestsTo(client: ApiClient): Requests {
       return client.call('POST /v1/vms/:vm/disks/:disk/policy', { vm, disk, body });
     },
     addDisk: (vm, body) => client.call('POST /v1/vms/:vm/disks', { vm, body }),
-    removeDisk: (vm, disk) => client.call('DELETE /v1/vms/:vm/disks/:disk', { vm, disk }),
+    removeDisk: (vm, disk, _user, purge) =>
+      client.call('DELETE /v1/vms/:vm/disks/:disk', { vm, disk, query: { purge } }),
     resizeDisk: (vm, disk, body) =>
       client.call('POST /v1/vms/:vm/disks/:disk/resize', { vm, disk, body }),
     prepareRestart: (forMs) => client.call('POST /v1/host/prepare-restart', { body: { forMs } }),
     snapshots: {
       create: (vm, body) => client.call('POST /v1/vms/:vm/snapshots', { vm, body }),
-      remove: (vm, snapshot) =>
-        client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot }),
+      remove: (vm, snapshot, _user, purge) =>
+        client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot, query: { purge } }),
     },
     migrations: {
       start: (vm, body) => client.call('POST /v1/vms/:vm/migrate', { vm, body }),

@@ -3,7 +3,7 @@
 import { scenarioCeph } from '../cluster.ts';
 import { vmName } from '../fields.ts';
 import { timeText } from '../values.ts';
-import { at, during, simulatorStep, step } from './definition.ts';
+import { at, during, forGood, simulatorStep, step } from './definition.ts';
 import { flag, forMs, host, key, optional, via, vm } from './keys.ts';
 
 const snapshot = key(vmName);
@@ -17,17 +17,19 @@ export const copySteps = {
   }),
   /** The later snapshots are removed. */
   revertSnapshot: simulatorStep({
-    keys: { vm, snapshot, via },
-    text: ({ vm, snapshot, via }) => `a user reverts ${vm} to snapshot ${snapshot}${at(via)}`,
-    request: ({ vm, snapshot }, { snapshots }) =>
-      snapshots.revert(vm, snapshot, true, null).then(() => 'the revert has begun'),
+    keys: { vm, snapshot, purge: flag, via },
+    text: ({ vm, snapshot, purge, via }) =>
+      `a user reverts ${vm} to snapshot ${snapshot}${forGood(purge)}${at(via)}`,
+    request: ({ vm, snapshot, purge }, { snapshots }) =>
+      snapshots.revert(vm, snapshot, true, null, purge).then(() => 'the revert has begun'),
     notInLab: () => 'only the simulator can tell a revert from lost writes',
   }),
   removeSnapshot: step({
-    keys: { vm, snapshot, via },
-    text: ({ vm, snapshot, via }) => `a user removes snapshot ${snapshot} of ${vm}${at(via)}`,
-    request: ({ vm, snapshot }, { snapshots }) =>
-      snapshots.remove(vm, snapshot, null).then(() => 'the removal has begun'),
+    keys: { vm, snapshot, purge: flag, via },
+    text: ({ vm, snapshot, purge, via }) =>
+      `a user removes snapshot ${snapshot} of ${vm}${forGood(purge)}${at(via)}`,
+    request: ({ vm, snapshot, purge }, { snapshots }) =>
+      snapshots.remove(vm, snapshot, null, purge).then(() => 'the removal has begun'),
   }),
   backup: simulatorStep({
     keys: { vm, keep: flag, via },

@@ -64,3 +64,5 @@ export const itsHost = ({ host }: { readonly host: string }): string[] => [host]
 export const at = (via: string | null): string => (via === null ? '' : ` at ${via}`);
 export const during = (ms: number | null = null): string =>
   ms === null ? '' : ` for ${ms / 1000} s`;
+
+export const forGood = (purge: true | undefined): string => (purge ? ' with --purge' : '');

@@ -6,8 +6,20 @@ import { builtInStorage } from '../../model/storage/storage.ts';
 import { scenarioCeph } from '../cluster.ts';
 import { policy as policyField } from '../read-storage.ts';
 import { changes } from '../values.ts';
-import { at, during, simulatorStep, step } from './definition.ts';
-import { disk, forMs, key, named, optional, size, via, vm, withDefault, word } from './keys.ts';
+import { at, during, forGood, simulatorStep, step } from './definition.ts';
+import {
+  disk,
+  flag,
+  forMs,
+  key,
+  named,
+  optional,
+  size,
+  via,
+  vm,
+  withDefault,
+  word,
+} from './keys.ts';
 
 const policy = key(policyField, (value) => changes(value, defaultPolicy));
 const storage = withDefault(word('object', 'scratch', 'ceph'), 'object');
@@ -49,10 +61,10 @@ export const diskChangeSteps = {
     },
   }),
   removeDisk: step({
-    keys: { vm, disk, via },
-    text: ({ vm, disk, via }) => `a user removes ${vm}/${disk}${at(via)}`,
-    request: ({ vm, disk }, manager) =>
-      manager.removeDisk(vm, disk, null).then(() => 'the removal has begun'),
+    keys: { vm, disk, purge: flag, via },
+    text: ({ vm, disk, purge, via }) => `a user removes ${vm}/${disk}${forGood(purge)}${at(via)}`,
+    request: ({ vm, disk, purge }, manager) =>
+      manager.removeDisk(vm, disk, null, purge).then(() => 'the removal has begun'),
   }),
   resizeDisk: step({
     keys: { vm, disk: withDefault(disk, 'disk0'), addBytes: named('by', size(4096)), via },

@@ -69,6 +69,7 @@ export interface SimulatedStage extends Stage {
     cut(host: string, forMs: number): void;
   };
   expectClone(manager: Manager, vm: string, clone: string): void;
+  expectCopyOfRemoved(vm: { id: string; name: string }, copy: string): void;
   expectCopiedDisk(manager: Manager, vm: string): void;
   readonly imports: {
     run(
@@ -191,12 +192,12 @@ export interface Requests {
     policy: StoragePolicy,
   ): Promise<{ problems: readonly string[] }>;
   addDisk(vm: string, disk: { sizeBytes: number }, user: null): Promise<unknown>;
-  removeDisk(vm: string, disk: string, user: null): Promise<unknown>;
+  removeDisk(vm: string, disk: string, user: null, purge?: true): Promise<unknown>;
   resizeDisk(vm: string, disk: string, size: { addBytes: number }, user: null): Promise<unknown>;
   prepareRestart(ms: number): Promise<{ vms: readonly { name: string; problem: string | null }[] }>;
   readonly snapshots: {
     create(vm: string, snapshot: { name: string }, user: null): Promise<unknown>;
-    remove(vm: string, snapshot: string, user: null): Promise<unknown>;
+    remove(vm: string, snapshot: string, user: null, purge?: true): Promise<unknown>;
   };
   readonly migrations: {
     start(vm: string, request: MigrationRequest): Promise<readonly { name: string; to: string }[]>;

@@ -67,6 +67,19 @@ export const lifeCycleSteps = {
     text: ({ vm, via }) => `a user purges ${vm} from the recycle bin${at(via)}`,
     request: ({ vm }, { bin }) => bin.purge(lastItem(bin, vm)).then(() => 'it is purged'),
   }),
+  /** Into a new VM. */
+  copyRemoved: simulatorStep({
+    keys: { vm, to: key(vmName), via },
+    text: ({ vm, to, via }) =>
+      `a user copies ${vm}/disk0 out of the recycle bin into ${to}${at(via)}`,
+    async request({ vm, to }, manager, stage) {
+      const { id } = await manager.bin.show(lastItem(manager.bin, vm), ({ kind }) => kind === 'vm');
+      stage.expectCopyOfRemoved({ id, name: vm }, to);
+      await manager.createVm({ name: to, memoryBytes: 2 ** 27, disks: [{ sizeBytes: 2 ** 20 }] });
+      await manager.copyDisk(to, {}, { binItem: id, disk: 'disk0' }, null);
+      return 'the copy has begun';
+    },
+  }),
   /** Takes the VM's newest item of disks, or with `oldest` its oldest. So does the next step. */
   restoreDisks: simulatorStep({
     keys: { vm, oldest: optional(key(boolean)), via },

@@ -35,6 +35,7 @@ import { Registers } from './storage/registers.ts';
 import { Replicas } from './storage/replicas.ts';
 import { SpoiledCopies } from './storage/spoiled-copies.ts';
 import { Votes } from './storage/votes.ts';
+import { Undo } from './undo.ts';
 import { type InvariantName, invariantNames, type Violation } from './violation.ts';
 
 export type { Violation };
@@ -67,6 +68,7 @@ export class Invariants implements Observer {
   readonly #protection: Protection;
   readonly #removals: Removals;
   readonly #bin: RecycleBin;
+  #undo: Undo | null = null;
   readonly #lastAcknowledgedMs = new WeakMap<DiskWriter, number>();
   readonly #removedVms = new Set<VmId>();
 
@@ -107,6 +109,11 @@ export class Invariants implements Observer {
     world.observe(
       new LastCopies(world, this.ledger, this.spoiled, (name, text) => this.#violated(name, text)),
     );
+  }
+
+  /** Adds `undo-kept`, which needs a world in which each request is a step. */
+  watchUndo(): void {
+    this.#undo = new Undo(this.#world, this.ledger, (name, text) => this.#violated(name, text));
   }
 
   /** Adds the two invariants of keepers, unless lost packets can delay anything. */
@@ -180,6 +187,8 @@ export class Invariants implements Observer {
         return this.#guests.takenForHung(point.vm, point.epoch);
       case 'guest.failing':
         return this.services.killed(machine, point.vm, true);
+      case 'bin.yielding':
+        return this.#undo?.yielding(machine, point);
       case 'ha.elected':
         return this.services.countAnew();
       case 'protection.set':
@@ -192,6 +201,7 @@ export class Invariants implements Observer {
   stepApplied(step: StepKind | null): void {
     this.#bystanders.stepApplied(step);
     this.#quotas.stepApplied(step);
+    this.#undo?.stepApplied(step);
     if (step !== null && !keepsHostsInTouch(step)) this.services.countAnew();
     if (step?.kind === 'removeDisk') this.#removals.askedForDisk(step.vm, step.disk);
     if (step?.kind === 'replaceLive' || step?.kind === 'cancelRestore')
@@ -205,6 +215,10 @@ export class Invariants implements Observer {
     this.rules.guestChanged(machine, guest);
     this.portRules.guestChanged(machine, guest);
     this.#passthrough.guestChanged(machine, guest);
+  }
+
+  daemonEnded(machine: Machine): void {
+    this.#undo?.daemonEnded(machine);
   }
 
   resumedStale(machine: Machine, { name, epoch }: DiskWriter, problem: string): void {
@@ -271,6 +285,7 @@ export class Invariants implements Observer {
       this.portRules.committed(former, record);
       if (former !== null) {
         this.#bin.committed(former, record);
+        this.#undo?.committed(former, record);
         this.#removals.committed(former, record, (disk) => this.#usersOf(record.vm, disk));
       }
     } else if (record.kind === 'disk') {

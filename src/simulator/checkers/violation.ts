@@ -50,6 +50,8 @@ export const invariantNames = [
   'bin-never-runs',
   /** An item of the recycle bin loses no disk before its purge, and does not come back after that has begun. */
   'bin-whole-or-gone',
+  /** What was promised an undo stays in the recycle bin, unless a request purges it, it expires, or there really is no room. */
+  'undo-kept',
   /** While all hosts have been in touch, no change takes a project beyond its quota. */
   'quota-kept',
   /** A guest never begins to run without the rules that its cards need, and a copy of a firewall group never goes back. */

@@ -352,6 +352,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'removeVm',
     'restoreRemoved',
     'purgeRemoved',
+    'copyRemoved',
     'restoreDisks',
     'purgeDisks',
     'createVm',

@@ -96,6 +96,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   const states = new OutageStates(world, invariants.ledger);
   const looks = new Looks(world, invariants, states);
   if (plan.faultBound === 'beyond' || plan.outages) invariants.watchLastCopies(world);
+  invariants.watchUndo();
   if (scenario.cluster.keepers) invariants.watchKeepers(world);
   const violations = () => relevant(plan, invariants.violations);
   const isBroken = () => violations().length + looks.shortfalls.length > 0;

@@ -51,6 +51,7 @@ export function* scenarioScript(scenario: Scenario, options: RunOptions): Script
   });
   const invariants = new Invariants(world);
   invariants.watchLastCopies(world);
+  invariants.watchUndo();
   if (scenario.cluster.keepers) invariants.watchKeepers(world);
   const record = new RunRecord(world);
   const checks = new Checks(world, scenario.expect, record);

@@ -1,6 +1,7 @@
 // The simulated world, as the steps of a scenario see it.
 
 import type { Manager } from '../../manager/api.ts';
+import { vmId } from '../../model/ids.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import type { ScenarioVm } from '../../scenario/scenario.ts';
 import type { OnDevice, SimulatedDevice, SimulatedStage } from '../../scenario/steps/stage.ts';
@@ -64,6 +65,8 @@ export function simulatedStage(world: World, vms: readonly ScenarioVm[]): Simula
       return world.copies.expectJob(known.map(({ id }) => [id, truthOf(manager, id)]));
     },
     expectClone: (manager, vm, clone) => world.copies.expectClone(clone, truthOf(manager, vm)),
+    expectCopyOfRemoved: ({ id, name }, copy) =>
+      world.copies.expectClone(copy, world.vm({ vm: vmId(id), name, disks: [] }).truth),
     expectCopiedDisk: (manager, vm) => truthOf(manager, vm).expectCopiedDisk(),
   };
 }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ApiClient, ApiError } from '../../../src/api/client/client.ts';
+import { isPurgeNeeded } from '../../../src/model/storage/recycle-bin.ts';
 import type { ServeReply } from '../../../src/schema/storage/disk.ts';
 import { type TaskReply } from '../../../src/schema/tasks.ts';
 import { type Removal } from '../../../src/schema/vm/recycle-bin.ts';
@@ -101,25 +102,39 @@ export class Copies {
     await client.call('DELETE /v1/recycle-bin/:item', { item });
   }
 
-  /** Removes the last disk and reverts to a new snapshot, and undoes both. */
+  /** Removes the last disk, also while a new snapshot has it, and reverts to that snapshot. Each is undone after the requests that would
+   * have destroyed its item. */
   async #undoMistakes(vm: string, disks: readonly string[]): Promise<void> {
     const testbed = this.#testbed;
     const { client } = testbed;
-    async function undo(mistake: Promise<TaskReply<Partial<Removal>>>): Promise<void> {
-      const { binItem, whyNotKept } = await testbed.follow(mistake);
+    type Request = () => Promise<TaskReply<Partial<Removal>>>;
+    async function undo(mistake: Request, ...hazards: Request[]): Promise<void> {
+      const { binItem, whyNotKept } = await testbed.follow(mistake());
       const item = binItem?.id ?? assert.fail(`nothing of ${vm} is in the bin: ${whyNotKept}`);
+      for (const hazard of hazards)
+        await assert.rejects(
+          testbed.follow(hazard()),
+          isPurgeNeeded,
+          `undo-kept: nothing has kept the item of ${vm}`,
+        );
       await client.call('POST /v1/recycle-bin/:item/restore', { item, body: {} });
     }
     const { spec } = await client.vm(vm);
     if (spec.snapshots !== undefined || spec.disks.some((disk) => 'path' in disk)) return;
     const disk = disks.slice(1).at(-1);
-    if (disk) await undo(client.call('DELETE /v1/vms/:vm/disks/:disk', { vm, disk }));
     const snapshot = 'mistake';
+    const removeDisk = () =>
+      client.call('DELETE /v1/vms/:vm/disks/:disk', { vm, disk: disk ?? '' });
+    const removeSnapshot = () =>
+      client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot });
+    if (disk) await undo(removeDisk);
     await testbed.follow(
       client.call('POST /v1/vms/:vm/snapshots', { vm, body: { name: snapshot } }),
     );
+    if (disk) await undo(removeDisk, removeDisk, removeSnapshot);
     await undo(
-      client.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', { vm, snapshot, body: {} }),
+      () => client.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', { vm, snapshot, body: {} }),
+      removeSnapshot,
     );
   }
 

@@ -12,6 +12,7 @@ import type { Copies } from './copies.ts';
 import { importVm } from './imports.ts';
 import { replaceLive, replaceLiveAndCancel, untilFilled } from './live-restores.ts';
 import { useBinInPartition } from './partitioned-bin.ts';
+import type { Promises } from './promises.ts';
 import {
   asksForUsb,
   clientOf,
@@ -36,6 +37,7 @@ export interface State {
 
 export interface Context extends State {
   readonly testbed: Testbed;
+  readonly promises: Promises;
   /** Of a random host. */
   readonly client: ApiClient;
   readonly random: SeededRandom;
@@ -104,7 +106,7 @@ async function setUsb({ client }: Context, usb: string[]): Promise<Effect> {
 /** Into a new VM. The copy of that copy goes through a temporary VM. */
 async function copyFirstDisk(
   { client, follow, copies, name }: Context,
-  source: { vm: string } | { backup: string; repository: string },
+  source: { vm: string } | { backup: string; repository: string } | { binItem: string },
 ): Promise<void> {
   copies.ofOneDisk.add(name);
   const body = { name, memoryBytes: 96 * MiB, disks: [{ sizeBytes: MiB }], allowDegraded: true };
@@ -131,21 +133,27 @@ const table = {
     weight: 3,
     isPossible: hasSnapshot,
     boots: true,
-    async run({ client, follow, snapshot }) {
-      await follow(
-        client.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
-          vm: vmName,
-          snapshot,
-          body: { removeLater: true },
-        }),
+    async run({ client, follow, promises, snapshot }) {
+      await promises.insisting((purge) =>
+        follow(
+          client.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
+            vm: vmName,
+            snapshot,
+            body: { removeLater: true, ...purge },
+          }),
+        ),
       );
     },
   },
   removeSnapshot: {
     weight: 6,
     isPossible: hasSnapshot,
-    async run({ client, follow, snapshot }) {
-      await follow(client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm: vmName, snapshot }));
+    async run({ client, follow, promises, snapshot }) {
+      await promises.insisting((query) =>
+        follow(
+          client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm: vmName, snapshot, query }),
+        ),
+      );
       return (after) => !lists(after, snapshot);
     },
   },
@@ -267,6 +275,17 @@ const table = {
     },
   },
   binInPartition: { weight: 4, needsAllHosts: true, partners: [], run: useBinInPartition },
+  /** The clone stays in the recycle bin until the end of the step, also through a drain or a fault. */
+  copyFromBin: {
+    weight: 4,
+    async run(context) {
+      const { client, follow, promises } = context;
+      const name = `${context.name}-removed`;
+      await follow(client.call('POST /v1/vms/:vm/clone', { vm: vmName, body: { name } }));
+      promises.note(await client.call('DELETE /v1/vms/:vm', { vm: name }));
+      await copyFirstDisk(context, { binItem: name });
+    },
+  },
   copyDisk: { weight: 2, run: (context) => copyFirstDisk(context, { vm: vmName }) },
   copyBackupDisk: {
     weight: 1,
@@ -447,9 +466,13 @@ const table = {
   removeDisk: {
     weight: 2,
     isPossible: (state) => isAwake(state) && hardDisks(state.vm).length > 1,
-    async run({ client, follow, random, vm }) {
+    async run({ client, follow, promises, random, vm }) {
       const disk = random.pick(hardDisks(vm).slice(1));
-      await follow(client.call('DELETE /v1/vms/:vm/disks/:disk', { vm: vmName, disk: disk.name }));
+      await promises.insisting((query) =>
+        follow(
+          client.call('DELETE /v1/vms/:vm/disks/:disk', { vm: vmName, disk: disk.name, query }),
+        ),
+      );
       return (after) => hardDisks(after).every(({ serial }) => serial !== disk.serial);
     },
   },

@@ -30,6 +30,7 @@ const refusals: readonly Refusal[] = [
   },
   { beside: ['removeSnapshot', 'revert'], error: /has no snapshot|is being removed/ },
   { beside: ['removeDisk', 'revert'], error: /has no disk/ },
+  { of: ['copyFromBin'], beside: ['fill'], error: /^(unknown-item|inaccessible)/ },
   {
     of: ['snapshot', 'memorySnapshot', 'suspend', 'moveToPath'],
     beside: ['moveToPath'],

@@ -11,6 +11,7 @@ import type { Instant } from './disk-content.ts';
 import { faults } from './faults.ts';
 import type { Period } from './guest.ts';
 import { type Context, type Effect, type OperationName, operations } from './operations.ts';
+import { Promises } from './promises.ts';
 import { expectSpaceBack, recover, usedBytes } from './recovery.ts';
 import { isExpected } from './refusals.ts';
 import { type StandbySite, withStandbySite } from './standby.ts';
@@ -70,6 +71,7 @@ class Sequence {
   readonly #testbed: Testbed;
   readonly #options: SequenceOptions;
   readonly #copies: Copies;
+  readonly #promises: Promises;
   #place = 'the start';
   #names = 0;
   /** A snapshot may hold the memory of a guest that stays down. */
@@ -79,6 +81,7 @@ class Sequence {
     this.#testbed = testbed;
     this.#options = options;
     this.#copies = new Copies(testbed, options.findings);
+    this.#promises = new Promises(testbed, options.findings);
   }
 
   report(text: string): void {
@@ -128,6 +131,7 @@ class Sequence {
       .filter((_, index) => index === 0 || !step.operations.includes('removeDisk'))
       .map(({ name }) => name);
     const { minRound, maxRound } = period;
+    await this.#promises.check(step.fault === 'fill');
     await this.#copies.checkNew(after, { minRound, maxRound, disks });
     // A revert undoes the other operation.
     for (const { operation, effect } of step.operations.includes('revert') ? [] : outcomes) {
@@ -227,6 +231,7 @@ class Sequence {
     return {
       testbed,
       copies,
+      promises: this.#promises,
       client,
       random,
       vm,

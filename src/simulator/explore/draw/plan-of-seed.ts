@@ -55,7 +55,7 @@ import { withOutgrownDisks } from './outgrown-disks.ts';
 import { drawPolicyChanges, possibleFailures, withExtraReplicas } from './policies.ts';
 import { withHandoverFirst, withPreferredSite } from './preferred-sites.ts';
 import { withQualification } from './qualifications.ts';
-import { withDiskReturns, withRecycleBin } from './recycle-bin.ts';
+import { withDiskReturns, withHazardsToUndo, withRecycleBin } from './recycle-bin.ts';
 import { drawHostRemovals, drawRemovals } from './removals.ts';
 import { withPlannedRestarts } from './restarts.ts';
 import { withRetreats } from './retreats.ts';
@@ -94,6 +94,7 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   plan = withDiskCopies(random.stream('disk copies'), plan);
   plan = withRecycleBin(random.stream('recycle bin'), plan);
   plan = withDiskReturns(random.stream('disks in the bin'), plan);
+  plan = withHazardsToUndo(random.stream('hazards to undo'), plan);
   return withHandoverFirst(random.stream('handover'), plan);
 }
 

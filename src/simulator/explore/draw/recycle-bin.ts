@@ -1,10 +1,10 @@
 // Sends a plan's removals of VMs through the recycle bin, and draws restores and purges amid its faults. Some are asked of
 // two hosts at the same moment, which may be on both sides of a partition.
 
-import type { Step } from '../../../scenario/scenario.ts';
+import type { ScenarioCluster, Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import type { Plan } from '../plan.ts';
-import { drawVia } from './choices.ts';
+import { extended, type Plan } from '../plan.ts';
+import { devicesOf, drawVia } from './choices.ts';
 
 export function withRecycleBin(random: SeededRandom, plan: Plan): Plan {
   const { steps: others, durationMs, cluster } = plan.scenario;
@@ -74,4 +74,61 @@ export function withDiskReturns(random: SeededRandom, plan: Plan): Plan {
   });
   const steps = [...others, ...added.filter(({ atMs }) => atMs < durationMs)];
   return { ...plan, scenario: { ...plan.scenario, steps: steps.sort((a, b) => a.atMs - b.atMs) } };
+}
+
+/** Follows what fills the bin with what could cost an item: the same command again, the removal of a snapshot, a copy out of the bin,
+ * and a slow drain. Some commands get `purge`. The plan's faults take hosts away meanwhile. */
+export function withHazardsToUndo(random: SeededRandom, plan: Plan): Plan {
+  const { cluster, steps: drawn } = plan.scenario;
+  if (!random.chance(0.7)) return plan;
+  const steps = drawn.map((step, index): Step => {
+    const { kind } = step;
+    const mayPurge =
+      kind === 'removeDisk' || kind === 'removeSnapshot' || kind === 'revertSnapshot';
+    return mayPurge && random.stream(`purge ${index}`).chance(0.15)
+      ? { ...step, purge: true }
+      : step;
+  });
+  const added = steps.flatMap((step, index) =>
+    hazardsAfter(random.stream(`step ${index}`), step, cluster, index),
+  );
+  return extended({ ...plan, scenario: { ...plan.scenario, steps } }, added);
+}
+
+function hazardsAfter(
+  random: SeededRandom,
+  step: Step,
+  { hosts }: ScenarioCluster,
+  index: number,
+): Step[] {
+  const later = (leastMs = 1) => ({
+    atMs: step.atMs + leastMs + random.below(random.pick([300, 3000])),
+    via: drawVia(random, hosts),
+  });
+  const maybe = (chance: number, ...steps: Step[]): Step[] => (random.chance(chance) ? steps : []);
+  if (step.kind === 'createSnapshot') {
+    const removal = { kind: 'removeDisk', vm: step.vm, disk: 'disk1' } as const;
+    return maybe(0.3, { ...removal, ...later(1000) }, { ...removal, ...later(4000) });
+  }
+  if (step.kind === 'removeDisk') return maybe(0.5, { ...step, ...later() });
+  if (step.kind === 'revertSnapshot') {
+    const { vm, snapshot } = step;
+    return [
+      ...maybe(0.3, { ...step, ...later() }),
+      ...maybe(0.4, { kind: 'removeSnapshot', vm, snapshot, ...later(1000) }),
+    ];
+  }
+  if (step.kind !== 'removeVm' || !step.toBin) return [];
+  const { vm } = step;
+  const device = random.pick(hosts.filter(({ kind }) => kind === 'full').flatMap(devicesOf));
+  const { atMs, via } = later(500);
+  return [
+    ...maybe(0.4, { ...step, ...later() }),
+    ...maybe(0.5, { kind: 'copyRemoved', vm, to: `${vm}-back-${index}`, ...later(500) }),
+    ...maybe(
+      0.3,
+      { atMs, kind: 'slowDisk', ...device, byMs: random.pick([80, 150]) },
+      { atMs, kind: 'drainDevice', ...device, force: true, via },
+    ),
+  ];
 }

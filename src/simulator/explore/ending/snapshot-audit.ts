@@ -21,8 +21,15 @@ export class SnapshotAudit {
       if (next === undefined || host === undefined) continue;
       this.#asked.add(keyOf(next.id));
       world.tell(`a user reverts ${record.name} to snapshot ${next.name}, to check it`);
-      const request = { vm: record.vm, snapshot: next.name, via: host.name };
-      void applyUnannounced(world, { kind: 'revertSnapshot', ...request });
+      // Without `purge`, the recycle bin could refuse it.
+      const step = {
+        kind: 'revertSnapshot',
+        snapshot: next.name,
+        purge: true,
+        via: host.name,
+      } as const;
+      world.notify('stepApplied', { ...step, vm: record.name });
+      void applyUnannounced(world, { ...step, vm: record.vm });
     }
     return this.#asked.size > before;
   }
