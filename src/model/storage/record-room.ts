@@ -36,10 +36,19 @@ export function withinRoom(
   const bytes = recordBytes(next);
   if (bytes <= recordRoom[writer]) return next;
   if (current !== null && bytes <= recordBytes(current) + minorBytes) return next;
-  const text = `The record of ${ownerText(next.name)} is full: it would grow to ${bytes} bytes, and the limit is ${roundSize(recordRoom[writer])}`;
-  const snapshots = action('GET /v1/vms/:vm/snapshots', { vm: next.name });
+  throw full(writer, next.name, bytes, current === null);
+}
+
+/** For a writer that counts the bytes of a record as it grows. */
+export function assertRoom(writer: RecordWriter, name: string, bytes: number): void {
+  if (bytes > recordRoom[writer]) throw full(writer, name, bytes, false);
+}
+
+function full(writer: RecordWriter, name: string, bytes: number, isNew: boolean): HoldfastError {
+  const text = `The record of ${ownerText(name)} is full: it would grow to ${bytes} bytes, and the limit is ${roundSize(recordRoom[writer])}`;
+  const snapshots = action('GET /v1/vms/:vm/snapshots', { vm: name });
   const hint = advise`Remove metadata, firewall rules or a snapshot first, or purge its items of the recycle bin; ${snapshots} shows the snapshots.`;
-  throw new HoldfastError('conflict', text, current === null ? {} : { hint });
+  return new HoldfastError('conflict', text, isNew ? {} : { hint });
 }
 
 /** `withinRoom` for a change of the definition that an operation needs to end, or a VM to start. */

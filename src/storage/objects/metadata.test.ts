@@ -132,6 +132,40 @@ describe('SET', () => {
   });
 });
 
+describe('SET of many keys of one VM', () => {
+  const change = (key: string, value: JsonValue, condition: SetCondition = {}) => ({
+    ...{ vm: vm(0), service: 'inventory', key, value },
+    condition: { withinBytes: limits.maxMetadataBytes, writer: 'user', ...condition } as const,
+  });
+  const read = (key: string) => store(2).getMetadata('inventory', key, [vm(0)]).values[0]?.value;
+
+  it('is one write, and fills the metadata exactly up to its limit', async () => {
+    const keys = Array.from({ length: limits.maxMetadataChanges }, (_, at) => `key-${at}`);
+    const revision = store(1).vm(vm(0))?.revision ?? 0;
+    const results = await wait(store(1).setAllMetadata(keys.map((key) => change(key, 'abc'))));
+    await settled();
+    expect(store(1).vm(vm(0))?.revision).toBe(revision + 1);
+    const count = results.findIndex(({ error }) => error !== null);
+    const bytesOf = (some: string[]) =>
+      JSON.stringify({ inventory: Object.fromEntries(some.map((key) => [key, 'abc'])) }).length;
+    expect(bytesOf(keys.slice(0, count))).toBeLessThanOrEqual(limits.maxMetadataBytes);
+    expect(results[count]?.error?.message).toContain(`to ${bytesOf(keys.slice(0, count + 1))} b`);
+    expect([read(`key-${count - 1}`), read(`key-${count}`)]).toEqual(['abc', undefined]);
+  });
+
+  it('gives each change its own result, in their order', async () => {
+    const changes = [
+      ...[change('a', 1), change('a', 2, { expected: 1 }), change('a', 3, { expected: 1 })],
+      ...[change('', 1), change('b', 1), change('b', null)],
+    ];
+    const results = await wait(store(1).setAllMetadata(changes));
+    await settled();
+    const codes = results.map(({ error }) => error?.code ?? 'done');
+    expect(codes).toEqual(['done', 'done', 'conflict', 'bad-request', 'done', 'done']);
+    expect([read('a'), read('b')]).toEqual([2, undefined]);
+  });
+});
+
 describe('GET', () => {
   it('of one, of some and of all takes no read of an object, and no message', async () => {
     await wait(

@@ -4,12 +4,13 @@
 
 import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { type JsonValue, sameJson } from '../../model/json.ts';
+import { type JsonValue, sameJson, withoutNulls } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { roundSize } from '../../model/quantities.ts';
-import type { Metadata, NamespaceRecord } from '../../model/record.ts';
-import { withinRoom } from '../../model/storage/record-room.ts';
+import type { NamespaceRecord } from '../../model/record.ts';
+import { assertRoom, recordBytes } from '../../model/storage/record-room.ts';
 import { assertNotBinned } from '../../model/storage/recycle-bin.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type {
@@ -26,7 +27,7 @@ import type { Records } from '../directory/records.ts';
 import { Values, valueIn } from '../directory/values.ts';
 import type { VmViews } from './vm-views.ts';
 
-/** How many changes of one batch run at a time. */
+/** How many VMs of one batch are written at a time. */
 const setsAtOnce = 64;
 
 const encoder = new TextEncoder();
@@ -38,7 +39,8 @@ interface Found {
 
 export interface VmMetadata {
   set(change: MetadataChange): Promise<void>;
-  /** Applies the changes in parallel; one that fails does not hold up the others. Results are in the same order. */
+  /** Each VM's changes are one write, and VMs are written in parallel. A change that fails does not hold up the others.
+   * Results are in the same order. */
   setAll(changes: readonly MetadataChange[]): Promise<SetResult[]>;
   get(service: string, key: string, vms?: readonly VmId[], scope?: AccessScope): MetadataValues;
 }
@@ -53,29 +55,44 @@ export function createMetadata(options: {
   const values = new Map<AccessScope, Values>();
 
   async function set(change: MetadataChange): Promise<void> {
-    await begin(change);
+    const [error] = await setOfVm(change.vm, [change]);
+    if (error) throw error;
   }
 
-  function begin(change: MetadataChange): Promise<NamespaceRecord> {
-    const { vm, service, key, value, condition = {} } = change;
-    assertWritable(service, key, value);
-    return records.changeNamespace(vm, (current) => {
-      assertNotBinned(current);
-      assertHolds(current, service, key, condition);
-      const metadata = withValue(current.metadata, service, key, value);
-      if (value !== null) assertWithin(current.name, service, key, metadata, condition.withinBytes);
-      const next = { ...current, metadata };
-      return condition.writer ? withinRoom(condition.writer, current, next) : next;
+  /** One change of the VM's record. Returns why each of `changes` has failed, or null. */
+  async function setOfVm(vm: VmId, changes: readonly MetadataChange[]): Promise<unknown[]> {
+    const invalid = changes.map((change) => thrownBy(() => assertWritable(change)));
+    if (!invalid.includes(null)) return invalid;
+    // The register may try several records, and commit an earlier one. Keyed by the metadata, or else by the refusal.
+    const attempts = new Map<unknown, unknown[]>();
+    try {
+      const { metadata } = await records.changeNamespace(vm, (current) => {
+        assertNotBinned(current);
+        const draft = new MetadataDraft(current);
+        const errors = changes.map((one, at) => invalid[at] ?? thrownBy(() => draft.apply(one)));
+        const next = errors.includes(null) ? draft.record() : null;
+        attempts.set(next?.metadata ?? errors[0], errors);
+        if (next === null) throw errors[0];
+        return next;
+      });
+      return attempts.get(metadata) ?? [...attempts.values()].at(-1) ?? invalid;
+    } catch (error) {
+      return attempts.get(error) ?? invalid.map((own) => own ?? error);
+    }
+  }
+
+  async function setAll(changes: readonly MetadataChange[]): Promise<SetResult[]> {
+    const results = changes.map(({ vm }): SetResult => ({ vm, error: null }));
+    const groups = [...Map.groupBy(changes.entries(), ([, { vm }]) => vm)];
+    await mapInPool(groups, Math.min(setsAtOnce, groups.length), async ([vm, own]) => {
+      const errors = await setOfVm(
+        vm,
+        own.map(([, change]) => change),
+      );
+      for (const [index, [at]] of own.entries())
+        if (errors[index]) results[at] = { vm, error: asHoldfastError(errors[index], 'internal') };
     });
-  }
-
-  function setAll(changes: readonly MetadataChange[]): Promise<SetResult[]> {
-    return mapInPool(changes, Math.min(setsAtOnce, changes.length), (change) =>
-      set(change).then(
-        () => ({ vm: change.vm, error: null }),
-        (error: unknown) => ({ vm: change.vm, error: asHoldfastError(error, 'internal') }),
-      ),
-    );
+    return results;
   }
 
   function valuesOf(scope: AccessScope): Values {
@@ -118,15 +135,69 @@ export function createMetadata(options: {
   };
 }
 
-/** A null value removes the key, and with its last key the service. */
-function withValue(metadata: Metadata, service: string, key: string, value: JsonValue): Metadata {
-  const { [service]: before = {}, ...others } = metadata;
-  if (value !== null) return { ...metadata, [service]: { ...before, [key]: value } };
-  const { [key]: _, ...rest } = before;
-  return Object.keys(rest).length === 0 ? others : { ...metadata, [service]: rest };
+function thrownBy(check: () => void): unknown {
+  try {
+    check();
+    return null;
+  } catch (error) {
+    return error;
+  }
 }
 
-function assertWritable(service: string, key: string, value: JsonValue): void {
+/** A record that takes changes one by one. Each costs time in proportion to its own size, not to that of the record. */
+class MetadataDraft {
+  readonly #current: NamespaceRecord;
+  /** The services that have been changed. */
+  readonly #services = new Map<string, Map<string, JsonValue>>();
+  /** How many bytes the changes add to the JSON. */
+  #growth = 0;
+  #metadataBytes: number | undefined;
+  #recordBytes: number | undefined;
+
+  constructor(current: NamespaceRecord) {
+    this.#current = current;
+  }
+
+  /** A null value removes the key, and with its last key the service. A change that throws has no effect. */
+  apply({ service, key, value, condition = {} }: MetadataChange): void {
+    const { metadata, name } = this.#current;
+    const keys = getOrInsert(
+      this.#services,
+      service,
+      () => new Map(Object.entries((Object.hasOwn(metadata, service) && metadata[service]) || {})),
+    );
+    const found = keys.get(key) ?? null;
+    assertHolds(this.#current, `${service}/${key}`, found, condition);
+    const { withinBytes, writer } = condition;
+    // Each entry has a colon, and a comma or the closing brace.
+    const bytesOf = (one: JsonValue) => (one === null ? 0 : sizeOf(key) + sizeOf(one) + 2);
+    const isOnlyKey = keys.size === Number(found !== null);
+    const ofService = isOnlyKey ? Number(value !== null) - Number(found !== null) : 0;
+    const added = bytesOf(value) - bytesOf(found) + ofService * (sizeOf(service) + 3);
+    const growth = this.#growth + added;
+    if (value !== null && withinBytes !== undefined) {
+      this.#metadataBytes ??= Math.max(1, Object.keys(metadata).length && sizeOf(metadata));
+      assertWithin(name, `${service}/${key}`, this.#metadataBytes + growth, withinBytes);
+    }
+    if (writer && added > 0) {
+      this.#recordBytes ??= recordBytes(this.#current);
+      assertRoom(writer, name, this.#recordBytes + growth);
+    }
+    this.#growth = growth;
+    if (value === null) keys.delete(key);
+    else keys.set(key, value);
+  }
+
+  record(): NamespaceRecord {
+    const changed = [...this.#services].map(
+      ([service, keys]) => [service, keys.size === 0 ? null : Object.fromEntries(keys)] as const,
+    );
+    const metadata = withoutNulls({ ...this.#current.metadata, ...Object.fromEntries(changed) });
+    return { ...this.#current, metadata };
+  }
+}
+
+function assertWritable({ service, key, value }: MetadataChange): void {
   assertName('service', service);
   assertName('key', key);
   const { maxMetadataDepth } = limits;
@@ -183,9 +254,9 @@ function assertName(what: string, name: string): void {
 }
 
 function assertHolds(
-  { name, lock, revision, metadata, files }: NamespaceRecord,
-  service: string,
-  key: string,
+  { name, lock, revision, files }: NamespaceRecord,
+  path: string,
+  found: JsonValue,
   condition: SetCondition,
 ): void {
   const { heldAtEpoch, expected } = condition;
@@ -205,30 +276,21 @@ function assertHolds(
   if (specVersion !== undefined && specVersion !== (specOf({ files }).version ?? 0)) {
     throw new HoldfastError('conflict', aboutVm(name, 'its definition has changed meanwhile'));
   }
-  const found = valueIn(metadata, service, key) ?? null;
   if (expected !== undefined && !sameJson(found, expected)) {
     const text = JSON.stringify(found);
     const shown = text.length > 200 ? `${text.slice(0, 200)}...` : text;
     throw new HoldfastError(
       'conflict',
-      aboutVm(name, `metadata ${service}/${key} is ${shown}, not the expected value`),
+      aboutVm(name, `metadata ${path} is ${shown}, not the expected value`),
     );
   }
 }
 
-function assertWithin(
-  vm: string,
-  service: string,
-  key: string,
-  metadata: Metadata,
-  bound: number | undefined,
-): void {
-  if (bound === undefined) return;
-  const bytes = sizeOf(metadata);
+function assertWithin(vm: string, path: string, bytes: number, bound: number): void {
   if (bytes <= bound) return;
   throw new HoldfastError(
     'bad-request',
-    `metadata ${service}/${key}: the metadata of VM ${vm} would grow to ${bytes} bytes as JSON; the limit is ${roundSize(bound)}`,
+    `metadata ${path}: the metadata of VM ${vm} would grow to ${bytes} bytes as JSON; the limit is ${roundSize(bound)}`,
   );
 }
 
