@@ -65,6 +65,7 @@ type ConvertedNic = Partial<{
   model: NicModel;
   mtu: number;
   guestName: string;
+  firewall: { readonly groups?: readonly string[] };
 }> &
   NonNullable<ForeignNic['security']>;
 
@@ -139,6 +140,7 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     name: options.name ?? nameOf(foreign, omissions),
     ...labelsFor(foreign, omissions),
     ...((foreign.template === true || options.isTemplate === true) && { template: true }),
+    ...(foreign.removalLock === true && { removalLock: true }),
     ...machineOf(foreign, omissions),
     ...cpuOf(foreign, options.destination, omissions),
     ...sectorsOf(disks, options.destination, omissions),
@@ -165,9 +167,18 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
 function cardsOf(nics: readonly ForeignNic[], mapper: Mapper, omissions: Omissions) {
   const cards = nics.flatMap((nic) => {
     const attachment = mapper.attachment(nic);
-    if (attachment === null)
+    if (attachment === null) {
       omissions.add(`network card ${nic.label}`, 'not chosen for the import');
-    return attachment === null ? [] : [{ nic, attachment }];
+      return [];
+    }
+    // The mapping of its network is meant for the cards that were on that network without a restriction.
+    const restriction = nic.isDisconnected === true ? 'disconnected' : nic.restriction;
+    if (restriction === undefined || mapper.names(nic)) return [{ nic, attachment }];
+    omissions.addEssential(
+      `${nic.label}: ${restriction}`,
+      `the card is left out; to connect it, map ${nic.label} itself to a network`,
+    );
+    return [];
   });
   if (cards.length > maxNics) {
     throw invalid(
@@ -279,11 +290,6 @@ function nicOf(
   omissions: Omissions,
 ): ConvertedNic {
   const { label, mtu, guestName } = nic;
-  if (nic.isDisconnected === true)
-    omissions.addEssential(
-      `${label}: disconnected`,
-      'the card is now connected; map it to none to leave it out',
-    );
   if (nic.vlan !== undefined && attachment !== undefined && 'user' in attachment)
     omissions.add(`${label}: VLAN ${nic.vlan}`, 'user networking has none');
   const isUser = attachment !== undefined && 'user' in attachment;
@@ -297,11 +303,28 @@ function nicOf(
   else if (!/^[0-9a-f]{12}$/.test(mac))
     throw invalid(`${label}: ${JSON.stringify(nic.mac)} is not a MAC address`);
   return {
-    ...attachment,
+    ...(attachment && 'bridge' in attachment
+      ? withFirewall(nic, attachment, omissions)
+      : attachment),
     ...(mac && { mac: mac.replace(/(..)(?!$)/g, '$1:') }),
     model,
     ...(mtu === undefined ? {} : { mtu }),
     ...(guestName && { guestName }),
     ...(!isUser && nic.security),
   };
+}
+
+/** A card whose rules are unknown admits nothing, until the user says what it may admit. */
+function withFirewall(
+  nic: ForeignNic,
+  { firewall: group, ...network }: Extract<Attachment, { bridge: string }>,
+  omissions: Omissions,
+): ConvertedNic {
+  if (group === 'none' || (group ?? nic.firewall) === undefined) return network;
+  if (group !== undefined) return { ...network, firewall: { groups: [group] } };
+  omissions.addEssential(
+    `${nic.label}: rules of ${nic.firewall}`,
+    'the card drops all incoming connections; add ,firewall=GROUP or ,firewall=none to its mapping, or use `vm set --nic`',
+  );
+  return { ...network, firewall: {} };
 }

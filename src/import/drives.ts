@@ -103,6 +103,14 @@ export class Drives {
   }
 
   #storageOf(name: string, disk: ForeignDisk, place: Place): ConvertedDisk {
+    const isInPlace =
+      place.kind === 'image' || (this.#options.adopt === true && place.kind === 'file');
+    if (isInPlace && disk.isUnwritten === true) {
+      throw invalid(
+        `The old VM never wrote to disk ${disk.label}, and the new one would write to it in place`,
+        `Copy the disks instead. Or leave this one out with \`--map-disk ${disk.label}=none\`, and add a copy with \`holdfast disk add VM from=FILE\`.`,
+      );
+    }
     if (place.kind === 'image') return { storage: place.storage, image: place.image };
     if (place.kind === 'empty') return { sizeBytes: diskBytesFor(disk.sizeBytes ?? 0) };
     if (this.#options.adopt !== true || place.kind === 'unmapped') {
@@ -204,6 +212,8 @@ export class Drives {
       path: pathOf(place),
       inPackage: place.kind === 'member',
       gzip: place.kind === 'member' && place.gzip,
+      ...(place.kind === 'member' &&
+        place.fileBytes !== undefined && { fileBytes: place.fileBytes }),
       format: formatOf(content, place) ?? null,
       sizeBytes: content.sizeBytes ?? null,
       backingFiles: backing.map(({ path }) => path),

@@ -25,7 +25,12 @@ export type Location =
       readonly defaultFolder?: string | undefined;
     }
   /** A file of an OVF package. */
-  | { readonly kind: 'member'; readonly name: string; readonly gzip: boolean }
+  | {
+      readonly kind: 'member';
+      readonly name: string;
+      readonly gzip: boolean;
+      readonly fileBytes?: number | undefined;
+    }
   /** Something that only a mapping can replace, such as an iSCSI target. */
   | { readonly kind: 'elsewhere'; readonly text: string }
   | { readonly kind: 'empty' };
@@ -50,6 +55,8 @@ export interface ForeignDisk extends Content {
   /** `virtio`, `virtio-scsi`, `sata`, or the name of a controller that Holdfast does not have. */
   readonly controller: string;
   readonly serial?: string | undefined;
+  /** The old VM never wrote to its file: the disk is read-only, or its writes are discarded. */
+  readonly isUnwritten?: boolean;
   readonly limits?: DiskLimits;
   /** Absent: 512, like the next. */
   readonly logicalSectorBytes?: number | undefined;
@@ -69,7 +76,11 @@ export interface ForeignNic {
   readonly vlan?: number | undefined;
   readonly mtu?: number | undefined;
   readonly isDisconnected?: boolean;
+  /** Another reason why a plain card on its network would reach more than it did, such as `isolated port`. */
+  readonly restriction?: string | undefined;
   readonly security?: Pick<CardSecurity, 'filter' | 'addresses'> | undefined;
+  /** What has filtered its traffic by rules that the definition does not have. */
+  readonly firewall?: string | undefined;
 }
 
 /** A PCI or USB device of the old host. */
@@ -118,6 +129,7 @@ export interface ForeignVm {
   readonly smbios?: SmbiosTable;
   readonly description?: string | undefined;
   readonly template?: boolean;
+  readonly removalLock?: boolean;
   readonly tags?: readonly string[];
   readonly os?: GuestSystem | undefined;
   readonly cpus: number;

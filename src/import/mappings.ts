@@ -7,11 +7,21 @@ import { type Content, type ForeignNic, invalid, type Location } from './foreign
 export type Mapping = Readonly<Record<string, string>>;
 
 export type Attachment =
-  { readonly bridge: string; readonly vlan?: number } | { readonly user: true };
+  | {
+      readonly bridge: string;
+      readonly vlan?: number;
+      /** The group that the mapping names, or `none`. */
+      readonly firewall?: string;
+    }
+  | { readonly user: true };
+
+/** What a network is mapped to. `user` and `none` match as bridges. */
+export const networkTargetPattern =
+  '(\\w[\\w.-]{0,14})(?:,vlan=(\\d{1,4}|none))?(?:,firewall=([\\w.-]{1,64}))?';
 
 export type Place =
   | { readonly kind: 'file'; readonly path: string; readonly isReplaced?: true }
-  | { readonly kind: 'member'; readonly name: string; readonly gzip: boolean }
+  | Extract<Location, { kind: 'member' }>
   | { readonly kind: 'image'; readonly storage: string; readonly image: string }
   | { readonly kind: 'empty' | 'none' | 'unmapped' };
 
@@ -30,6 +40,10 @@ export class Mapper {
     return [...this.#entries.keys()].filter((key) => !this.#used.has(key));
   }
 
+  names(nic: ForeignNic): boolean {
+    return this.#entries.has(nic.label);
+  }
+
   /** Returns null for a card that is to be left out, and undefined if it needs a mapping. */
   attachment(nic: ForeignNic): Attachment | null | undefined {
     const to = this.#get(nic.label) ?? this.#ofNetwork(nic.network) ?? this.#get('*');
@@ -37,15 +51,16 @@ export class Mapper {
     if (to === 'user' || (to === undefined && nic.attachment === 'user')) return { user: true };
     const own = nic.vlan === undefined ? {} : { vlan: nic.vlan };
     if (to === undefined) return nic.attachment && { bridge: nic.network, ...own };
-    const [, bridge, vlan] = /^(\w[\w.-]{0,14})(?:,vlan=(\d{1,4}|none))?$/.exec(to) ?? [];
+    const [, bridge, vlan, firewall] = new RegExp(`^${networkTargetPattern}$`).exec(to) ?? [];
     if (bridge === undefined) {
       throw invalid(
-        `The mapping of ${nic.network}: expected BRIDGE[,vlan=N], user or none, found ${JSON.stringify(to)}`,
+        `The mapping of ${nic.network}: expected BRIDGE[,vlan=N][,firewall=GROUP], user or none, found ${JSON.stringify(to)}`,
       );
     }
     return {
       bridge,
       ...(vlan === undefined ? own : vlan === 'none' ? {} : { vlan: Number(vlan) }),
+      ...(firewall && { firewall }),
     };
   }
 

@@ -227,7 +227,8 @@ const kinds = {
   'disconnected-card': {
     verdict: 'attention',
     title: 'A network card that starts disconnected',
-    advice: 'The import connects it, unless you leave it out with `--map-network CARD=none`.',
+    advice:
+      'The import leaves it out, unless you map the card itself: `--map-network CARD=BRIDGE`.',
     applies: (vm) => vm.nics.some((it) => it.isDisconnected),
   },
   suspended: {

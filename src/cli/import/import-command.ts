@@ -36,6 +36,8 @@ Sources:
 
 Mappings of networks (FROM is a bridge, a network, or a card such as net0):
   FROM=BRIDGE[,vlan=N]    attach to this bridge; vlan=none removes a VLAN
+  FROM=BRIDGE[,vlan=N],firewall=GROUP
+                          also give the cards this firewall group, or none
   FROM=user, FROM=none    use user-mode networking, or leave the card out
   BRIDGE                  for all cards that no other mapping names
 
@@ -292,7 +294,8 @@ function assertFitting(files: readonly string[], flags: ImportOptions): void {
 /** The name of a network may contain `=`, and that of a bridge cannot. The shortest name that fits is meant, so that
  * `,vlan=N` belongs to the bridge. */
 function networkPair(text: string): Pair {
-  const [, from = '*', to] = /^(?:(.+?)=)??([^=,]+(?:,vlan=\w+)?)$/s.exec(text) ?? [];
+  const [, from = '*', to] =
+    /^(?:(.+?)=)??([^=,]+(?:,vlan=\w+)?(?:,firewall=[\w.-]+)?)$/s.exec(text) ?? [];
   if (to === undefined)
     throw new InvalidArgumentError(
       'Expected FROM=BRIDGE[,vlan=N], FROM=user, FROM=none or BRIDGE.',

@@ -167,18 +167,11 @@ function nextSteps(
         ? `  holdfast disk set ${name}/disk${index} --bus scsi`
         : [],
     ),
-    ...nics.flatMap(({ model, bridge, vlan, mtu }, index) => {
-      const card = [
-        `nic${index}`,
-        bridge ? `bridge=${bridge}` : 'user',
-        vlan && `vlan=${vlan}`,
-        mtu && `mtu=${mtu}`,
-        'model=virtio',
-      ];
-      return model === 'e1000e' && !conversion?.virtioCards
-        ? `  holdfast vm set ${name} --nic ${card.filter(Boolean).join(',')}`
-        : [];
-    }),
+    ...nics.flatMap(({ model }, index) =>
+      model === 'e1000e' && !conversion?.virtioCards
+        ? `  holdfast vm set ${name} --nic nic${index},model=virtio`
+        : [],
+    ),
   ];
   return [
     `Make sure that the old VM cannot start again, then run \`holdfast vm start ${name}\`.`,

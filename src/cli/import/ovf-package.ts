@@ -7,8 +7,9 @@ import { mkdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
-import { memberName, type PackageFile, packageFiles } from '../../import/ovf/references.ts';
+import { type PackageFile, packageFiles } from '../../import/ovf/references.ts';
 import { parseXmlDocuments } from '../../import/xml.ts';
+import { type Digest, parseManifest } from '../../model/images/ovf-manifest.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { namedFiles } from '../../platform/images/named-files.ts';
 import type { NeededFile } from '../../schema/vm/conversion.ts';
@@ -20,11 +21,6 @@ import type { Session } from '../shell/session.ts';
 
 const manifestKind = { what: 'a manifest', maxBytes: 2 ** 20 };
 const copyAgain = 'Download or copy it again.';
-
-interface Digest {
-  readonly algorithm: string;
-  readonly hex: string;
-}
 
 export interface PackageContext {
   readonly session: Session;
@@ -194,19 +190,8 @@ const sibling = (descriptor: string, extension: string): string =>
   `${descriptor.replace(/\.ovf$/i, '')}.${extension}`;
 
 async function readManifest(path: string): Promise<Map<string, Digest>> {
-  const digests = new Map<string, Digest>();
-  for (const [index, line] of (await readText(path, manifestKind)).split('\n').entries()) {
-    if (line.trim() === '') continue;
-    // OpenSSL 3 writes `SHA2-256`.
-    const [, bits, name = '', hex = ''] =
-      /^SHA(?:2?-)?(1|256|512) ?\((.+)\) ?= ?([0-9a-f]+)$/i.exec(line.trim()) ?? [];
-    if (bits === undefined) {
-      throw new UsageError(
-        `${basename(path)}:${index + 1}: expected a checksum such as SHA256(FILE)= HEX.`,
-        copyAgain,
-      );
-    }
-    digests.set(memberName(name) ?? name, { algorithm: `sha${bits}`, hex: hex.toLowerCase() });
-  }
-  return digests;
+  const digests = parseManifest(await readText(path, manifestKind));
+  if (typeof digests !== 'number') return digests;
+  const text = `${basename(path)}:${digests}: expected a checksum such as SHA256(FILE)= HEX.`;
+  throw new UsageError(text, copyAgain);
 }

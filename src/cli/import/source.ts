@@ -16,7 +16,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import { diskBytesFor } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { tpmName } from '../../model/vm/firmware.ts';
-import { assertNotInUse, isInUse, virtualSize } from '../../platform/images/inspect.ts';
+import { rawReplacementProblem } from '../../model/vm/image-signature.ts';
+import { assertNotInUse, isInUse, readHead, virtualSize } from '../../platform/images/inspect.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
 import type { NeededFile } from '../../schema/vm/conversion.ts';
 import { fileLabel } from '../../yaml/problems.ts';
@@ -102,6 +103,7 @@ export async function readSource(
     const path = await take(needed, needed.path ?? '');
     const isLive = !needed.inPackage && (await checkUse(needed, path, options));
     const isDisk = needed.disk.startsWith('disk');
+    if (isDisk && needed.format === 'raw' && options.disks?.[needed.label]) await assertRaw(path);
     if (isLive && isDisk) live.push(needed.label);
     paths.set(needed.disk, isLive && !isDisk ? await copyOfState(needed, path, context) : path);
   }
@@ -244,6 +246,11 @@ async function checkUse(
   if (isTrial === true) return isInUse(path);
   await assertNotInUse(path);
   return false;
+}
+
+async function assertRaw(path: string): Promise<void> {
+  const problem = rawReplacementProblem(path, await readHead(path));
+  if (problem !== null) throw new UsageError(`${problem.text}.`, problem.hint);
 }
 
 /** UEFI variables and TPM state are small, so they are taken from a running VM in one go. */

@@ -49,19 +49,21 @@ export function readNics(domain: XmlNode, omissions: Omissions): ForeignNic[] {
       omissions.add(`${label}: <${child.name}>`);
     }
     const isTrunk = tags.length > 1 || node.value('vlan@trunk') === 'yes';
-    if (isTrunk) omissions.addEssential(`${label}: VLAN trunk`);
+    if (isTrunk) omissions.add(`${label}: the VLANs of its trunk`);
+    const isIsolated = node.value('port@isolated') === 'yes';
     const network = node.value('source@network') ?? bridge ?? node.value('source@dev') ?? type;
     return {
       label,
       network,
       isDisconnected: node.value('link@state') === 'down',
+      restriction: isTrunk ? 'VLAN trunk' : isIsolated ? 'isolated port' : undefined,
       guestName: nameOf(node),
       mac: node.value('mac@address'),
       attachment: type === 'user' ? 'user' : network === bridge ? 'bridge' : undefined,
       model: node.value('model@type')?.replace(/^virtio.*/, 'virtio') ?? 'rtl8139',
       vlan: isTrunk ? undefined : wholeNumber(`${label}: VLAN`, tags[0]?.attribute('id')),
       mtu: wholeNumber(`${label}: MTU`, node.value('mtu@size')),
-      security: readFilter(label, node.one('filterref'), omissions),
+      ...readFilter(label, node.one('filterref'), omissions),
     };
   });
 }

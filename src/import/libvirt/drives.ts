@@ -108,6 +108,7 @@ function readDisk(
     location,
     backing,
     serial: node.value('serial'),
+    isUnwritten: (node.one('readonly') ?? node.one('transient')) !== undefined,
     // As in libvirt, which stopped probing for the same reason.
     format: formatOf(node.value('driver@type')) ?? 'raw',
     controller: controllerOf(domain, node),

@@ -11,26 +11,28 @@ export function readFilter(
   label: string,
   node: XmlNode | undefined,
   omissions: Omissions,
-): ForeignNic['security'] {
-  if (node === undefined) return undefined;
+): Pick<ForeignNic, 'security' | 'firewall'> {
+  if (node === undefined) return {};
   const name = node.attribute('filter') ?? '';
   const item = `${label}: filter ${name}`;
-  if (![...macFilters, ...ipFilters].includes(name)) {
-    omissions.addEssential(item, 'its rules are unknown; use filter= and firewall= instead');
-    return undefined;
-  }
+  if (![...macFilters, ...ipFilters].includes(name))
+    return { security: { filter: 'mac' }, firewall: `the filter ${name}` };
   const addresses = node.all('parameter').flatMap((parameter) => {
     const [key = '', value = ''] = [parameter.attribute('name'), parameter.attribute('value')];
     if (['IP', 'IPV6'].includes(key) && parseRange(value) !== null) return value;
     if (key !== 'CTRL_IP_LEARNING') omissions.add(`${item}: ${key}=${value}`);
     return [];
   });
-  if (ipFilters.includes(name) && addresses.length > 0) {
-    omissions.add(item, 'replaced by filter=ip, which also blocks DHCP servers and routers');
-    return { filter: 'ip', addresses };
-  }
-  if (macFilters.includes(name))
+  if (macFilters.includes(name)) {
     omissions.add(item, 'replaced by filter=mac, which also blocks DHCP servers and routers');
-  else omissions.addEssential(item, 'replaced by filter=mac, because no IP address is learned');
-  return { filter: 'mac' };
+    return { security: { filter: 'mac' } };
+  }
+  if (addresses.length > 0)
+    omissions.add(item, 'replaced by filter=ip, which also blocks DHCP servers and routers');
+  else
+    omissions.addEssential(
+      item,
+      'no address is learned, so the card sends nothing until --filter-ip names one',
+    );
+  return { security: { filter: 'ip', addresses } };
 }

@@ -25,7 +25,7 @@ const bootLetters: Readonly<Record<string, BootEntry>> = { c: 'disk', d: 'cdrom'
 const uuidPattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 /** Elements that are read, or that are the engine's bookkeeping. */
 const knownElements =
-  /^(Info|Name|Description|Comment|BiosType|CustomCpuName|UseHostCpu|DefaultBootSequence|default_boot_sequence|(OperatingSystem|VirtualHardware|Product|Snapshots)Section|\w*(Date|Id)|\w*Template\w*|Generation|Origin|Cluster\w+)$/;
+  /^(Info|Name|Description|Comment|BiosType|DeleteProtected|CustomCpuName|UseHostCpu|DefaultBootSequence|default_boot_sequence|(OperatingSystem|VirtualHardware|Product|Snapshots)Section|\w*(Date|Id)|\w*Template\w*|Generation|Origin|Cluster\w+)$/;
 const essentialElements = new Map([
   ['VmInit', 'a guest that takes its address from it needs `cloudInit` in a VM file'],
   ['IsStateless', "the guest's writes are kept"],
@@ -64,6 +64,7 @@ export function readOvirt(
   return {
     uuid: ids.find((id) => uuidPattern.test(id ?? '')),
     description: [node.value('Description'), node.value('Comment')].filter(Boolean).join('\n'),
+    removalLock: isTrue(node.value('DeleteProtected')),
     template: node.one('TemplateType') !== undefined,
     ...processorOf(system),
     uefi,
@@ -119,14 +120,16 @@ function readDisk(system: OvfSystem, item: XmlNode, omissions: Omissions): Forei
   const { label, location } = content;
   if (isFalse(item.value('IsPlugged')))
     omissions.addEssential(`${label}: deactivated`, 'a disk is always attached');
-  if (isTrue(item.value('IsReadOnly')) || isTrue(disk?.value('@read-only')))
-    omissions.addEssential(`${label}: read-only`, 'the guest can write to the disk');
+  const isReadOnly = isTrue(item.value('IsReadOnly')) || isTrue(disk?.value('@read-only'));
+  if (isReadOnly) omissions.addEssential(`${label}: read-only`, 'the guest can write to the disk');
   if (isTrue(disk?.value('@shareable')))
     omissions.addEssential(`${label}: shareable`, 'a disk belongs to one VM');
   // An export domain has the volumes as they are, at DISK/VOLUME. An OVA has each disk converted to one qcow2 file.
   const folder = location.kind === 'member' ? /^([^/]+)\//.exec(location.name)?.[1] : undefined;
   return {
     ...content,
+    isUnwritten:
+      isReadOnly || isFalse(item.value('IsPlugged')) || isTrue(system.node.value('IsStateless')),
     controller: disk?.value('@disk-interface')?.toLowerCase().replace('_', '-') ?? 'unspecified',
     serial: uuidPattern.exec(folder ?? label)?.[0],
     ...(folder && { format: formatOf(disk), backing: layersBelow(system, item, folder) }),

@@ -140,8 +140,8 @@ export class References {
   #locate(id: string): Content['location'] {
     const byId = this.#files.filter((file) => file.id === id);
     const found = byId.length > 0 ? byId : this.#files.filter((file) => file.name === id);
-    const { name, gzip } = only(found, `file ${id}`);
-    return { kind: 'member', name, gzip };
+    const { name, gzip, sizeBytes } = only(found, `file ${id}`);
+    return { kind: 'member', name, gzip, fileBytes: sizeBytes };
   }
 }
 

@@ -86,7 +86,9 @@ function readDisk(
   const model = config.get('scsihw') ?? 'lsi';
   const scsi = model.startsWith('virtio') ? 'virtio-scsi' : `SCSI (${model})`;
   const controller = bus === 'scsi' ? scsi : bus;
-  return { ...readVolume(config, label), controller, limits, serial: options.get('serial') };
+  const isUnwritten = isOn(options.get('ro')) || isOn(options.get('snapshot'));
+  const serial = options.get('serial');
+  return { ...readVolume(config, label), controller, limits, serial, isUnwritten };
 }
 
 /** Also for `efidisk0` and `tpmstate0`. */

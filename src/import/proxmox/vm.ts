@@ -53,9 +53,10 @@ const knownKeys = new Set([
     'tablet',
     'rng0',
     'template',
+    'protection',
   ],
 ]);
-const offByDefault = new Set(['numa', 'onboot', 'protection', 'freeze']);
+const offByDefault = new Set(['numa', 'onboot', 'freeze']);
 /** What every Holdfast guest has. */
 const keptSettings = new Set(['acpi: 1', 'kvm: 1', 'reboot: 1', 'serial0: socket', 'vga: std']);
 const reasons: readonly (readonly [RegExp, string, essential: boolean])[] = [
@@ -93,6 +94,7 @@ export function readProxmox(text: string, omissions: Omissions): ForeignVm {
   return {
     name: keys.get('name') ?? `vm${id ?? ''}`,
     template: isOn(keys.get('template')),
+    removalLock: isOn(keys.get('protection')),
     uuid: smbios.get('uuid'),
     description: description || undefined,
     os: osOf(keys.get('ostype')),
@@ -183,12 +185,7 @@ function readNic(label: string, text: string | undefined, omissions: Omissions):
       value === '0'
     )
       continue;
-    if (key === 'firewall')
-      omissions.add(
-        `${label}: firewall`,
-        "Proxmox's rules and filters no longer apply; see `vm set --set-nic`",
-      );
-    else omissions.add(`${label}: ${key}=${value}`, undefined, key === 'trunks');
+    if (key !== 'firewall') omissions.add(`${label}: ${key}=${value}`, undefined, key === 'trunks');
   }
   const bridge = options.get('bridge');
   const mtu = wholeNumber(`${label}: mtu`, options.get('mtu'));
@@ -198,6 +195,7 @@ function readNic(label: string, text: string | undefined, omissions: Omissions):
     model,
     mac: options.get('macaddr') ?? options.get(model),
     isDisconnected: isOn(options.get('link_down')),
+    firewall: isOn(options.get('firewall')) ? "Proxmox's firewall" : undefined,
     network: bridge ?? 'user',
     attachment: bridge === undefined ? 'user' : 'bridge',
     vlan: wholeNumber(`${label}: tag`, options.get('tag')),

@@ -61,9 +61,14 @@ export class VmFolders {
     if (/\p{Cc}/u.test(path)) throw new SourceError(`${by} names a file with control characters`);
     const real = await this.store.realPath(path);
     if (this.has(real)) return real;
+    // A `.vmx` may lie at the top of a datastore or of a home folder, whose subfolders are not the VM's.
+    const isBelow = real.startsWith(this.#home.replace(/\/?$/, '/'));
+    const where = isBelow
+      ? 'in a subfolder, and not beside the .vmx file'
+      : "outside the VM's folder";
     throw new SourceError(
-      `${by} takes data from ${real}, which is outside the VM's folder`,
-      `If that file belongs to the VM, name its folder with --allow-backing. If it has moved, add \`--map-disk OLD_FOLDER=NEW_FOLDER\`.`,
+      `${by} takes data from ${real}, which is ${where}`,
+      `If that file belongs to the VM, add \`--allow-backing ${dirname(real)}\`. If it has moved, add \`--map-disk OLD_FOLDER=NEW_FOLDER\`.`,
     );
   }
 }

@@ -56,7 +56,7 @@ export function readVmx(text: string, omissions: Omissions): ForeignVm {
     balloon: false,
     watchdog: false,
     ...readDrives(keys, omissions),
-    nics: keys.devices(/^ethernet\d+$/).map((label) => readNic(keys, label, omissions)),
+    nics: keys.devices(/^ethernet\d+$/).map((label) => readNic(keys, label)),
     devices: readHostDevices(keys),
     bootOrder: bootOrderOf(keys),
   };
@@ -129,8 +129,9 @@ function diskSettings(
   label: string,
   adapter: string,
   omissions: Omissions,
-): Pick<ForeignDisk, 'controller' | 'limits'> {
-  if (keys.word(`${label}.mode`)?.includes('nonpersistent'))
+): Pick<ForeignDisk, 'controller' | 'limits' | 'isUnwritten'> {
+  const isUnwritten = keys.word(`${label}.mode`)?.includes('nonpersistent') === true;
+  if (isUnwritten)
     omissions.addEssential(`${label}: nonpersistent mode`, "the guest's writes are kept");
   if (isShared(keys, label))
     omissions.addEssential(`${label}: sharing with other VMs`, 'the VM gets a copy of its own');
@@ -140,20 +141,20 @@ function diskSettings(
   const bus = adapter.replace(/\d+$/, '');
   const model = keys.word(`${adapter}.virtualDev`);
   return {
+    isUnwritten,
     controller: bus !== 'scsi' ? bus : model === undefined ? 'SCSI' : `SCSI (${model})`,
     limits: iops === undefined ? {} : { iops: Number(iops) },
   };
 }
 
-function readNic(keys: Dictionary, label: string, omissions: Omissions): ForeignNic {
+function readNic(keys: Dictionary, label: string): ForeignNic {
   const get = (key: string): string | undefined => keys.get(`${label}.${key}`);
   const connection = keys.word(`${label}.connectionType`) ?? 'bridged';
   const named = get('dvs.portgroupId') ?? get('opaqueNetwork.id') ?? get('networkName');
   const isGenerated = (keys.word(`${label}.addressType`) ?? 'static') !== 'static';
-  if (!keys.isOn(`${label}.startConnected`, true))
-    omissions.addEssential(`${label}: not connected at the start`, 'the card is connected');
   return {
     label,
+    isDisconnected: !keys.isOn(`${label}.startConnected`, true),
     network: unescapedName(
       named ?? (connection === 'custom' ? get('vnet') : undefined) ?? connection,
     ),

@@ -56,6 +56,17 @@ export interface FormatProblem {
   readonly hint: string;
 }
 
+/** For a file that a user gives in place of a raw disk. Its header may be a conversion's or its guest's, so only its name
+ * can tell. */
+export function rawReplacementProblem(name: string, head: Uint8Array): FormatProblem | null {
+  const found = /\.raw$/i.test(name) ? undefined : imageOf(head);
+  if (found === undefined) return null;
+  return {
+    text: `${name} looks like a ${found} image, and the definition says that the disk is raw`,
+    hint: `If you have converted the disk, let its name end in .${found.toLowerCase()}. If it is raw, let it end in .raw.`,
+  };
+}
+
 /** Returns null if the file is no archive. */
 export function archiveProblem(path: string, head: Uint8Array): FormatProblem | null {
   const [, , name, tool] = archives.find(([offset, magic]) => hasMagic(head, offset, magic)) ?? [];

@@ -36,7 +36,7 @@ export const ConversionRequestSchema = closed({
   ),
   networks: optional(
     Mapping,
-    'From a bridge, a network, the label of a card or `*`, to `BRIDGE[,vlan=N]`, `user` or `none`.',
+    'From a bridge, a network, the label of a card or `*`, to `BRIDGE[,vlan=N][,firewall=GROUP]`, `user` or `none`. A disconnected card is left out, unless its own label is mapped.',
   ),
   disks: optional(
     Mapping,
@@ -63,6 +63,7 @@ const NeededFile = closed({
   path: textOrNull('Its path after the mappings; null if it has none.'),
   inPackage: boolean('The path is relative to the OVF descriptor.'),
   gzip: boolean('The file is compressed.'),
+  fileBytes: optional(Type.Integer(), 'The size of the file that its package states.'),
   format: textOrNull('The image format that the definition states.'),
   sizeBytes: numberOrNull('The size of the disk that the definition states.'),
   backingFiles: texts('The backing files that the definition names.'),

@@ -13,6 +13,8 @@ export interface Part {
 export interface Image {
   readonly format: 'raw' | 'qcow2' | 'iso';
   readonly fileName?: string;
+  /** For a check against a manifest. */
+  readonly file?: File;
   /** The size that a guest sees. */
   readonly sizeBytes: number;
   /** The content in order, at most `maxPartBytes` at a time. What is left out is zeros. */

@@ -2,7 +2,7 @@
 
 import { dirname, resolve } from 'node:path';
 import { Type } from 'typebox';
-import { isSpecialTarget, type Mapping } from '../../../import/mappings.ts';
+import { isSpecialTarget, type Mapping, networkTargetPattern } from '../../../import/mappings.ts';
 import { foldName } from '../../../model/names.ts';
 import { addressProblem } from '../../../model/vm/cloud-init.ts';
 import { diskBuses } from '../../../model/vm/disk-settings.ts';
@@ -30,8 +30,8 @@ const mapOf = (description: string) => Type.Record(Type.String(), text(descripti
 const Networks = Type.Record(
   Type.String(),
   Type.String({
-    pattern: '^\\w[\\w.-]{0,14}(,vlan=(\\d{1,4}|none))?$',
-    description: 'a bridge such as br0 or br0,vlan=20, or user, or none',
+    pattern: `^${networkTargetPattern}$`,
+    description: 'a bridge such as br0, br0,vlan=20 or br0,firewall=GROUP, or user, or none',
   }),
 );
 
@@ -200,7 +200,7 @@ function checkUrl(place: Place, url: string, kind: 'vm' | 'folder'): boolean {
 
 function checkNetworks(place: Place, networks: Mapping): void {
   for (const [network, to] of Object.entries(networks)) {
-    const [bridge, vlan = 'none'] = to.split(',vlan=');
+    const [, bridge, vlan = 'none'] = new RegExp(networkTargetPattern).exec(to) ?? [];
     if (bridge === bridgePlaceholder)
       place.child(network).report(`replace ${bridgePlaceholder} by the name of a bridge, or none`);
     if (vlan !== 'none' && (Number(vlan) < 1 || Number(vlan) > 4094))

@@ -27,6 +27,7 @@ it("reads oVirt's settings, with the boot disk first", () => {
     smallSectors: true,
     firmware: 'uefi',
     secureBoot: true,
+    removalLock: true,
     boot: 'disk',
     bootOrder: ['net', 'disk'],
     disks: [{ bus: 'scsi' }, {}],
@@ -38,7 +39,6 @@ it("reads oVirt's settings, with the boot disk first", () => {
     'nic1: its name in the guest',
     'certificates of secure boot',
     'nvram',
-    'oVirt settings DeleteProtected',
     'video qxl',
   ]);
   expect(() => convertDefinition(ovirt.replace('Type>3</Bios', 'Type>9</Bios'))).toThrow(
@@ -55,6 +55,9 @@ it.each(['ovf:disk/vmdisk1', 'ovf://disk/vmdisk1', '/disk/vmdisk1', 'vmdisk1', '
   },
 );
 
+const vmx = (more: string) =>
+  `config.version = "8"\nvirtualHW.version = "19"\nmemSize = "64"\nscsi0:0.present = "TRUE"\nscsi0:0.fileName = "a.vmdk"\n${more}`;
+
 it.each([
   [
     'OVF',
@@ -63,10 +66,49 @@ it.each([
   ['oVirt', ovirt.replace('Linked>true', 'Linked>false')],
   ['libvirt', domain('a', `${disk('vda')}<interface><link state='down'/></interface>`)],
   ['Proxmox', 'virtio0: /a\nnet0: virtio,link_down=1'],
-])('warns of a card that was disconnected in %s', (_, text) => {
-  expect(
-    convertDefinition(text).omissions.filter(({ item }) => item.endsWith('disconnected')),
-  ).toMatchObject([{ essential: true }]);
+  ['VMware', vmx('ethernet0.present = "TRUE"\nethernet0.startConnected = "FALSE"')],
+])('leaves out a card that was disconnected in %s, unless the card itself is mapped', (_, text) => {
+  const all = { '*': 'br0' };
+  const { omissions, networks } = convertDefinition(text, { networks: all });
+  const left = omissions.filter(({ item }) => item.endsWith('disconnected'));
+  expect(left).toMatchObject([{ essential: true }]);
+  const label = left[0].item.replace(': disconnected', '');
+  expect(networks.map((card) => card.label)).not.toContain(label);
+  const mapped = convertDefinition(text, { networks: { ...all, [label]: 'br1' } });
+  expect(mapped.vm.nics.filter(({ bridge }) => bridge === 'br1')).toHaveLength(1);
+});
+
+it.each(["<port isolated='yes'/>", "<vlan trunk='yes'><tag id='7'/></vlan>"])(
+  'leaves out a card of libvirt with %s',
+  (part) => {
+    const text = domain('a', `${disk('vda')}<interface>${part}</interface>`);
+    expect(convertDefinition(text, { networks: { '*': 'br0' } }).vm.nics).toEqual([]);
+  },
+);
+
+it.each([
+  ['Proxmox', 'virtio0: /a\nnet0: virtio,bridge=vmbr0,firewall=1'],
+  ['libvirt', domain('a', `${disk('vda')}<interface><filterref filter='own'/></interface>`)],
+])('closes a card that had a firewall in %s, unless its mapping says otherwise', (_, text) => {
+  const firewallOf = (to: string) =>
+    convertDefinition(text, { networks: { '*': to } }).vm.nics[0].firewall;
+  expect(['br0', 'br0,vlan=2,firewall=web', 'br0,firewall=none'].map(firewallOf)).toEqual([
+    {},
+    { groups: ['web'] },
+    undefined,
+  ]);
+});
+
+it.each([
+  ['virtio0', 'virtio0: /a,ro=1'],
+  ['virtio0', 'virtio0: /a,snapshot=1'],
+  ['vda', domain('a', disk('vda').replace('</disk>', '<readonly/></disk>'))],
+  ['vda', domain('a', disk('vda').replace('</disk>', '<transient/></disk>'))],
+  ['scsi0:0', vmx('scsi0:0.mode = "independent-nonpersistent"')],
+])('copies a disk that the old VM never wrote to, and does not adopt it (%#)', (label, text) => {
+  expect(convertDefinition(text).files).toMatchObject([{ label }]);
+  for (const options of [{ adopt: true }, { disks: { [label]: 'ceph:fast/image' } }])
+    expect(() => convertDefinition(text, options)).toThrow('never wrote to');
 });
 
 it('takes a capacity from a property, in the chosen size', () => {

@@ -1,6 +1,14 @@
 // `vm import --dry-run` on VMware's files: what it reads, and what it refuses.
 
-import { mkdirSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { expect, it } from 'vitest';
 import { httpsServer, sshServer } from '../../../support/import/esxi-servers.ts';
 import { VmwareFolder } from '../../../support/import/vmware-folder.ts';
@@ -71,12 +79,19 @@ it.each([
   expect(JSON.parse(out).vm.nics).toMatchObject([{ bridge: 'br0', vlan: 20 }]);
 });
 
+function moveToSubfolder(vm: VmwareFolder): void {
+  mkdirSync(vm.at('data'));
+  renameSync(vm.at('web-flat.vmdk'), vm.at('data/web-flat.vmdk'));
+  edit(vm.at('web.vmdk'), 'web-flat', 'data/web-flat');
+}
+
 const outside = "outside the VM's folder";
 it.each<[string, string, (vm: VmwareFolder) => void]>([
   ['a foreign disk', outside, (vm) => vm.attach('../web2/web2.vmdk')],
   ['a foreign parent', outside, (vm) => edit(vm.top, 'web.vmdk', vm.at('../web2/web2.vmdk'))],
   ['a foreign extent', outside, (vm) => edit(vm.at('web.vmdk'), 'web-', '..\\web2\\web2-')],
   ['a link', outside, linkOutside],
+  ['a disk in a subfolder', 'is in a subfolder', moveToSubfolder],
   ['a loop', 'form a loop', (vm) => edit(vm.top, 'web.vmdk', 'web-000001.vmdk')],
   ['a changed parent', 'has changed since', (vm) => edit(vm.at('web.vmdk'), 'CID=1', 'CID=2')],
   ['a lost parent', 'does not name its parent', (vm) => edit(vm.top, 'parentFile', '#')],

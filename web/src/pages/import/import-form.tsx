@@ -30,8 +30,15 @@ import {
   networkMapping,
   Omissions,
 } from './import-cards.tsx';
-import { bridgedCards, type NeededFile, planImport, withAddresses } from './import-plan.ts';
+import {
+  bridgedCards,
+  type NeededFile,
+  packageFiles,
+  planImport,
+  withAddresses,
+} from './import-plan.ts';
 import { TrialCard, useTrial } from './import-trial.tsx';
+import { useManifest } from './manifest-card.tsx';
 
 const formatNames = { libvirt: 'libvirt', proxmox: 'Proxmox VE', ovf: 'OVF', vmx: 'VMware' };
 const buses = { '': 'Nearest to the old one', ...busNames };
@@ -169,11 +176,13 @@ function VmCard(
   );
 }
 
-export function ImportForm(props: {
-  definition: string;
-  first: ConversionReply;
-  onBusy: (isBusy: boolean) => void;
-}) {
+export interface Source {
+  readonly file: File;
+  readonly definition: string;
+  readonly first: ConversionReply;
+}
+
+export function ImportForm(props: Source & { onBusy: (isBusy: boolean) => void }) {
   const { definition, first } = props;
   const { route } = useLocation();
   const [form, bind] = useSettings(first);
@@ -181,6 +190,7 @@ export function ImportForm(props: {
   const [error, setError] = useState<ApiError | null>(null);
   const mapped = useMappings(definition, first, setError);
   const { cards, files, conversion, mappings } = mapped;
+  const manifest = useManifest(props.file, first.format);
   const trial = useTrial();
   const [isTrying, setTrying] = useState(false);
   const { addresses, fields } = useFilterAddresses(bridgedCards(conversion), project);
@@ -193,7 +203,9 @@ export function ImportForm(props: {
   const lacking = files.find((file) => !isOmitted(file) && usable(file.image) === null);
   const obstacle = unmapped
     ? `Choose the network of ${unmapped.label}.`
-    : lacking && `Choose the file of ${lacking.needed.label}, or leave it out.`;
+    : lacking
+      ? `Choose the file of ${lacking.needed.label}, or leave it out.`
+      : manifest.obstacle;
 
   async function submit(isTrial: boolean): Promise<void> {
     const own = new AbortController();
@@ -206,6 +218,7 @@ export function ImportForm(props: {
         usable(files.find(({ needed }) => needed.label === label)?.image);
       const reply = await convert({ definition, name, ...JSON.parse(mappings) });
       const { body, images } = planImport(withAddresses(reply, addresses), chosen, placement);
+      await manifest.check(packageFiles(reply.files, chosen), own.signal);
       const vm = { ...body, ...(project && { project }) };
       if (isTrial)
         return await trial.run({ ...vm, convert: converts }, images, setUploaded, own.signal);
@@ -233,6 +246,7 @@ export function ImportForm(props: {
       <fieldset class="stack vm-group" disabled={upload !== null}>
         <VmCard {...mapped} bind={bind} />
         <MappingCards {...mapped}>{fields}</MappingCards>
+        {manifest.card}
       </fieldset>
       <Omissions omissions={conversion.omissions} />
       <TrialCard {...trial} isBusy={upload !== null} />

@@ -3,14 +3,13 @@
 import '../vms/vms.css';
 import { Lock } from 'lucide-preact';
 import { useRef, useState } from 'preact/hooks';
-import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { type ApiError, asApiError } from '../../api/client.ts';
 import { refusal } from '../../api/session.ts';
 import { Card } from '../../components/card.tsx';
 import { FileField } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyCard, ErrorState, Notice } from '../../components/states.tsx';
-import { convert, ImportForm } from './import-form.tsx';
+import { convert, ImportForm, type Source } from './import-form.tsx';
 import { readDefinition } from './import-plan.ts';
 
 function CommandLineOnly() {
@@ -23,14 +22,14 @@ function CommandLineOnly() {
         <li>VMs on an ESXi host, Proxmox backups (.vma), and several VMs at once</li>
         <li>disks with backing files, and block devices such as LVM or ZFS volumes</li>
         <li>using files or Ceph images in place, without a copy</li>
-        <li>checking an OVF's manifest, and that the old VM no longer has its disks open</li>
+        <li>checking that the old VM no longer has its disks open</li>
       </ul>
     </Notice>
   );
 }
 
 function Import() {
-  const [source, setSource] = useState<{ definition: string; first: ConversionReply } | null>(null);
+  const [source, setSource] = useState<Source | null>(null);
   const [error, setError] = useState<ApiError | null>(null);
   const [isBusy, setBusy] = useState(false);
   const latest = useRef<File | undefined>(undefined);
@@ -43,7 +42,7 @@ function Import() {
     try {
       const definition = await readDefinition(file);
       const first = await convert({ definition });
-      if (latest.current === file) setSource({ definition, first });
+      if (latest.current === file) setSource({ file, definition, first });
     } catch (thrown) {
       if (latest.current === file) setError(asApiError(thrown));
     }
