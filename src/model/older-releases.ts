@@ -181,6 +181,10 @@ export const features = {
 
   // Release 0.9.0
   relayReconnect: { level: 8, subject: 'Changing a storage whose disks the daemon relays' },
+  partialChange: {
+    level: 8,
+    subject: 'Changing a part of a setting through a host that cannot reach the VM',
+  },
 } as const;
 
 export type Feature = keyof typeof features;

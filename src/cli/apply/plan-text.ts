@@ -22,8 +22,6 @@ import type { Step } from './steps.ts';
 const actionWords = { create: 'create', update: 'update', none: 'unchanged', refuse: 'refused' };
 const actionColors = { create: 'green', update: 'yellow', none: 'reset', refuse: 'red' } as const;
 
-const unlocking = ' (destructive: its disks can then be removed or replaced)';
-
 type Changing = { readonly differences?: VmPlanReply['differences'] };
 
 const isDestructive = ({ differences = [] }: Changing): boolean =>
@@ -35,7 +33,9 @@ export function planText(io: Io, steps: readonly Step[]): string {
       const lines = [
         ...(action === 'create'
           ? creationLines(request)
-          : differences.map((one) => differenceLine(one) + (one.destructive ? unlocking : ''))),
+          : differences.map(
+              (one) => differenceLine(one) + (one.loss ? ` (destructive: ${one.loss})` : ''),
+            )),
         ...notes.map((note) => `note: ${note}`),
       ];
       const verb =

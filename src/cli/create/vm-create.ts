@@ -3,6 +3,7 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { blockedCardNotes } from '../../model/network/blocked-cards.ts';
+import { defaultBoot } from '../../model/vm/default-boot.ts';
 import { type SettingKey, settingKeys } from '../../model/vm/settings/values.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
@@ -102,7 +103,7 @@ function createCommand(vm: Command) {
     )
     .option(
       '--boot <image>',
-      `\`disk\` to boot through the firmware, or the name of a kernel in the host configuration (default: \`disk\`; with only empty disks, the built-in test guest \`${builtInGuest}\`)`,
+      `\`disk\` to boot through the firmware, or the name of a kernel in the host configuration (default: \`disk\`; with only empty disks and no --os, firmware or TPM, the built-in test guest \`${builtInGuest}\`)`,
       bootArgument,
     );
 }
@@ -200,7 +201,7 @@ export function addCreate(vm: Command, session: Session): void {
 /** Examines the VM's disks and images on this machine. */
 export async function planCreation(source: VmSource, session?: Session): Promise<ImportPlan> {
   await assertFormats(source.disks);
-  return planImport({ ...source, boot: source.boot ?? defaultBoot(source) }, session);
+  return planImport({ ...source, boot: source.boot ?? checkedBoot(source) }, session);
 }
 
 export async function createPlanned(session: Session, plan: ImportPlan): Promise<VmReply> {
@@ -240,14 +241,12 @@ async function warnIfDegraded(session: Session, vm: VmReply): Promise<void> {
   }
 }
 
-/** An empty disk boots nothing, so a VM with only empty disks gets the guest that comes with Holdfast. That guest writes
- * to its first disk, so it is never the default for a VM that brings a system. */
-function defaultBoot({ disks, cdrom, cdrom2, bootOrder, secureBoot }: VmSource): string {
-  if (secureBoot === true) return 'disk';
+function checkedBoot(source: VmSource): string {
+  const { disks, cdrom, cdrom2, bootOrder, secureBoot } = source;
   const [first] = disks;
-  if ((first?.path ?? first?.image ?? first?.from ?? cdrom ?? cdrom2 ?? bootOrder) !== undefined)
-    return 'disk';
-  if (disks.every(({ from, image }) => (from ?? image) === undefined)) return builtInGuest;
+  const medium = first?.path ?? first?.image ?? first?.from ?? cdrom ?? cdrom2 ?? bootOrder;
+  const isEmpty = disks.every(({ from, image }) => (from ?? image) === undefined);
+  if (medium !== undefined || isEmpty || secureBoot === true) return defaultBoot(source);
   const hint = 'Put the disk with the system first, or choose what boots with --cdrom or --boot.';
   throw new UsageError('A VM boots from its first disk, and that one is empty.', hint);
 }

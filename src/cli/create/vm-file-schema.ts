@@ -143,7 +143,7 @@ export const VmFileSchema = closed({
   boot: optional(
     api.boot,
     bootMeaning,
-    '`disk`; `counter` with only empty disks and neither `cdrom` nor `bootOrder`',
+    '`disk`; `counter` with only empty disks and none of `cdrom`, `bootOrder`, `os`, `firmware`, `secureBoot` and `tpm`',
   ),
   efivars: optional(
     File,

@@ -10,13 +10,13 @@ import { yesOrNo } from './quantity-arguments.ts';
 
 export function joinedAffinity(earlier: HostAffinity, next: HostAffinity): HostAffinity {
   for (const key of ['required', 'failback'] as const) {
-    if (earlier[key] === next[key]) continue;
+    if ((earlier[key] === true) === (next[key] === true)) continue;
     throw new UsageError(`--affinity is given both with and without ${key}=yes.`, '');
   }
   const ranks = (earlier.ranks ?? next.ranks) ? { ...earlier.ranks, ...next.ranks } : undefined;
   const hosts = [...new Set([...earlier.hosts, ...next.hosts])];
   const sites = [...new Set([...(earlier.sites ?? []), ...(next.sites ?? [])])];
-  return { ...next, hosts, ...(sites.length > 0 && { sites }), ...defined({ ranks }) };
+  return { ...earlier, ...next, hosts, ...(sites.length > 0 && { sites }), ...defined({ ranks }) };
 }
 
 export function affinityArgument(text: string): HostAffinity {
@@ -36,11 +36,15 @@ export function affinityArgument(text: string): HostAffinity {
       ranks.set(host, wholeNumber(0, limits.maxAffinityRank)(rank));
     }
   }
-  if (hosts.size + sites.size === 0) throw new InvalidArgumentError(syntax);
   return {
     hosts: [...hosts],
     ...(sites.size === 0 ? {} : { sites: [...sites] }),
-    ...Object.fromEntries([...flags].filter(([, isSet]) => isSet)),
+    ...Object.fromEntries(flags),
     ...(ranks.size === 0 ? {} : { ranks: Object.fromEntries(ranks) }),
   };
+}
+
+/** Hosts and sites are one list, which a change replaces only if it names one of them. */
+export function affinityChange({ hosts = [], sites = [], ...others }: Partial<HostAffinity>) {
+  return hosts.length + sites.length === 0 ? others : { hosts, sites, ...others };
 }

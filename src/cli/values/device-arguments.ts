@@ -1,6 +1,7 @@
 // The values of `--nic`, `--ip` and `--boot-order`.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
+import { withoutNulls } from '../../model/json.ts';
 import { exemptions, filterKinds } from '../../model/network/card-security.ts';
 import { verdicts } from '../../model/network/firewall.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
@@ -8,49 +9,73 @@ import { maxNicQueues, nicModels } from '../../model/vm/nic.ts';
 import { bootDevices } from '../../model/vm/settings/basics.ts';
 import { type BootDevice } from '../../model/vm/vm.ts';
 import type { CardSecurityChangeBody } from '../../schema/vm/card-security.ts';
-import type { NicRequestBody } from '../../schema/vm/devices.ts';
+import type { NicChangeBody, NicRequestBody } from '../../schema/vm/devices.ts';
+import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { defined, oneOf, Settings } from '../shell/settings.ts';
 import { yesOrNo } from '../values/quantity-arguments.ts';
 import { labelArgument } from './disk-options.ts';
+
+export type IpChange = NonNullable<NonNullable<VmChangeBody['cloudInit']>['ip']>[string];
 
 const port = wholeNumber(1, 65_535);
 const securityKeys = ['filter', 'in', 'out'];
 const securityLists = ['ip', 'floating', 'allow', 'firewall'];
 
 export function nicArgument(text: string): NicRequestBody {
+  const hasNetwork = text.split(',').some((part) => /^(user$|bridge=|private=)/.test(part.trim()));
+  if (hasNetwork) return withoutNulls<unknown>(nicChangeArgument(text));
+  throw new InvalidArgumentError(
+    'Expected bridge=NAME, private=NETWORK or user, such as bridge=br0.',
+  );
+}
+
+/** `none` removes a key. */
+export function nicChangeArgument(text: string): NicChangeBody {
   const parts = text.split(',');
   const isUser = parts.includes('user');
-  if (!isUser && !parts.some((part) => /^(bridge|private)=/.test(part.trim()))) {
-    throw new InvalidArgumentError(
-      'Expected bridge=NAME, private=NETWORK or user, such as bridge=br0.',
-    );
-  }
-  const common = ['label', 'mac', 'model', 'mtu', 'guest-name'];
-  const others = parts.filter((part) => part !== 'user');
-  const settings = isUser
-    ? new Settings(others, ['restrict', ...common], ['forward'])
-    : new Settings(
-        others,
-        ['bridge', 'private', 'vlan', 'queues', ...common, ...securityKeys],
-        securityLists,
-      );
-  const { filter, firewall, ...security } = cardSecurity(settings);
-  const forwards = settings.all('forward').map(forward);
+  const isBridged = !isUser && parts.some((part) => /^(bridge|private)=/.test(part.trim()));
+  const isRemoval = (part: string): boolean => /^(filter|firewall)=none$/.test(part.trim());
+  const keys = {
+    common: ['label', 'mac', 'model', 'mtu', 'guest-name'],
+    bridge: isUser ? [] : ['bridge', 'private', 'vlan', 'queues', ...securityKeys],
+    user: isBridged ? [] : ['restrict'],
+  };
+  const settings = new Settings(
+    parts.filter((part) => part !== 'user' && !(isUser && isRemoval(part))),
+    [...keys.bridge, ...keys.user, ...keys.common],
+    [...(isUser ? [] : securityLists), ...(isBridged ? [] : ['forward'])],
+  );
+  const security = isUser
+    ? new Settings(parts.filter(isRemoval), securityKeys, securityLists)
+    : settings;
+  const forwards = listOf(settings, 'forward')?.map(forward);
   return {
     ...(isUser ? { user: true } : settings.field('bridge', String, 'bridge')),
     ...settings.field('private', String, 'privateNetwork'),
-    ...settings.field('vlan', wholeNumber(1, 4094), 'vlan'),
-    ...settings.field('label', labelArgument, 'label'),
+    ...settings.field('vlan', orNone(wholeNumber(1, 4094)), 'vlan'),
+    ...settings.field('label', orNone(labelArgument), 'label'),
     ...settings.field('mac', String, 'mac'),
     ...settings.field('model', oneOf(nicModels), 'model'),
-    ...settings.field('mtu', wholeNumber(576, 65_520), 'mtu'),
+    ...settings.field('mtu', orNone(wholeNumber(576, 65_520)), 'mtu'),
     ...settings.field('guest-name', (name) => (name === 'none' ? '' : name), 'guestName'),
-    ...settings.field('queues', wholeNumber(1, maxNicQueues), 'queues'),
+    ...settings.field('queues', orNone(wholeNumber(1, maxNicQueues)), 'queues'),
     ...settings.field('restrict', yesOrNo, 'restrict'),
-    ...(forwards.length === 0 ? {} : { forwards }),
-    ...defined({ ...security, filter: filter ?? undefined, firewall: firewall ?? undefined }),
+    ...(forwards && { forwards }),
+    ...cardSecurity(security),
   };
+}
+
+function orNone<Value>(parse: (text: string) => Value): (text: string) => Value | null {
+  return (text) => (text === 'none' ? null : parse(text));
+}
+
+/** Undefined if the key is absent, and empty for `none`. */
+function listOf(settings: Settings, key: string): string[] | undefined {
+  const all = settings.all(key);
+  if (!all.includes('none')) return all.length === 0 ? undefined : all;
+  if (all.length === 1) return [];
+  throw new InvalidArgumentError(`${key}=none excludes other values of ${key}.`);
 }
 
 /** The value of `--set-nic`: `[nicN,]` and then the keys of the address filter and the firewall. */
@@ -76,12 +101,7 @@ export function splitCardName(text: string): readonly [name: string, rest: strin
 
 /** `none` removes the filter or the firewall, and empties a list. The host checks the addresses. */
 function cardSecurity(settings: Settings): CardSecurityChangeBody {
-  const [addresses, floating, allow, groups] = securityLists.map((key) => {
-    const all = settings.all(key);
-    if (!all.includes('none')) return all.length === 0 ? undefined : all;
-    if (all.length === 1) return [];
-    throw new InvalidArgumentError(`${key}=none excludes other values of ${key}.`);
-  });
+  const [addresses, floating, allow, groups] = securityLists.map((key) => listOf(settings, key));
   const { filter } = settings.field('filter', oneOf([...filterKinds, 'none']), 'filter');
   const firewall = {
     ...(groups && { groups }),
@@ -121,16 +141,32 @@ function forward(text: string): NonNullable<NicRequestBody['forwards']>[number] 
 /** `dhcp`, or `ADDRESS/PREFIX[,gateway=..][,dns=..]`. The host checks the addresses. */
 export function ipArgument(text: string): IpConfig {
   if (text === 'dhcp') return text;
-  const [address = '', ...rest] = text.split(',');
-  if (!/^[0-9a-f.:]+\/\d+$/i.test(address)) {
-    throw new InvalidArgumentError('Expected dhcp, or ADDRESS/PREFIX such as 192.0.2.50/24.');
-  }
+  const [first = '', ...rest] = text.split(',');
+  const address = staticAddress(first);
   const settings = new Settings(rest, ['gateway'], ['dns']);
   const dns = settings.all('dns');
   return {
     address,
     ...settings.field('gateway', String, 'gateway'),
     ...(dns.length > 0 ? { dns } : {}),
+  };
+}
+
+function staticAddress(text: string): string {
+  if (/^[0-9a-f.:]+\/\d+$/i.test(text)) return text;
+  throw new InvalidArgumentError('Expected dhcp, or ADDRESS/PREFIX such as 192.0.2.50/24.');
+}
+
+/** As `ipArgument`, but the address is optional, and `none` removes the gateway or the name servers. */
+export function ipChangeArgument(text: string): IpChange {
+  if (text === 'dhcp') return text;
+  const [first = '', ...rest] = text.split(',');
+  const hasAddress = !first.includes('=');
+  const settings = new Settings(hasAddress ? rest : [first, ...rest], ['gateway'], ['dns']);
+  return {
+    ...(hasAddress && { address: staticAddress(first) }),
+    ...settings.field('gateway', orNone(String), 'gateway'),
+    ...defined({ dns: listOf(settings, 'dns') }),
   };
 }
 

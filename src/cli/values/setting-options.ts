@@ -8,6 +8,7 @@ import { requestPattern } from '../../model/passthrough/requests.ts';
 import { type Topology, tagPattern } from '../../model/vm/machine-settings.ts';
 import { parseCheck } from '../../model/vm/service-checks.ts';
 import { normalGroups } from '../../model/vm/settings/ha.ts';
+import { listEdits } from '../../model/vm/settings/list-edits.ts';
 import type { Affinity, ChoiceType, SettingType } from '../../model/vm/settings/setting.ts';
 import {
   byKey,
@@ -64,6 +65,17 @@ export function addSettingOptions(
     command.addOption(option);
     if (key === 'separate') command.addOption(formerAntiAffinity());
   }
+}
+
+/** The option of `vm set` that takes items off a list, under the key of the API. */
+export function removalOption(key: keyof typeof listEdits): Option {
+  const flags = settingOf(key).option;
+  const option = new Option(
+    flags.replace('--', '--remove-'),
+    `undo ${flags.replace(/ .*/, '')} for only this (repeatable)`,
+  ).argParser(parsers[key] as (text: string) => unknown);
+  option.attributeName = () => listEdits[key].remove;
+  return option;
 }
 
 function formerAntiAffinity() {

@@ -1,16 +1,15 @@
 // The cloud-init options of `vm set`, and the request that they become.
 
 import type { Command } from '@commander-js/extra-typings';
-import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { UsageError } from '../shell/failure.ts';
 import { defined } from '../shell/settings.ts';
-import { each, ipArgument } from '../values/device-arguments.ts';
+import { each, type IpChange, ipChangeArgument } from '../values/device-arguments.ts';
 
 /** Those that `--unset` takes. */
 export const cloudInitSettings = ['ssh-key', 'user-data'] as const;
 
-type CardAddress = readonly [nic: string | undefined, config: IpConfig | null];
+type CardAddress = readonly [nic: string | undefined, config: IpChange];
 
 /** Typed apart from the others: one chain of all options is too deep for the compiler. */
 export function addCloudInitOptions(command: Command<[string]>) {
@@ -20,7 +19,7 @@ export function addCloudInitOptions(command: Command<[string]>) {
     .option('--remove-ssh-key <file>', 'remove public SSH keys (repeatable)', each(String))
     .option(
       '--ip <address>',
-      'address set by cloud-init: [nicN,] and then none, or as for `vm create` (repeatable)',
+      'address set by cloud-init: [nicN,] and then none, or as for `vm create`; gateway and dns stay unless they are named, or none (repeatable)',
       each(cardAddress),
     )
     .option('--user-data <file>', "replace cloud-init's user data; the guest runs all of it");
@@ -31,10 +30,10 @@ type Options = CloudInitOptions & { readonly unset?: readonly string[] };
 
 function cardAddress(text: string): CardAddress {
   const [, nic, config = ''] = /^(?:(nic\d+),)?(.*)$/s.exec(text) ?? [];
-  return [nic, config === 'none' ? null : ipArgument(config)];
+  return [nic, config === 'none' ? null : ipChangeArgument(config)];
 }
 
-function addressesOf(list: readonly CardAddress[]): Record<string, IpConfig | null> {
+function addressesOf(list: readonly CardAddress[]): Record<string, IpChange> {
   const ip = Object.fromEntries(list.map(([nic, config], index) => [nic ?? `nic${index}`, config]));
   if (Object.keys(ip).length === list.length) return ip;
   throw new UsageError('A card is given two addresses.', 'Name each card: `--ip nic1,dhcp`.');

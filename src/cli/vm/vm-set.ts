@@ -1,9 +1,10 @@
 // `holdfast vm set`: changes to an existing VM.
 
 import { type Command, Option } from '@commander-js/extra-typings';
+import { listEdits } from '../../model/vm/settings/list-edits.ts';
 import type { Setting } from '../../model/vm/settings/setting.ts';
 import { isRemovable, keysWhere, settingOf } from '../../model/vm/settings/values.ts';
-import type { NicRequestBody } from '../../schema/vm/devices.ts';
+import type { NicChangeBody } from '../../schema/vm/devices.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { warnIfOneHost } from '../create/failover-warning.ts';
 import { confirmLoss } from '../shell/confirm.ts';
@@ -12,10 +13,12 @@ import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
+import { affinityChange } from '../values/affinity-argument.ts';
 import {
   bootArgument,
   each,
   nicArgument,
+  nicChangeArgument,
   nicSecurityArgument,
   splitCardName,
 } from '../values/device-arguments.ts';
@@ -23,6 +26,7 @@ import { yesOrNo } from '../values/quantity-arguments.ts';
 import {
   addSettingOptions,
   poolsArgument,
+  removalOption,
   tagsArgument,
   withSettingsRead,
 } from '../values/setting-options.ts';
@@ -44,6 +48,8 @@ const removable = Object.fromEntries(
   keysWhere(canBeUnset).map((key) => [new Option(settingOf(key).option).name(), key]),
 );
 
+const editedKeys = Object.keys(listEdits) as (keyof typeof listEdits)[];
+
 const unsettable = [...Object.keys(removable), ...cloudInitSettings];
 
 function removableOption(text: string): string {
@@ -60,7 +66,7 @@ function setCommand(vm: Command) {
     .option('--name <name>', 'new name', vmName)
     .option(
       '--nic <card>',
-      'replace a network card, keeping its MAC address: [nicN,] (default: nic0) and then as for `vm create` (repeatable)',
+      'change a network card: [nicN,] (default: nic0) and then any keys of `vm create`; the others stay, and KEY=none removes one (repeatable)',
       each(namedNic),
     )
     .option(
@@ -109,6 +115,7 @@ function addPoolOptions(command: Pick<Command<unknown[]>, 'addOption'>): void {
 export function addSet(vm: Command, session: Session): void {
   const command = setCommand(vm);
   addSettingOptions(command, 'change');
+  for (const key of editedKeys) command.addOption(removalOption(key));
   addPoolOptions(command);
   addCloudInitOptions(command);
   command
@@ -124,7 +131,10 @@ export function addSet(vm: Command, session: Session): void {
       yesOrNo,
     )
     .note(
-      'A running guest gets more vCPUs and memory at once, up to the maxima that it was started with. Other sizes, replaced network cards (but not their filters and firewalls), hardware, cloud-init and boot settings take effect at the next start or `vm reboot`; the rest at once. `holdfast disk set` changes the settings of a disk.',
+      'A change keeps what it does not name. To replace a whole list, add --unset: `--unset check --check tcp:22`.',
+    )
+    .note(
+      'A running guest gets more vCPUs and memory at once, up to the maxima that it was started with. Other sizes, changed network cards (but not their filters and firewalls), hardware, cloud-init and boot settings take effect at the next start or `vm reboot`; the rest at once. `holdfast disk set` changes the settings of a disk.',
     )
     .examples(
       'holdfast vm set web --memory 2GiB --cpus 4',
@@ -153,7 +163,7 @@ export function addSet(vm: Command, session: Session): void {
         ...nicChanges(nic, removeNic),
         ...(setNic && { nicSecurity: byCard(setNic) }),
       };
-      const all = withUnset(change, unset);
+      const all = withUnset(withParts(change, unset), unset);
       const isEmpty = Object.keys(all).length === 0;
       if (disk === undefined && required === undefined && !isEmpty) {
         if (all.resetEfivars && !yes)
@@ -174,8 +184,21 @@ export function addSet(vm: Command, session: Session): void {
     });
 }
 
+/** The option of a list adds to it, unless the list is unset too. */
+function withParts(change: VmChangeBody, unset: readonly string[]): VmChangeBody {
+  const replaced = unset.map((option) => removable[option]);
+  const entries = Object.entries(change).map(([key, value]) => {
+    const list = editedKeys.find((one) => one === key && !replaced.includes(one));
+    return [list === undefined ? key : listEdits[list].add, value] as const;
+  });
+  const affinity = change.affinity && affinityChange(change.affinity);
+  return { ...Object.fromEntries(entries), ...(affinity && { affinity }) };
+}
+
 function withUnset(change: VmChangeBody, unset: readonly string[]): VmChangeBody {
-  const fields = Object.entries(removable).filter(([option]) => unset.includes(option));
+  const fields = Object.entries(removable).filter(
+    ([option, key]) => unset.includes(option) && !(key in listEdits && key in change),
+  );
   const [both] = fields.find(([, field]) => field in change) ?? [];
   if (both !== undefined) throw new UsageError(`--${both} and --unset ${both} exclude each other.`);
   const empty = fields.map(([, field]) => [field, settingOf(field).default ?? null] as const);
@@ -195,16 +218,16 @@ async function apply(session: Session, name: string, change: VmChangeBody): Prom
   await warnIfOneHost(session, info);
 }
 
-type NamedNic = readonly [name: string, card: NicRequestBody];
+type NamedNic = readonly [name: string, card: NicChangeBody];
 
 function namedNic(text: string): NamedNic {
   const [name, card] = splitCardName(text);
-  return [name, nicArgument(card)];
+  return [name, nicChangeArgument(card)];
 }
 
 function nicChanges(replaced: readonly NamedNic[], removed: readonly string[]): VmChangeBody {
   const entries = [...replaced, ...removed.map((name) => [name, null] as const)];
-  return entries.length === 0 ? {} : { nics: byCard<NicRequestBody | null>(entries) };
+  return entries.length === 0 ? {} : { nics: byCard<NicChangeBody | null>(entries) };
 }
 
 function byCard<Value>(entries: readonly (readonly [string, Value])[]): Record<string, Value> {

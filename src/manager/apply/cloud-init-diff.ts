@@ -4,7 +4,7 @@
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type CloudInit, ipText, keySuffix } from '../../model/vm/cloud-init.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
-import type { VmChange } from '../requests.ts';
+import type { WholeChange } from '../vms/definition/partial-change.ts';
 
 const keysOf = ({ sshKeys = [] }: CloudInit): string[] => [...new Set(sshKeys)].sort();
 const keyText = (key: string): string => `...${keySuffix(key).slice(-16)}`;
@@ -12,7 +12,7 @@ const keyText = (key: string): string => `...${keySuffix(key).slice(-16)}`;
 export function diffCloudInit(
   current: CloudInit | undefined,
   wanted: CloudInit | undefined,
-): { readonly differences: Difference[]; readonly change: VmChange } {
+): { readonly differences: Difference[]; readonly change: WholeChange } {
   if (wanted === undefined) return { differences: [], change: {} };
   const from = current ?? {};
   const differences: Difference[] = current ? [] : [{ key: 'cloudInit', from: false, to: true }];

@@ -4,6 +4,7 @@
 import { autoCpuModel } from '../../model/cpu/cpu.ts';
 import { limitKeys } from '../../model/disk-limits.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
+import { getsSystem, withoutTestGuest } from '../../model/vm/default-boot.ts';
 import { matchDisks } from '../../model/vm/device-labels/labels.ts';
 import { type DiskSettings, diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import {
@@ -17,7 +18,8 @@ import {
 } from '../../model/vm/settings/values.ts';
 import { hardDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
-import type { VmChange, VmRequest } from '../requests.ts';
+import type { VmRequest } from '../requests.ts';
+import type { WholeChange } from '../vms/definition/partial-change.ts';
 import type { DiskSettingsChange } from '../vms/definition/parts/disks.ts';
 
 type Values = Readonly<Record<string, JsonValue>>;
@@ -25,17 +27,16 @@ type Values = Readonly<Record<string, JsonValue>>;
 export function diffMachine(
   spec: VmSpec,
   request: VmRequest,
-): { readonly differences: Difference[]; readonly change: VmChange } {
+): { readonly differences: Difference[]; readonly change: WholeChange } {
   const { cpuModel, ...others } = request;
   const asked: AnySettings = cpuModel === autoCpuModel ? others : request;
   const keys = settingKeys.filter(
     (key) => givenValue(asked, key) !== undefined || !settingOf(key).isChosen,
   );
   const valuesOf = (vm: AnySettings) => byKey(keys, (key) => comparableValue(vm, key)) as Values;
-  const own = differencesOf(
-    { ...valuesOf(spec), boot: spec.boot },
-    { ...valuesOf(asked), boot: request.boot ?? spec.boot },
-  );
+  const isNewSystem = getsSystem(spec, asked);
+  const boot = request.boot ?? (isNewSystem ? withoutTestGuest(spec.boot) : spec.boot);
+  const own = differencesOf({ ...valuesOf(spec), boot: spec.boot }, { ...valuesOf(asked), boot });
   const disks = matchDisks(hardDisks(spec.disks), request.disks).flatMap((disk, index) => {
     const wanted = request.disks[index];
     const differences = disk && wanted && differencesOf(diskValues(disk), diskValues(wanted));
@@ -52,6 +53,7 @@ export function diffMachine(
     // A new topology alone would change the number of vCPUs.
     change: {
       ...targets(own),
+      ...(isNewSystem && boot === 'counter' && { boot }),
       ...(own.some(({ key }) => key === 'topology') && request.cpus !== undefined
         ? { cpus: request.cpus }
         : {}),

@@ -7,6 +7,7 @@ import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
+import { lostProtection } from '../../model/vm/lost-protection.ts';
 import { storedSettings } from '../../model/vm/settings/values.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
@@ -82,10 +83,10 @@ function* withRulesCompared(
   return yield* flatMapOf(plans.entries(), ([index, plan]) => [compared(plan, index)]);
 }
 
-/** A file that lacks the key lifts the lock too, and so the wrong file may. */
+/** A file that lacks a key removes it, and so the wrong file may remove a protection. */
 function markedIfDestructive(difference: Difference): Difference {
-  const liftsLock = difference.key === 'removalLock' && difference.from === true;
-  return liftsLock ? { ...difference, destructive: true } : difference;
+  const loss = lostProtection(difference.key, difference.from, difference.to);
+  return loss === null ? difference : { ...difference, destructive: true, loss };
 }
 
 class Planner {
@@ -142,7 +143,7 @@ class Planner {
     const refusals = immutable.map((text) => errorData(new HoldfastError('conflict', text)));
     let gain = {};
     try {
-      if (change.boot === 'counter') {
+      if (change.boot === 'counter' && spec.boot !== 'counter') {
         const hint = advise`If that is intended: ${action('PATCH /v1/vms/:vm', { vm: name, body: { boot: 'counter' } })}.`;
         throw refused('boot', 'the built-in guest `counter` would overwrite the first disk', hint);
       }

@@ -16,6 +16,7 @@ import { withPrivateBridge } from '../network/cards/private-cards.ts';
 import { cardSetting } from '../network/cards/setting.ts';
 import { withGroupCopies } from '../network/firewall/group-copies.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
+import { replacing } from '../vms/definition/partial-change.ts';
 import { diffCloudInit } from './cloud-init-diff.ts';
 import { diffMachine } from './machine-diff.ts';
 
@@ -44,11 +45,14 @@ export function diffSettings(
   );
   return {
     differences: [...machine.differences, ...cards.differences, ...seed.differences],
-    change: {
-      ...machine.change,
-      ...seed.change,
-      ...(cards.differences.length === 0 ? {} : { nics: cards.nics }),
-    },
+    change: replacing(
+      {
+        ...machine.change,
+        ...seed.change,
+        ...(cards.differences.length === 0 ? {} : { nics: cards.nics }),
+      },
+      spec,
+    ),
   };
 }
 

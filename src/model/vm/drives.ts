@@ -1,5 +1,6 @@
 // Edits of a VM's CD-ROM drives. A drive stays when its image goes, because a guest cannot get one while it runs.
 
+import { withoutTestGuest } from './default-boot.ts';
 import { type CdromName, cdromNames, cdromOf, type DiskSpec, type VmSpec } from './vm.ts';
 
 export function hasDrive(spec: Pick<VmSpec, 'disks' | 'drives'>, drive: CdromName): boolean {
@@ -15,5 +16,6 @@ export function withEmptyDrive(spec: VmSpec, drive: CdromName): VmSpec {
 }
 
 export function withIso(spec: VmSpec, iso: DiskSpec): VmSpec {
-  return { ...spec, disks: [...spec.disks.filter(({ name }) => name !== iso.name), iso] };
+  const disks = [...spec.disks.filter(({ name }) => name !== iso.name), iso];
+  return { ...spec, disks, boot: withoutTestGuest(spec.boot) };
 }

@@ -1,6 +1,6 @@
 // Schemas of a VM's network cards, cloud-init settings and virtual hardware.
 
-import { Type } from 'typebox';
+import { type TSchema, Type } from 'typebox';
 import { basicCpuModels } from '../../model/cpu/cpu.ts';
 import { networkFaultCauses } from '../../model/network/guest-networks.ts';
 import { ipv4Pattern } from '../../model/network/ip.ts';
@@ -21,7 +21,7 @@ import {
   text,
   texts,
 } from '../common.ts';
-import { CardFirewallReply, cardSecurity } from './card-security.ts';
+import { CardFirewallReply, CardSecurityChange, cardSecurity } from './card-security.ts';
 import { DeviceLabel } from './machine.ts';
 
 const NicModel = Type.Enum([...nicModels], { description: nicModels.join(' or ') });
@@ -81,7 +81,7 @@ const nic = {
   ),
   guestName: optional(
     Type.String({ pattern: '^[a-z0-9]{0,15}$', description: 'an interface name such as ens192' }),
-    'Puts the card where Linux gives it this name, such as `ens192`, `enp1s0` or `eno1`. A card that is replaced keeps it; `""` removes it.',
+    'Puts the card where Linux gives it this name, such as `ens192`, `enp1s0` or `eno1`. In a change, `""` removes it.',
     '`enp32s0` for `nic0`, `enp33s0` for `nic1`, and so on',
   ),
   queues: optional(
@@ -103,6 +103,30 @@ const nic = {
 
 export const NicRequest = marked('card', closed(nic));
 
+const removable = <Schema extends TSchema>(schema: Schema) =>
+  optional(orNull(schema), 'As at creation; null removes it.');
+
+export const NicChange = marked(
+  'card',
+  closed({
+    ...nic,
+    bridge: optional(nic.bridge, 'Moves the card to this bridge. It keeps its `vlan`.'),
+    mac: optional(nic.mac, 'MAC address. One that another VM has is refused.'),
+    model: optional(NicModel, 'Device model.'),
+    label: removable(DeviceLabel),
+    vlan: removable(nic.vlan),
+    mtu: removable(nic.mtu),
+    queues: removable(nic.queues),
+    forwards: removable(nic.forwards),
+    restrict: removable(Flag),
+    filter: CardSecurityChange.properties.filter,
+    addresses: removable(nic.addresses),
+    floating: removable(nic.floating),
+    allow: removable(nic.allow),
+    firewall: CardSecurityChange.properties.firewall,
+  }),
+);
+
 export const NicRequests = Type.Array(NicRequest, {
   maxItems: maxNics,
   description: `a list of at most ${maxNics} network cards`,
@@ -122,6 +146,12 @@ export const StaticAddressSchema = closed({
   address: field(Address, 'IPv4 or IPv6 address with prefix length, such as `192.0.2.50/24`.'),
   gateway: optional(Address, 'Default gateway.'),
   dns: optional(Type.Array(Address, { maxItems: 3 }), 'Up to three name servers.'),
+});
+
+const AddressChange = closed({
+  address: optional(Address, 'IPv4 or IPv6 address with prefix length, such as `192.0.2.50/24`.'),
+  gateway: optional(orNull(Address, 'an address'), 'Default gateway; null removes it.'),
+  dns: optional(Type.Array(Address, { maxItems: 3 }), 'Replaces the name servers.'),
 });
 
 const IpConfig = Type.Union([Type.Literal('dhcp'), StaticAddressSchema], {
@@ -176,11 +206,11 @@ export const CloudInitChange = closed({
   ip: optional(
     Type.Record(
       Type.String(),
-      Type.Union([...IpConfig.anyOf, Type.Null()], {
+      Type.Union([Type.Literal('dhcp'), AddressChange, Type.Null()], {
         description: '`dhcp`, a static address, or null',
       }),
     ),
-    'Addresses by card. Cards that are not named keep theirs; null removes one.',
+    'Addresses by card. Cards and keys that are not named stay; null removes one.',
   ),
   userData: optional(
     orNull(Type.String(), 'text'),
@@ -318,4 +348,5 @@ export const CapabilitiesReply = closed({
 });
 
 export type NicRequestBody = Infer<typeof NicRequest>;
+export type NicChangeBody = Infer<typeof NicChange>;
 export type CloudInitBody = Infer<typeof CloudInit>;

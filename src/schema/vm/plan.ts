@@ -67,7 +67,11 @@ export const VmPlanSchema = closed({
     key: text('A key of the request, a card such as `nic0`, or a key such as `disk0.policy`.'),
     from: field(Type.Unknown(), 'The present value; null if there is none.'),
     to: field(Type.Unknown(), 'The new value; null if it is removed.'),
-    destructive: optional(Flag, 'The change lifts the removal lock, which guards the disks.'),
+    destructive: optional(
+      Flag,
+      'The change takes a protection away, such as a firewall or the removal lock.',
+    ),
+    loss: optional(Type.String(), 'With `destructive`: what the VM loses.'),
   }),
   change: field(
     Type.Unsafe<VmChangeBody>(Type.Object({})),

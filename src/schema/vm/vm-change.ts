@@ -16,7 +16,7 @@ import {
 } from '../common.ts';
 import { Bandwidth, Iops, limitsSchema } from '../storage/disk-limits.ts';
 import { CardSecurityChange } from './card-security.ts';
-import { CloudInitChange, NicRequest, NicRequests } from './devices.ts';
+import { CloudInitChange, NicChange, NicRequests } from './devices.ts';
 import { diskSettings } from './machine.ts';
 import { changeSchemas, settingSchemas } from './settings.ts';
 import type { VmReply } from './vm.ts';
@@ -49,6 +49,17 @@ export const VmChangeSchema = closed({
   cloudInit: optional(CloudInitChange, 'Changes that the guest applies at its next start.'),
   addTags: optional(settingSchemas.tags, 'Tags to add.'),
   removeTags: optional(settingSchemas.tags, 'Tags to remove.'),
+  addChecks: optional(settingSchemas.checks, 'Service checks to add.'),
+  removeChecks: optional(settingSchemas.checks, 'Service checks to remove.'),
+  addCpuFlags: optional(
+    settingSchemas.cpuFlags,
+    'CPU flags to add. Each replaces that of the other sign.',
+  ),
+  removeCpuFlags: optional(settingSchemas.cpuFlags, 'CPU flags to remove, with their signs.'),
+  addAfter: optional(settingSchemas.after, 'VMs to add to `after`.'),
+  removeAfter: optional(settingSchemas.after, 'VMs to remove from `after`.'),
+  addSeparate: optional(settingSchemas.separate, 'Anti-affinity groups to join.'),
+  removeSeparate: optional(settingSchemas.separate, 'Anti-affinity groups to leave.'),
   addShareClients: optional(
     settingSchemas.shareClients,
     'Clients to add. One that the share has already gets the new options.',
@@ -71,8 +82,8 @@ export const VmChangeSchema = closed({
   ),
   skipRuleCheck: VmRequestSchema.properties.skipRuleCheck,
   nics: optional(
-    Type.Record(Type.String(), orNull(NicRequest, 'a network card')),
-    'Cards to replace, by name; null removes one. A replaced card keeps its MAC address and label.',
+    Type.Record(Type.String(), orNull(NicChange, 'a network card')),
+    'Cards to change, by name; null removes one. A card keeps the keys that are absent, and loses those that are null.',
   ),
   addNics: optional(NicRequests, 'Cards to add.'),
   nicSecurity: optional(

@@ -123,7 +123,11 @@ export const VmRequestSchema = closed({
     "Storage policy of the VM's disks. It is copied into each object.",
     "the cluster's default policy",
   ),
-  boot: optional(Boot, bootMeaning, '`disk` with `from`, `cdrom` or `secureBoot`, else `counter`'),
+  boot: optional(
+    Boot,
+    bootMeaning,
+    '`disk`; outside imports, `counter` with only empty disks and none of `cdrom`, `bootOrder`, `os`, `firmware`, `secureBoot` and `tpm`',
+  ),
   nics: optional(NicRequests, 'The network cards, named `nic0`, `nic1` and so on.'),
   cdrom: optional(Iso, 'Adds the disk object `cdrom` for an ISO image.'),
   cdrom2: optional(Iso, 'Adds the disk object `cdrom2` for an ISO image in a second drive.'),

@@ -289,7 +289,7 @@ it('shows that a file lifts the removal lock as a destructive change', async () 
   await run(apply(''));
   expect((await run(apply(', removalLock: true'))).out).not.toContain('destructive');
   expect((await json(`${apply('')} --dry-run`)).vms[0].differences).toEqual([
-    { key: 'removalLock', from: true, to: false, destructive: true },
+    { key: 'removalLock', from: true, to: false, destructive: true, loss: expect.any(String) },
   ]);
   expect((await run(apply(''))).out).toMatch(
     /update \(destructive\)\n {2}removalLock: true -> false \(destructive: .*1 updated \(1 destructive\)/s,

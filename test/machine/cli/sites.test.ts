@@ -36,7 +36,7 @@ it('names what is wrong with a site, and changes nothing then', async () => {
     { hosts: [], sites: ['east'], required: true },
     undefined,
   ]);
-  await run('vm set db --unset anti-affinity --affinity host-3:1 --affinity site=east');
+  await run('vm set db --unset anti-affinity --affinity host-3:1,required=no --affinity site=east');
   expect((await run('vm show db')).out).toMatch(/Preferred hosts +host-3:1, site=east\n/);
   await run('ha preferred-site east');
   expect(await error('site unset host-1 host-2')).toContain(

@@ -108,7 +108,7 @@ it('sends all changes of `vm set` as one, and shows what is pending', async () =
     protected: false,
     after: null,
     nics: { nic1: { bridge: 'br1' }, nic0: null },
-    affinity: { hosts: ['host-1', 'host-2'], required: true },
+    affinity: { hosts: ['host-1', 'host-2'], sites: [], required: true },
   };
   expect(changeVm.mock.calls).toEqual([['web', change]]);
   expect(out).toContain('\n  memory: 96MiB -> 128MiB\n');

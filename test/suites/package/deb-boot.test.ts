@@ -104,7 +104,7 @@ describe('a host that boots with systemd', { timeout }, () => {
     await machine.sh('dpkg-reconfigure holdfast');
     await untilDaemonAnswers();
     expect((await machine.run('holdfast doctor')).out).toContain('swtpm starts');
-    await patiently('holdfast vm set web --tpm yes');
+    await patiently('holdfast vm set web --tpm yes --boot counter');
     await startGuest();
     const swtpm = `/proc/${await pidOf('swtpm')}`;
     expect(await machine.sh(`cat ${swtpm}/attr/current`)).toBe('swtpm (enforce)');

@@ -71,14 +71,10 @@ test.each([
   expect(contradict(rule(other), rule(one))).toBe(matters);
 });
 
-test('a card keeps its filter and firewall on another bridge', () => {
+test('the move of a card to another bridge does not name its filter and firewall', () => {
   const to = [{ network: 'br1', vlan: '7' }];
-  const moved = { bridge: 'br1', vlan: 7, model: 'virtio' };
   expect(cardChanges([{ ...card, ...security }], to).nics).toEqual({
-    nic0: { ...moved, ...security },
-  });
-  expect(cardChanges([{ ...card, filter: 'ip' }], to).nics).toEqual({
-    nic0: { ...moved, filter: 'ip', addresses: [] },
+    nic0: { bridge: 'br1', vlan: 7 },
   });
 });
 

@@ -34,15 +34,15 @@ test('an untouched form changes nothing', () => {
 test('cards are changed, removed and added, and keep what the form does not show', () => {
   const cards = ['br1', '', 'br2', ''].map((network) => ({ network, vlan: '' }));
   expect(cardChanges(nics, cards)).toEqual({
-    nics: { nic0: { bridge: 'br1', model: 'e1000e', mtu: 9000 }, nic3: null },
+    nics: { nic0: { bridge: 'br1', vlan: null }, nic3: null },
     addNics: [{ bridge: 'br2' }],
   });
 });
 
-test('an emptied rule is removed, and an affinity keeps its failback and the ranks of its hosts', () => {
+test('an emptied rule is removed, and a change of an affinity does not name its failback and its ranks', () => {
   expect(ruleChanges(spec, { ...rulesOf(spec), after: ' ', hosts: 'h1,h3' })).toEqual({
     after: null,
-    affinity: { hosts: ['h1', 'h3'], required: false, ranks: { h1: 2 }, failback: true },
+    affinity: { hosts: ['h1', 'h3'], required: false },
   });
 });
 
@@ -83,11 +83,11 @@ test("a disk's limits say which of them come from its policy", () => {
 
 test('sites take the place of hosts in an affinity, and leave it again', () => {
   const rules = { ...rulesOf(spec), hosts: '', sites: 'east', bySite: true };
-  const affinity = { hosts: [], sites: ['east'], required: false, failback: true };
+  const affinity = { hosts: [], sites: ['east'], required: false };
   expect(ruleChanges(spec, rules)).toEqual({ separateBy: 'site', affinity });
   const changed = { ...spec, separateBy: 'site', affinity } as const;
   expect(ruleChanges(changed, { ...rules, hosts: 'h1', sites: '', bySite: false })).toEqual({
     separateBy: null,
-    affinity: { hosts: ['h1'], required: false, failback: true },
+    affinity: { hosts: ['h1'], sites: [], required: false },
   });
 });

@@ -2,7 +2,7 @@
 
 import { isBootImage, reachesHost } from '../../../manager/vms/projects/privileges.ts';
 import { isUrl } from '../../../model/images/image.ts';
-import type { NicRequestBody } from '../../../schema/vm/devices.ts';
+import type { NicChangeBody } from '../../../schema/vm/devices.ts';
 import type { MarkedField } from './marked-fields.ts';
 
 /** Returns the subject of "... needs the role admin", or null. */
@@ -15,9 +15,14 @@ export function hostReach(fields: readonly MarkedField[]): string | null {
 
 function reachOf({ mark, holder, key, name, isInPath }: MarkedField): string | null {
   if (mark === 'card') {
-    const card = holder[key] as NicRequestBody;
+    const card = holder[key] as NicChangeBody;
     if (card.forwards?.length) return 'A forwarded port';
-    return reachesHost(card) ? 'User networking without `restrict`' : null;
+    // The change of a card need not repeat `user`.
+    const staysOnNetwork = (card.bridge ?? card.privateNetwork) === undefined;
+    const user = card.user || (staysOnNetwork && card.restrict !== undefined);
+    return reachesHost({ user, restrict: card.restrict === true })
+      ? 'User networking without `restrict`'
+      : null;
   }
   if (name === undefined) return null;
   if (mark === 'diskPath' || (mark === 'storage' && name.includes('/'))) return 'A disk at a path';

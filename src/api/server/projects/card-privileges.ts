@@ -9,12 +9,12 @@ import { isBridged } from '../../../model/vm/nic.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import { type Work } from '../../../ports/slices.ts';
 import type { Mark } from '../../../schema/marks.ts';
-import type { NicRequestBody } from '../../../schema/vm/devices.ts';
+import type { NicChangeBody } from '../../../schema/vm/devices.ts';
 import type { MarkedField } from '../access/marked-fields.ts';
 
 type Projects = Manager['projects'];
 type Card = Pick<
-  NicRequestBody,
+  NicChangeBody,
   'bridge' | 'privateNetwork' | 'vlan' | 'user' | 'mac' | 'allow' | 'floating'
 >;
 
@@ -66,8 +66,13 @@ function assertVm(
     if (mark !== 'card' && mark !== 'cardSecurity') continue;
     const card = holder[key] as Card;
     const same = cards.filter(({ name, bridge, vlan }) => {
+      // A change keeps what it does not name, and a definition does not.
+      const wanted = { bridge: bridgeOf(card), vlan: card.vlan };
+      const isSame = (own: unknown, given: unknown) =>
+        (given === undefined && !isPlan) || (own ?? null) === (given ?? null);
+      const isUnknown = card.privateNetwork !== undefined && wanted.bridge === undefined;
       const isSameNetwork =
-        mark === 'cardSecurity' || (bridge === bridgeOf(card) && vlan === card.vlan);
+        !isUnknown && isSame(bridge, wanted.bridge) && isSame(vlan, wanted.vlan);
       return (isPlan || name === key) && isSameNetwork;
     });
     assertCard(project, checked(card), same, cards);
@@ -93,10 +98,13 @@ function assertCard(
   throw refusal('choosing a MAC address', 'Leave `mac` out to get a generated one.');
 }
 
-function exemptionsOf({ allow = [], floating = [] }: Card): string[] {
-  const spelled = floating.map((text) => {
+function exemptionsOf({ allow, floating }: Card): string[] {
+  const spelled = (floating ?? []).map((text) => {
     const range = parseRange(text);
     return range === null ? plainMac(text) : rangeText(range);
   });
-  return [...allow.map((one) => `allow=${one}`), ...spelled.map((one) => `floating=${one}`)];
+  return [
+    ...(allow ?? []).map((one) => `allow=${one}`),
+    ...spelled.map((one) => `floating=${one}`),
+  ];
 }

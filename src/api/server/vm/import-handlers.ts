@@ -22,7 +22,12 @@ export function importHandlers(
 ): Handlers<typeof importRoutes> {
   return {
     'POST /v1/imports': async (request, reply) => {
-      const wanted = withIdempotency(manager, request, toRequest(request.body));
+      // The disks look empty, and the built-in guest would overwrite what the client writes to them.
+      const wanted = withIdempotency(
+        manager,
+        request,
+        toRequest({ boot: 'disk', ...request.body }),
+      );
       const work = await namingTask(reply, (user) => importVmTask(manager, user, wanted)).begun;
       reply.hijack();
       await imports.follow(work, reply.raw);

@@ -56,7 +56,7 @@ const losses = [
   ['firewall', 'no firewall any more, so all connections pass'],
 ] as const;
 
-/** Sentences. A replaced card has only what its request gives it, which is easy to overlook. */
+/** Sentences. */
 export function cardWarnings(
   context: VmContext,
   { vm, spec: before }: VmView,

@@ -26,7 +26,9 @@ import {
 export type NicRequest = NicRequestBody;
 
 /** A card that is replaced keeps its MAC address, label and guest name unless others are given. New cards get the first free names. */
-export type NicChanges = Pick<VmChangeBody, 'nics' | 'addNics' | 'nicSecurity'>;
+export interface NicChanges extends Pick<VmChangeBody, 'addNics' | 'nicSecurity'> {
+  readonly nics?: Readonly<Record<string, NicRequest | null>>;
+}
 
 /** Returns the VM's cards after the changes, ordered by name. */
 export function changedNics(
@@ -99,7 +101,8 @@ function secured(
     return { ...withoutSecurity(card), ...securityFor(card, request, before, setting) };
   }
   if (Object.keys(securityOf(request as CardSecurity)).length === 0) return card;
-  throw refused(card.name, 'only a card on a bridge has an address filter or a firewall');
+  const hint = former && 'To remove them, add `filter=none,firewall=none`.';
+  throw refused(card.name, 'only a card on a bridge has an address filter or a firewall', hint);
 }
 
 /** The groups that stay are ids already. A project's filter is no default here: removing it is refused instead. */

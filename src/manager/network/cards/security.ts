@@ -96,9 +96,9 @@ export function checkedMac(name: string, given: string): string {
     throw refused(name, `expected a MAC address such as 52:54:00:12:34:56, found "${given}"`);
   }
   const isMulticast = Number.parseInt(mac.slice(0, 2), 16) % 2 === 1;
-  if (isMulticast || mac === '00:00:00:00:00:00') {
+  if (isMulticast)
     throw refused(name, `${mac} is not a unicast MAC address: the first byte must be even`);
-  }
+  if (mac === '00:00:00:00:00:00') throw refused(name, 'a MAC address cannot be all zeros');
   return mac;
 }
 

@@ -19,6 +19,7 @@ import type { VmContext } from '../../services/vm/context.ts';
 import { assertFitsOtherRules, contradictingFields } from './contradictions.ts';
 import { assertFirmware } from './firmware-objects.ts';
 import type { Step } from './part.ts';
+import { withWholeValues } from './partial-change.ts';
 import { assertBootable } from './parts/boot.ts';
 import { assertMayChangeFirmware, objectsForChange, touchesFirmware } from './parts/firmware.ts';
 import { parts } from './parts.ts';
@@ -99,11 +100,12 @@ async function checkedEditor(context: VmContext, vm: VmId, change: VmChange): Pr
   if (change.name !== undefined) assertFreeName(context, change.name, vm);
   if (touchesFirmware(change)) await assertMayChangeFirmware(context, vm);
   if (change.template === true) assertMayBeTemplate(context, vm);
-  const touches: Step['touches'] = (...keys) => keys.some((key) => change[key] !== undefined);
   return (before) => {
+    const whole = withWholeValues(change, before);
+    const touches: Step['touches'] = (...keys) => keys.some((key) => whole[key] !== undefined);
     const step = { context, vm, origin: 'request', before, touches } as const;
     return parts.reduce((spec, part) => {
-      const changed = part.change?.(spec, change, step) ?? spec;
+      const changed = part.change?.(spec, whole, step) ?? spec;
       part.check?.(changed, step);
       return changed;
     }, before);

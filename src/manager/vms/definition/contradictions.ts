@@ -16,6 +16,7 @@ import type { StorageCatalog } from '../../../storage/api/storage.ts';
 /** A change of these fields can make rules contradict each other. */
 export const contradictingFields = [
   'separate',
+  'addSeparate',
   'separateRequired',
   'separateBy',
   'together',

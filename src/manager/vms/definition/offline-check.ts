@@ -70,7 +70,9 @@ export class OfflineCheck {
       });
     }
     for (const [key, value] of Object.entries(cloudInit)) {
-      await attempt(['cloudInit', key], () => assertCloudInit({ [key]: value }, nics));
+      await attempt(['cloudInit', key], () =>
+        assertCloudInit({ [key]: value }, { nics, ...(request.os && { os: request.os }) }),
+      );
     }
     for (const [index, { path }] of disks.entries()) {
       if (path === undefined) continue;

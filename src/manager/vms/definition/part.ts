@@ -9,6 +9,7 @@ import type { DiskRequest, VmChange, VmRequest } from '../../requests.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 import type { DeviceLayout } from './layout.ts';
 import type { Origin } from './origins.ts';
+import type { WholeChange } from './partial-change.ts';
 export interface Step {
   readonly context: VmContext;
   readonly vm: VmId;
@@ -57,7 +58,7 @@ export interface CopyStep {
 export interface Part {
   create?(spec: VmSpec, request: VmRequest, step: Step): VmSpec | Promise<VmSpec>;
   /** It must have no effects, because the register may call it several times. */
-  change?(spec: VmSpec, change: VmChange, step: Step): VmSpec;
+  change?(spec: VmSpec, change: WholeChange, step: Step): VmSpec;
   /** Follows `create` and `change`, and throws a refusal. */
   check?(spec: VmSpec, step: Step): void;
   /** Returns its keys of the request for a copy. `spec` has only the disks and cards that the copy gets. */

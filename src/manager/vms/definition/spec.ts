@@ -3,11 +3,12 @@
 
 import { limitsProblem } from '../../../model/disk-limits.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { hostSourcesOf, publicSource } from '../../../model/images/image.ts';
+import { publicSource } from '../../../model/images/image.ts';
 import { diskBytesFor, inBlocks, limits } from '../../../model/limits.ts';
 import { vmNameRule } from '../../../model/names.ts';
 import type { StoragePolicy } from '../../../model/policy.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
+import { defaultBoot } from '../../../model/vm/default-boot.ts';
 import { assertDistinctLabels } from '../../../model/vm/device-labels/labels.ts';
 import { type DiskSettings, diskSettingsOf } from '../../../model/vm/disk-settings.ts';
 import { formatOf, isPlainPath } from '../../../model/vm/path-disk.ts';
@@ -60,9 +61,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
     throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
   }
 
-  const bringsSystem =
-    hostSourcesOf(request).size > 0 || (request.cdrom ?? request.cdrom2 ?? settings.secureBoot);
-  const boot = request.boot ?? (bringsSystem ? 'disk' : 'counter');
+  const boot = request.boot ?? defaultBoot(request);
   assertFirmware(settings, boot);
   return { name: request.name, ...settings, boot, disks };
 }

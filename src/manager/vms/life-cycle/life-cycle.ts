@@ -25,6 +25,7 @@ import type { ManagerContext } from '../../shared-context.ts';
 import { sizeWarningOf } from '../../size-warning.ts';
 import { setBoot } from '../definition/change.ts';
 import { createVm, requested } from '../definition/create.ts';
+import { hasParts } from '../definition/partial-change.ts';
 import { assertRequestLevel } from '../definition/parts/devices.ts';
 import { assertObjectDisk } from '../definition/spec.ts';
 import { IdempotentCreation, keyReused } from './idempotency.ts';
@@ -76,6 +77,8 @@ export function createVmRequests(context: ManagerContext) {
     changeVm: async (...[vm, change, ...condition]: Parameters<typeof changeVm>) => {
       assertSecurityLevel(change, context.upgrade);
       assertRequestLevel(change, context.upgrade);
+      if (hasParts(change) && context.forwarding.proxies.mayHelp([vm]))
+        context.upgrade.require('partialChange');
       return changeVm(vm, change, ...condition);
     },
     setCdromEjected: routed('setCdromEjected', live.setCdromEjected),

@@ -26,6 +26,7 @@ export const checkSettings = {
     defaultText: 'none',
     option: '--check <check>',
     help: `its service checks: ${checkSyntax} (repeatable)`,
+    changeHelp: `add a service check: ${checkSyntax} (repeatable)`,
     form: {
       part: 'checks',
       label: 'Checks',

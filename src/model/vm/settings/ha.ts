@@ -77,6 +77,7 @@ export const ruleSettings = {
     meaning: 'HA restarts the VM only after these VMs run. It does not wait for unprotected ones.',
     option: '--after <vms>',
     help: 'VMs that must run before HA restarts this one, such as db,dns',
+    changeHelp: 'add VMs that must run before HA restarts this one, such as db,dns',
   },
   readyWhen: {
     type: { kind: 'choice', choices: ['started', 'heard'], words: { heard: 'heartbeat' } },
@@ -103,6 +104,8 @@ export const ruleSettings = {
     fileKey: 'antiAffinity',
     option: '--anti-affinity <group>',
     help: 'place VMs of this group on different hosts where possible (repeatable)',
+    changeHelp:
+      'join this group, whose VMs are placed on different hosts where possible (repeatable)',
   },
   separateRequired: {
     type: flag,
@@ -147,6 +150,7 @@ export const ruleSettings = {
     },
     laterFeature: ({ sites }: Affinity) => (sites === undefined ? null : 'siteRule'),
     meaning: 'The hosts or sites that the VM prefers or requires.',
+    changeMeaning: 'Keys that are absent stay as they are. Null removes the affinity.',
     option: '--affinity <hosts>',
     help: 'preferred hosts: HOST[:RANK],...[,required=yes][,failback=yes]; a higher rank comes first, and site=SITE stands for the hosts of a site',
   },

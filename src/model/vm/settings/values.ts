@@ -28,7 +28,7 @@ type DefaultKey = KeyWith<{ default: unknown }>;
 export type SettingsRequest = { readonly [Key in SettingKey]?: SettingValue<Key> };
 
 export type ChangedValue<Key extends SettingKey> =
-  | SettingValue<Key>
+  | (Key extends 'affinity' ? Partial<SettingValue<Key>> : SettingValue<Key>)
   | (Key extends DefaultKey | HardwareKey | AlwaysKey ? never : null)
   | (Key extends KeyWith<{ acceptsNull: true }> ? null : never);
 

@@ -4,6 +4,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ApiError } from '../../../api/client/client.ts';
 import { changedSecurity, floatingText, ipText } from '../../../manager/network/cards/security.ts';
+import type { WholeChange } from '../../../manager/vms/definition/partial-change.ts';
 import { isWithin } from '../../../model/network/address-range.ts';
 import { staticAddressOf } from '../../../model/network/blocked-cards.ts';
 import {
@@ -12,17 +13,18 @@ import {
   meetsFilter,
 } from '../../../model/network/card-security.ts';
 import type { Card } from '../../../model/vm/device-labels/cards.ts';
+import { lostProtection } from '../../../model/vm/lost-protection.ts';
+import { settingKeys } from '../../../model/vm/settings/values.ts';
 import type { Problem } from '../../../schema/problems.ts';
 import { cardSecurity } from '../../../schema/vm/card-security.ts';
 import type { NicRequestBody } from '../../../schema/vm/devices.ts';
 import type { VmReply } from '../../../schema/vm/vm.ts';
-import type { VmChangeBody } from '../../../schema/vm/vm-change.ts';
 import { AttributeError, type Diagnostics, problemsOf } from '../../diagnostics.ts';
-import { mapItems, type Values, valueAt } from '../../schema/values.ts';
+import { hasUnknown, mapItems, type Values, valueAt } from '../../schema/values.ts';
 import type { Context } from '../resource.ts';
 import { cardsOf } from './definition.ts';
 
-type Change = VmChangeBody;
+type Change = WholeChange;
 
 const securityKeys = Object.keys(cardSecurity);
 
@@ -86,10 +88,19 @@ export function addressProblems(config: Values): Problem[] {
 
 /** Deleted lines are easy to overlook in a plan, above all after an import. */
 export function warnOfRemovals(prior: Values, planned: Values, diagnostics: Diagnostics): void {
+  const warnOfLoss = (key: string, from: unknown, to: unknown, path: string[]): void => {
+    const loss = hasUnknown(to) ? null : lostProtection(key, from, to);
+    const summary = `This plan takes a protection from VM ${String(prior['name'])}`;
+    if (loss !== null) diagnostics.warn(summary, `With this change of ${key}, ${loss}.`, path);
+  };
+  for (const key of settingKeys) warnOfLoss(key, prior[key], planned[key], [key]);
   for (const [index, card] of cardsOf(planned).entries()) {
-    const kept = keysIn(card);
-    const lost = keysIn(cardNamed(prior, card.name)).filter((key) => !kept.includes(key));
-    if (lost.length === 0) continue;
+    const [before, kept] = [cardNamed(prior, card.name), keysIn(card)];
+    const lost = keysIn(before).filter((key) => !kept.includes(key));
+    if (lost.length === 0) {
+      warnOfLoss(String(card.name), before, card, ['nics', String(index)]);
+      continue;
+    }
     diagnostics.warn(
       `This plan removes ${listText(lost)} from ${card.name} of VM ${String(prior['name'])}`,
       "The card's block does not have that. What the VM's project requires stays.",
@@ -98,7 +109,7 @@ export function warnOfRemovals(prior: Values, planned: Values, diagnostics: Diag
   }
 }
 
-/** A request replaces a card as a whole. This adds to each what the VM has, and the configuration leaves to others. */
+/** A block stands for the whole card. This adds to each what the VM has, and the configuration leaves to others. */
 export async function withUnmanagedSecurity(
   context: Context,
   prior: Values,

@@ -2,6 +2,8 @@
 // written out in the request.
 
 import { type ApiClient, ApiError } from '../../../api/client/client.ts';
+import type { WholeChange } from '../../../manager/vms/definition/partial-change.ts';
+import { hasParts, replacing } from '../../../manager/vms/definition/partial-change.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { imagePrefix } from '../../../model/images/image.ts';
 import { limits } from '../../../model/limits.ts';
@@ -19,7 +21,6 @@ import { withoutLabel } from '../../../model/vm/device-labels/labels.ts';
 import { type Nic, networkOf } from '../../../model/vm/nic.ts';
 import type { VmCheckBody, VmCheckReply } from '../../../schema/vm/plan.ts';
 import type { VmReply } from '../../../schema/vm/vm.ts';
-import type { VmChangeBody } from '../../../schema/vm/vm-change.ts';
 import { nullFor } from '../../diagnostics.ts';
 import type { Run } from '../../run.ts';
 import { hasUnknown, isObject, mapItems, type Values, valueAt } from '../../schema/values.ts';
@@ -221,15 +222,15 @@ async function checkUpdate(context: Checking, update: Update): Promise<VmCheckRe
 async function wholeChange(
   context: Checking,
   update: Update,
-  change: VmChangeBody,
+  change: WholeChange,
 ): Promise<Values> {
-  if ((change.nics ?? change.cloudInit?.ip) === undefined) return change;
+  if (!hasParts(change)) return { ...change };
   const prior = ownPart(update.prior, update.planned);
   const live = await context.client.vm(String(update.prior['id']));
   const whole = await withUnmanagedSecurity(context, prior, update.planned, change, live);
   warnOfUnshownChanges(context, prior, whole, live);
   const present = (live.spec.nics ?? []).map(({ name }) => name);
-  return withCardDefaults(whole, context.cardDefaults, present);
+  return replacing(withCardDefaults(whole, context.cardDefaults, present), live.spec);
 }
 
 const isNewImage = (run: Run, from: unknown): boolean =>

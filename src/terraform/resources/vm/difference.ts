@@ -1,6 +1,7 @@
 // What a plan changes in a VM, in the terms of the API. It has nothing that the plan does not show.
 
 import { isDeepStrictEqual } from 'node:util';
+import type { WholeChange } from '../../../manager/vms/definition/partial-change.ts';
 import { autoCpuModel } from '../../../model/cpu/cpu.ts';
 import { limitKeys } from '../../../model/disk-limits.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
@@ -18,7 +19,7 @@ import { ownPart } from './inheritance.ts';
 
 type Part = 'addDisks' | 'change' | 'disks' | 'removeDisks';
 export type Difference = Omit<VmCheckBody, 'replacement' | Part> &
-  Required<Pick<VmCheckBody, Part>>;
+  Required<Pick<VmCheckBody, Exclude<Part, 'change'>>> & { readonly change: WholeChange };
 
 const plainKeys = Object.keys(VmChangeSchema.properties).filter(
   (key) => !['disks', 'nics', 'cloudInit'].includes(key),

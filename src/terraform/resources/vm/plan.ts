@@ -1,7 +1,9 @@
 // Checks and completes the plan for a VM. No change replaces a VM or a disk: what cannot be done in place is an error.
 
 import { formatSize } from '../../../model/quantities.ts';
+import { getsSystem, withoutTestGuest } from '../../../model/vm/default-boot.ts';
 import { cpusOf } from '../../../model/vm/machine-settings.ts';
+import { cdromNames } from '../../../model/vm/vm.ts';
 import type { Problem } from '../../../schema/problems.ts';
 import { VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 import type { Diagnostics } from '../../diagnostics.ts';
@@ -60,6 +62,7 @@ export function planVm(change: Change, diagnostics: Diagnostics): Values {
     }),
     ...(planned['nics'] !== undefined && { nics }),
     ...(prior !== null && impliedFirmware({ ...change, prior })),
+    ...(prior !== null && impliedBoot({ ...change, prior })),
   };
   const complete = asState(config['clone'] === undefined ? own : inherited(change, own));
   if (prior !== null) planChanges(tidy(prior), tidy(complete), diagnostics);
@@ -77,6 +80,16 @@ function impliedFirmware({ config, prior }: Update): Values {
     firmware: firmware ?? unless(secureBoot, secureBoot === true ? 'uefi' : prior['firmware']),
     secureBoot: secureBoot ?? unless(firmware, firmware === 'bios' ? false : prior['secureBoot']),
   };
+}
+
+/** As the API would, unless the configuration names `boot`. */
+function impliedBoot({ config, prior }: Update): Values {
+  const getsIso = cdromNames.some((drive) => {
+    const from = valueAt(config[drive], 'from');
+    return from !== undefined && from !== valueAt(prior[drive], 'from');
+  });
+  const isKept = config['boot'] !== undefined || !(getsIso || getsSystem(prior, config));
+  return isKept ? {} : { boot: withoutTestGuest(String(prior['boot'])) };
 }
 
 function planChanges(prior: Values, planned: Values, diagnostics: Diagnostics): void {

@@ -2,8 +2,10 @@
 
 import { taskResult } from '../../../api/client/tasks.ts';
 import { updateVm } from '../../../api/client/vm-update.ts';
+import { replacing } from '../../../manager/vms/definition/partial-change.ts';
 import { publicSource } from '../../../model/images/image.ts';
 import { hasFeature } from '../../../model/older-releases.ts';
+import { getsSystem } from '../../../model/vm/default-boot.ts';
 import { plainMac } from '../../../model/vm/device-labels/cards.ts';
 import { withoutLabel } from '../../../model/vm/device-labels/labels.ts';
 import { cdromNames } from '../../../model/vm/vm.ts';
@@ -136,8 +138,15 @@ async function changeSettings(
     change,
     live,
   );
+  // An ISO or a system setting would end the built-in guest, which the plan has kept.
+  const keepsTestGuest =
+    planned['boot'] === 'counter' && (live.spec.boot !== 'counter' || getsSystem(prior, change));
+  const whole = {
+    ...withoutOldAddresses(complete, live),
+    ...(keepsTestGuest && { boot: 'counter' }),
+  };
   const steps = {
-    change: withoutOldAddresses(complete, live),
+    change: replacing(whole, live.spec),
     disks: [...disks, ...drives],
     ...(isConditional && condition),
   };

@@ -133,7 +133,7 @@ it('changes a filter at once, and neither a revert nor a resume takes it back', 
     nic1: { filter: 'ip', addresses: ['10.6.0.8'] },
   });
   expect(await ok('vm set copy --ip 10.9.0.5/24')).toContain('That address is in use');
-  expect(await ok('vm set copy --nic bridge=br0,vlan=20')).toMatch(
+  expect(await ok('vm set copy --nic filter=none,firewall=none')).toMatch(
     /no address filter.*no firewall/s,
   );
 });

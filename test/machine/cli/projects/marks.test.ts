@@ -19,7 +19,7 @@ const definition = `${settings} ${cards('nics')} disks.label disks.serial baseCp
   cloudInit.instanceId cloudInit.removedKeys`;
 
 const change = `${settings} ${cards('nics.*')} ${cards('addNics')} nics.* disks.* disks.*.label disks.*.serial
-  nicSecurity.* ${security('nicSecurity.*')} addTags removeTags addShareClients removeShareClients addPci removePci addUsb removeUsb cloudInit.addSshKeys cloudInit.removeSshKeys`;
+  nicSecurity.* ${security('nicSecurity.*')} addTags removeTags addChecks removeChecks addCpuFlags removeCpuFlags addShareClients removeShareClients addPci removePci addUsb removeUsb cloudInit.addSshKeys cloudInit.removeSshKeys`;
 
 /** These are plain in every path and query. */
 const plainEverywhere = ':disk :snapshot :host :device ?limit ?cursor';

@@ -59,7 +59,7 @@ it('refuses a snapshot that has such a setting, once the VM has lost it', async 
   await result(revert, {});
   const clone = (name: string) => ann('POST /v1/vms/web/clone', { name, snapshot: 'open' });
 
-  await manager.changeVm('web', { nics: { nic0: { user: true } } });
+  await manager.changeVm('web', { nics: { nic0: { forwards: null } } });
   expect((await ann(revert, {})).body.message).toContain('the forward of tcp port 127.0.0.1:8080');
   await result('POST /v1/vms/web/clone', { name: 'twin', snapshot: 'open' });
 

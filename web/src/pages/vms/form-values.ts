@@ -1,6 +1,5 @@
 // Between the texts of a VM's form and the API. A change keeps whatever the form does not show.
 
-import { securityOf } from '../../../../src/model/network/card-security.ts';
 import { isPrivateBridge } from '../../../../src/model/network/private-networks.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../src/schema/vm/vm-change.ts';
@@ -88,14 +87,8 @@ export function cardChanges(
     const card = cards[at] ?? old;
     if (card.network === old.network && card.vlan === old.vlan) return [];
     if (card.network === userNetwork && old.network === userNetwork) return [];
-    // A card that had no address keeps none, instead of getting that of cloud-init.
-    const security = { ...(nic.filter === 'ip' && { addresses: [] }), ...securityOf(nic) };
-    const ofBridge = card.network !== userNetwork && {
-      ...given({ queues: nic.queues }),
-      ...security,
-    };
-    const kept = { model: nic.model, ...given({ mtu: nic.mtu }), ...ofBridge };
-    return [[nic.name, card.network === '' ? null : { ...attachment(card), ...kept }] as const];
+    const moved = { ...(nic.vlan !== undefined && { vlan: null }), ...attachment(card) };
+    return [[nic.name, card.network === '' ? null : moved] as const];
   });
   const { nics: addNics } = cardRequests(cards.slice(present.length), demands);
   return {
@@ -157,23 +150,10 @@ export function ruleChanges(spec: RuleSpec, rules: Rules): VmChangeBody {
   const old = rulesOf(spec);
   const { after = null, separate = null, together = null, affinity: wanted } = ruleRequests(rules);
   const { separateBy = null } = ruleRequests(rules);
-  const {
-    ranks = {},
-    sites: _,
-    ...kept
-  }: Partial<NonNullable<Spec['affinity']>> = spec.affinity ?? {};
   const isSame = (['hosts', 'sites', 'hostsRequired'] as const).every(
     (it) => rules[it] === old[it],
   );
-  const ranked = Object.entries(ranks).filter(([host]) => wanted?.hosts.includes(host));
-  const affinity =
-    wanted === undefined
-      ? null
-      : {
-          ...kept,
-          ...wanted,
-          ...(ranked.length === 0 ? {} : { ranks: Object.fromEntries(ranked) }),
-        };
+  const affinity = wanted ? { ...(spec.affinity?.sites && { sites: [] }), ...wanted } : null;
   return {
     ...(rules.after === old.after ? {} : { after }),
     ...(rules.separate === old.separate ? {} : { separate }),

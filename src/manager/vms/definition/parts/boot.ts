@@ -1,5 +1,6 @@
 // What a VM boots from.
 
+import { getsSystem, withoutTestGuest } from '../../../../model/vm/default-boot.ts';
 import { hasDrive } from '../../../../model/vm/drives.ts';
 import { assertMayBoot } from '../../../../model/vm/settings/removal-lock.ts';
 import { type Boot, type VmSpec } from '../../../../model/vm/vm.ts';
@@ -14,7 +15,8 @@ export const bootPart: Part = {
     await assertNotMedium(spec.boot, context.runner);
     return spec;
   },
-  change(spec, { boot = spec.boot }, { before = spec }) {
+  change(spec, change, { before = spec }) {
+    const { boot = getsSystem(before, change) ? withoutTestGuest(spec.boot) : spec.boot } = change;
     assertMayBoot(before, boot);
     return { ...spec, boot };
   },

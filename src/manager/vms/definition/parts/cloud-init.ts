@@ -15,19 +15,22 @@ import {
 import { byCardName } from '../../../../model/vm/device-labels/cards.ts';
 import type { Nic } from '../../../../model/vm/nic.ts';
 import type { VmSpec } from '../../../../model/vm/vm.ts';
-import type { VmChangeBody } from '../../../../schema/vm/vm-change.ts';
 import { refused } from '../../../refused.ts';
 import { keeps } from '../origins.ts';
 import type { Part } from '../part.ts';
+import type { WholeChange } from '../partial-change.ts';
 
 export const cloudInitPart: Part = {
-  create(spec, { cloudInit: seed }, { context: { upgrade } }) {
+  create(spec, { cloudInit: seed }, { context: { upgrade }, origin }) {
     if (seed === undefined) return spec;
     upgrade.require('cloudInit');
     if (seed.instanceId !== undefined) upgrade.require('cloudInitInstanceId');
     if (seed.removedKeys ?? seed.userDataRevision) upgrade.require('cloudInitChange');
     const cloudInit = seed.ip ? { ...seed, ip: byCardName(seed.ip, spec.nics ?? []) } : seed;
-    assertCloudInit(cloudInit, spec.nics ?? []);
+    // A copy keeps user data that an earlier release has accepted.
+    const { userData: _, ...others } = cloudInit;
+    assertCloudInit(origin === 'request' ? cloudInit : others, spec);
+    assertDataSize(cloudInit.userData ?? '');
     return { ...spec, cloudInit };
   },
   change(spec, { cloudInit }, { context }) {
@@ -54,11 +57,11 @@ export const cloudInitPart: Part = {
   },
 };
 
-type CloudInitChange = NonNullable<VmChangeBody['cloudInit']>;
+type CloudInitChange = NonNullable<WholeChange['cloudInit']>;
 
 export function assertCloudInit(
   { sshKeys = [], ip = {}, userData }: CloudInit,
-  nics: readonly Nic[],
+  { nics = [], os }: Pick<VmSpec, 'os'> & { readonly nics?: readonly Nic[] },
 ): void {
   const notKey = sshKeys.findIndex((key) => !isPublicKey(key));
   if (notKey >= 0) {
@@ -72,7 +75,7 @@ export function assertCloudInit(
     }
     if (config !== 'dhcp') assertAddress(`ip of ${name}`, config);
   }
-  if (userData !== undefined) assertUserData(userData);
+  if (userData !== undefined) assertUserData(userData, os);
 }
 
 /** Returns the same definition if nothing differs, so that a repeated request does not run the user data again. */
@@ -92,13 +95,14 @@ function withChangedCloudInit(spec: VmSpec, change: CloudInitChange): VmSpec {
     ...(userData !== undefined && { userData }),
   };
   // The definition may still have the address of a removed card.
-  assertCloudInit({ ...settings, ip: withoutNulls(change.ip ?? {}) }, spec.nics ?? []);
+  const hasNewData = userData !== undefined && userData !== oldData;
+  const named = { sshKeys, ip: withoutNulls(change.ip ?? {}), ...(hasNewData && { userData }) };
+  assertCloudInit(named, spec);
   const needsHook = userData !== oldData || !sameJson(sshKeys.toSorted(), oldKeys.toSorted());
   if (spec.cloudInit && !needsHook && sameJson(ip as JsonValue, oldIp as JsonValue)) return spec;
   const removedKeys = [...new Set([...(kept.removedKeys ?? []), ...oldKeys.map(keySuffix)])]
     .filter((suffix) => ![...sshKeys, userData].some((text) => text?.includes(suffix)))
     .slice(-maxRemovedKeys);
-  const hasNewData = userData !== undefined && userData !== oldData;
   const cloudInit: CloudInit = {
     ...settings,
     ...kept,
@@ -120,15 +124,34 @@ function changedKeys(current: readonly string[], change: CloudInitChange): strin
 
 function assertAddress(key: string, address: StaticAddress): void {
   const problem = addressProblem(address);
-  if (problem !== null) throw refused(key, problem);
+  const hint = 'An address keeps its gateway unless you name another, or `gateway=none`.';
+  const isOfGateway = addressProblem({ address: address.address, dns: address.dns ?? [] }) === null;
+  if (problem !== null) throw refused(key, problem, isOfGateway ? hint : undefined);
 }
 
-function assertUserData(userData: string): void {
+function assertDataSize(userData: string): void {
   const hint = 'Put the rest on a web server, and name it under `#include`.';
   assertSize('user data', userData, maxUserDataBytes, hint);
-  if (/^(#|content-type:|mime-version:)/i.test(userData)) return;
-  const header = 'Begin it with `#cloud-config`, or with `#!/bin/sh` if it is a script.';
-  throw refused('user data', 'cloud-init would ignore it, because it has no header line', header);
+}
+
+/** `INCLUSION_TYPES_MAP` in cloud-init's `handlers/__init__.py`, which also matches by prefix and in any case. */
+const header = /^\s*(#!|#cloud-config|#cloud-boothook|#include|#part-handler|## template: jinja)/i;
+/** Cloudbase-Init also runs PowerShell and batch files. */
+const windowsHeader = /^\s*(#ps1|rem cmd|<powershell>|<script>)/i;
+
+function assertUserData(userData: string, os: VmSpec['os']): void {
+  assertDataSize(userData);
+  // cloud-init looks for this field in the first 4096 bytes, and then reads the text as a message.
+  const isMime = /^([\w-]+:.*\r?\n|[ \t].*\r?\n|From .*\n)*mime-version:/i.test(
+    userData.slice(0, 4096),
+  );
+  if (isMime || header.test(userData) || (os === 'windows' && windowsHeader.test(userData))) return;
+  const hint = 'Begin it with `#cloud-config`, or with `#!/bin/sh` if it is a script.';
+  throw refused(
+    'user data',
+    'cloud-init would ignore it, because it has no header line at its top',
+    hint,
+  );
 }
 
 /** Measured as stored: JSON makes up to six bytes of a control character. */

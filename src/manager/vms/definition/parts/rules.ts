@@ -16,7 +16,11 @@ export const rulesPart: Part = {
       throw refused(key, 'the VM has no anti-affinity group', hint);
     }
     if (affinity?.hosts.length === 0 && affinity.sites === undefined)
-      throw refused('affinity.hosts', 'expected at least one host, or else `sites`');
+      throw refused(
+        'affinity.hosts',
+        'expected at least one host, or else `sites`',
+        'Name a host or site=SITE in `--affinity`.',
+      );
     const stray = Object.keys(affinity?.ranks ?? {}).find(
       (host) => !affinity?.hosts.includes(host),
     );

@@ -33,7 +33,9 @@ export function seedFormOf({
 
 function configOf(card: AddressForm) {
   if (card.address.trim().toLowerCase() === 'dhcp') return 'dhcp';
-  return cloudInitRequest({ ...card, sshKey: '' }).cloudInit?.ip?.['nic0'] ?? null;
+  const config = cloudInitRequest({ ...card, sshKey: '' }).cloudInit?.ip?.['nic0'] ?? null;
+  // The form shows all keys, so an empty field removes its key.
+  return config === null || config === 'dhcp' ? config : { gateway: null, dns: [], ...config };
 }
 
 /** Only what the user has edited, so that another user's change stays. */

@@ -93,10 +93,8 @@ function NameDialog({ vm, nic }: { vm: VmReply; nic: Nic }) {
     const { spec } = await call('GET /v1/vms/:vm', { vm: vm.id });
     const fresh = spec.nics?.find(({ mac }) => mac === nic.mac);
     if (fresh === undefined) throw new Error(`${vm.name} no longer has this card.`);
-    const { name, ...card } = fresh;
-    // A card that had no address keeps none, instead of getting that of cloud-init.
-    const kept = { ...(card.filter === 'ip' && { addresses: [] }), ...card };
-    const nics = { [name]: { ...kept, guestName: form.guestName.trim() } };
+    const { name } = fresh;
+    const nics = { [name]: { guestName: form.guestName.trim() } };
     const changed = await call('PATCH /v1/vms/:vm', { vm: vm.id, body: { nics } });
     reportChange(`Changed ${vm.name}/${name}`, changed);
   }
