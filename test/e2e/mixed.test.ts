@@ -12,6 +12,7 @@ const longSteps: readonly Step[] = [
   { operations: ['copyDisk', 'copyBackupDisk'] },
   { operations: ['replace'], power: 'off' },
   { operations: ['binInPartition'] },
+  { operations: ['copyFromBin', 'drainDevice'] },
   { operations: ['growDisk'] },
   { operations: ['snapshot', 'set'] },
   { operations: ['migrate', 'firewall'] },

@@ -56,18 +56,18 @@ import { withOptional } from './optional-disks.ts';
 import type { VmRemover } from './remove.ts';
 import { changedByHolder, changedDisks, changedSpec } from './spec-change.ts';
 
-export function createSpareDisks(
-  parts: RatioView & {
-    readonly self: HostId;
-    readonly directory: Directory;
-    readonly records: Records;
-    readonly locks: Locks;
-    readonly creator: VmCreator;
-    readonly remover: VmRemover;
-    readonly isReachable: StoreReachable;
-    readonly emit: (type: EventType, text: string, vm: Parameters<Emit>[2]) => void;
-  },
-): SpareDisks {
+interface Parts extends RatioView {
+  readonly self: HostId;
+  readonly directory: Directory;
+  readonly records: Records;
+  readonly locks: Locks;
+  readonly creator: VmCreator;
+  readonly remover: VmRemover;
+  readonly isReachable: StoreReachable;
+  readonly emit: (type: EventType, text: string, vm: Parameters<Emit>[2]) => void;
+}
+
+export function createSpareDisks(parts: Parts): SpareDisks {
   const { self, directory, records, locks, creator, remover, isReachable, emit } = parts;
 
   /** Tells of the items of the recycle bin that a change with `purge` has destroyed. */

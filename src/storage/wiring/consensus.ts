@@ -50,7 +50,7 @@ export function addConsensus(parts: Local) {
     beatNow: (hosts) => heartbeats.beatNow(hosts),
   });
   const slowDevices = wireSlowDevices(parts, () => heartbeats);
-  const { space, binHolds } = wireSpace(parts, () => heartbeats);
+  const { reportSpace, ...space } = wireSpace(parts, () => heartbeats);
   const heartbeats: Heartbeats = new Heartbeats({
     peer,
     clock,
@@ -63,8 +63,7 @@ export function addConsensus(parts: Local) {
     store: () => ({
       ...slowDevices.judge(parts.outlooks.addTo(parts.scrubs.addTo(devices.report()))),
       ...commitLatency(journal),
-      ...space.report(),
-      ...binHolds.report(),
+      ...reportSpace(),
       ...parts.formerStores.report(),
       ...faultsOf(options),
       ...(options.isShuttingDown?.() === true && { isShuttingDown: true as const }),
@@ -128,8 +127,7 @@ export function addConsensus(parts: Local) {
     isReachable: storeReachability(heartbeats),
     isReadable: storeReadability(heartbeats),
     inForce,
-    space,
-    binHolds,
+    ...space,
   };
 }
 
@@ -181,7 +179,8 @@ function wireSpace(parts: Local, heartbeats: () => Heartbeats) {
     reportedAtMs: (host) => heartbeats().lastFrom(host)?.receivedAtMs ?? 0,
     diskOf: (object) => directory.disk(object),
   });
-  return { space, binHolds: new BinHolds(reports) };
+  const binHolds = new BinHolds(reports);
+  return { space, binHolds, reportSpace: () => ({ ...space.report(), ...binHolds.report() }) };
 }
 
 function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {

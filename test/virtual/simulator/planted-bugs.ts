@@ -655,6 +655,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (request.purge === true) return { purge: true };',
     replace: 'if (request.purge === true || isRemovedDisk(disk)) return { purge: true };',
     foundBy: ['undo-kept'],
+    seed: 25,
   },
   {
     name: 'a change of the definition purges the items in its way',
@@ -663,6 +664,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (lost.length > 0) throw',
     replace: 'if (lost.length < 0) throw',
     foundBy: ['undo-kept'],
+    seed: 40,
   },
   {
     name: 'a slow drain purges an item',

@@ -5,7 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { binLimits } from '../../../../src/model/storage/recycle-bin.ts';
 import { BinItems } from '../../../../src/storage/bin/items.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
-import { Audits } from '../../../../src/storage/repair/audits.ts';
+import { Retirement } from '../../../../src/storage/repair/retired/retirement.ts';
 import { Cluster, fastDevices, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
 import { takeSpace } from '../../../support/taken-space.ts';
 import { onCeph } from '../ceph/web-on-ceph.ts';
@@ -284,7 +284,7 @@ it('keeps an item that has a place, however long its move takes', async () => {
   await cluster.runWeb({ disks: [{ sizeBytes: MiB }], policy: { ...fastPolicy, replicas: 3 } });
   await bin.stop();
   await bin.remove();
-  const verification = vi.spyOn(Audits.prototype, 'isDue').mockReturnValue(false);
+  const verification = vi.spyOn(Retirement.prototype, 'review').mockResolvedValue();
   onTestFinished(() => verification.mockRestore());
   await bin.settled(bin.at().deviceDrains.start('host-1', 'nvme', { force: false }));
   await cluster.run(60_000);
@@ -346,7 +346,7 @@ it('does not give way to its own copy', async () => {
   const copy = await cluster.wait(
     bin.at().copyDisk('rescue', {}, { binItem: 'old', disk: 'disk0' }, null),
   );
-  await expect(bin.settled(bin.at().tasks.resultOf(copy))).rejects.toThrow();
+  await expect(bin.settled(bin.at().tasks.resultOf(copy))).rejects.toThrow('Cannot add a disk');
   await cluster.run(80_000);
   expect(bin.names()).toEqual(['old']);
   for (const { diskFreeBytes } of bin.at().hosts()) expect(diskFreeBytes).toBeGreaterThan(80 * MiB);
