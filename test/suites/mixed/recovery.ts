@@ -147,7 +147,9 @@ function processProblem({ hosts }: Testbed, guestHost: string | null): string | 
   for (const host of hosts) {
     const own = [host.daemon, host.keepers()[0]];
     const others = host.processes().filter((pid) => !own.includes(pid));
-    const names = others.map((pid) => basename(readArguments(pid)[0] ?? '')).sort();
+    const all = others.map((pid) => basename(readArguments(pid)[0] ?? '')).sort();
+    // A daemon keeps one nft running for the tables that it owns.
+    const names = all.filter((_, index) => index !== all.indexOf('nft'));
     const wanted =
       host.name === guestHost ? `guard, holdfast-linker ${vmName}, qemu-system-x86_64` : '';
     if (names.join(', ') !== wanted) return `${host.name} has the processes [${names.join(', ')}]`;
