@@ -57,6 +57,21 @@ test('damage is noted and not reused, but a failing server is not damage', async
   expect(await filesIn({ bucket })).toEqual(['repository.json']);
 });
 
+test('a backup stores anew what has rotted in a locked pack', async () => {
+  const { at, bucket } = await newBucket({ lockDays: 1 });
+  const { site, early } = await twoStates();
+  await call(at, 'open', { create: true });
+  const { id } = await early.backUp(at);
+  const [pack] = (await bucket.list('packs/')).keys();
+  const rotten = await proxied(at, ({ method, url }) =>
+    method === 'GET' && url?.includes(pack!) ? 'rot' : undefined,
+  );
+  const next = await early.backUp(rotten);
+  expect(next.avoidedDamage).toContain(pack);
+  expect((await call(at, 'read', id)).backup.damaged).toBe(true);
+  expect(await site.restored(next.id, 'disk0', rotten)).toBe(digest(early.content));
+});
+
 test.each<Fault>([503, 'lose reply', 'cut reply'])(
   'each request may fail once: %s',
   async (fault) => {

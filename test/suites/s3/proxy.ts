@@ -9,8 +9,8 @@ import { cleanUp } from '../../support/clean-up.ts';
 import type { TestBucket } from './minio.ts';
 
 /** A number is the status of a refusal. With `lose reply`, the server has carried out the request. `late error`
- * is a failure with the status 200. */
-export type Fault = number | 'late error' | 'lose reply' | 'cut reply' | undefined;
+ * is a failure with the status 200. `rot` changes the data of the reply. */
+export type Fault = number | 'late error' | 'lose reply' | 'cut reply' | 'rot' | undefined;
 
 /** Returns the same repository behind the proxy. `aheadMs` is added to the server's time. */
 export async function proxied(
@@ -30,6 +30,12 @@ export async function proxied(
         const date = new Date(Date.now() + aheadMs).toUTCString();
         outgoing.writeHead(reply.statusCode ?? 500, { ...reply.headers, date });
         if (fault === undefined) return void pipeline(reply, outgoing, () => {});
+        if (fault === 'rot')
+          return void pipeline(
+            reply.map((data: Buffer) => data.reverse()),
+            outgoing,
+            () => {},
+          );
         if (fault === 'cut reply') outgoing.flushHeaders();
         reply.resume().on('end', () => outgoing.destroy());
       });

@@ -79,6 +79,18 @@ async function askToReplace(
   });
 }
 
+function LostBytesField(props: Bound<string>) {
+  return (
+    <NumberField
+      label="Bytes that may be lost"
+      hint="If the salvage loses more, the VM keeps its disks, and the error says how much."
+      placeholder="What the backup lacks"
+      min={0}
+      {...props}
+    />
+  );
+}
+
 export function RestoreDialog({ backup, name, at }: Props) {
   const [form, bind] = useForm({
     target: 'new' as keyof typeof targets,
@@ -173,15 +185,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
         {...bind('live')}
       />
       {maySalvage && <SalvageField {...bind('salvage')} />}
-      {target === 'replace' && salvage && !live && (
-        <NumberField
-          label="Bytes that may be lost"
-          hint="If the salvage loses more, the VM keeps its disks, and the error says how much."
-          placeholder={String(backup.lacks?.bytes ?? 0)}
-          min={0}
-          {...bind('lostBytes')}
-        />
-      )}
+      {target === 'replace' && salvage && !live && <LostBytesField {...bind('lostBytes')} />}
     </Dialog>
   );
 }
