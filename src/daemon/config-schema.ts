@@ -73,7 +73,7 @@ const timingMeanings: Readonly<Record<TimingName, string>> = {
     "Interval at which a device's generation advances. A device restored from a snapshot younger than this is not detected.",
   guestSilentAfter: 'A guest whose heartbeats stop for this long is reported as silent.',
   guestHungAfter:
-    'A silent guest is hung after this much more time without heartbeats or disk I/O. Keep it above 16 s, the longest that QEMU waits to reconnect a disk.',
+    'A silent guest is hung after this much more time without heartbeats, disk I/O, network traffic or passing checks. Keep it above 16 s, the longest that QEMU waits to reconnect a disk.',
   powerOffGrace:
     'How long `vm stop` and `vm reboot` wait for the guest to shut down before they kill it.',
 };

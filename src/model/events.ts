@@ -117,7 +117,7 @@ export const eventTypes = {
   'vm.serviceFailing': 'A service check keeps failing, and the grace period is over.',
   'vm.serviceUnknown': "A VM's host cannot run a service check, or the checks were removed.",
   'vm.hung':
-    'A silent guest has also done no disk I/O for `guestHungAfter`, a guest stays down after a panic or lets its watchdog expire, or HA has stopped restarting a guest that hangs or fails its service check.',
+    'A silent guest has shown no other sign of life for `guestHungAfter`, a guest stays down after a panic or lets its watchdog expire, or HA has stopped restarting a guest that hangs or fails its service check.',
   'vm.paused': 'A guest was paused because its host could not renew the lease.',
   'vm.resumed':
     'A paused guest was resumed because the lease is valid again. `overdueMs` in the details is the time since its deadline passed.',

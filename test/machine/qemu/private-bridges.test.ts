@@ -128,12 +128,14 @@ test.runIf(process.getuid?.() === 0)(
 
     want(['192.0.2.2']);
     await reaches(guest, '10.0.0.2');
+    peer.ip('link set vx down');
     host.run('nft flush ruleset');
     // Nothing here waits, so the daemon cannot restore its tables.
     const beforeStranger = received();
     const header = `\\x08\\0\\0\\0${vniOf(bridge).toString(16).padStart(6, '0').replace(/../g, '\\x$&')}\\0`;
     peer.run('bash', `printf '${header}%060d' 2 > /dev/udp/192.0.2.1/${tunnelPort}`);
     expect(received()).toEqual(beforeStranger);
+    peer.ip('link set vx up');
     host.ip(`link delete ${tunnel}`);
     await reaches(guest, '10.0.0.2');
     await until(() => host.run('nft list tables').includes('holdfast_private'));

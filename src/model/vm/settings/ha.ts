@@ -166,9 +166,9 @@ export const ruleSettings = {
     type: { kind: 'choice', choices: ['restart', 'leave'], words: { leave: 'ignore' } },
     default: 'restart',
     ...choice,
-    meaning: 'What happens to a guest that has stopped sending heartbeats and does no disk I/O.',
+    meaning: 'What happens to a guest that has stopped sending heartbeats and shows no other sign of life.',
     option: '--when-hung <action>',
-    help: 'action when the guest stops sending heartbeats and doing disk I/O',
+    help: 'action when the guest stops sending heartbeats and shows no other sign of life',
   },
   maxRestarts: {
     type: { kind: 'count', min: 0, max: limits.maxRestartLimit },
