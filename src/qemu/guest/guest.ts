@@ -45,7 +45,6 @@ import type { RunningMachine } from '../migration/machine-state.ts';
 import { pendingOf } from '../migration/pending.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
 import { GuestRules } from '../network/filter/guest-rules.ts';
-import { sentFrames } from '../network/sent-frames.ts';
 import type { HostPassthrough } from '../passthrough/host-passthrough.ts';
 import { mapsOf } from '../processes.ts';
 import { blockActivity, blockIo } from '../qmp/block-activity.ts';
@@ -63,6 +62,7 @@ import { LaunchFacts } from './launch-facts.ts';
 import { LaunchFile } from './launch-file.ts';
 import { PowerButton } from './power-button.ts';
 import { freeingMs, GuestProcess } from './process.ts';
+import { sentFrames } from './sent-frames.ts';
 import { processUsage } from './usage.ts';
 import { QemuWatchdog } from './watchdog.ts';
 

@@ -217,7 +217,7 @@ it("breaks a dead client's lock of an adopted image without an error, and migrat
 });
 
 it('turns the caches off in the configuration of a new image, which prevails over that of its pool', async () => {
-  const { ceph, provider } = lab();
+  const { provider } = lab();
   await provider.create('uncached', objectBytes);
   expect(await rbdJson('config', 'image', 'list', 'uncached')).toEqual(
     expect.arrayContaining([

@@ -166,7 +166,8 @@ export const ruleSettings = {
     type: { kind: 'choice', choices: ['restart', 'leave'], words: { leave: 'ignore' } },
     default: 'restart',
     ...choice,
-    meaning: 'What happens to a guest that has stopped sending heartbeats and shows no other sign of life.',
+    meaning:
+      'What happens to a guest that has stopped sending heartbeats and shows no other sign of life.',
     option: '--when-hung <action>',
     help: 'action when the guest stops sending heartbeats and shows no other sign of life',
   },

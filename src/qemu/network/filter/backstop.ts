@@ -22,7 +22,7 @@ function entriesOf(content: TableContent): Set<Entry> {
   const entries = new Set<Entry>();
   for (const object of content.values())
     if (object.kind === 'element' && object.name in sides)
-      entries.add(`${object.name} ${object.element.split(' ', 1)}`);
+      entries.add(`${object.name} ${object.element.replace(/ .*/, '')}`);
   return entries;
 }
 

@@ -112,7 +112,7 @@ async function answerOf(
     printed += data;
     if (printed.includes(expected)) resolve();
   };
-  const fail = (said: unknown): void => reject(new Error(`nft failed: ${said}`));
+  const fail = (said: unknown): void => reject(new Error(`nft failed: ${String(said)}`));
   const onExit = (): void => fail('it has ended');
   const timer = setTimeout(() => fail('it does not answer'), answerMs);
   nft.stdout.on('data', onOutput);
