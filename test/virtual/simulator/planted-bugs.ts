@@ -32,6 +32,14 @@ const ofHistories: Pick<PlantedBug, 'foundBy' | 'failingTest'> = {
   },
 };
 
+const ofSettings: Pick<PlantedBug, 'foundBy' | 'failingTest'> = {
+  foundBy: ['no-unexpected-error'],
+  failingTest: {
+    file: 'test/machine/cli/api/settings.property.test.ts',
+    title: 'keeps all that it does not name',
+  },
+};
+
 function ofLineage(title: string): Pick<PlantedBug, 'foundBy' | 'failingTest'> {
   return {
     foundBy: [],
@@ -765,6 +773,23 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
       file: 'test/virtual/cluster/live-restore/faults.test.ts',
       title: 'writes when the rest',
     },
+  },
+  {
+    name: 'changed card loses its firewall',
+    why: "a change of a card's model opens all its ports",
+    file: 'manager/network/cards/merged-card.ts',
+    find: 'securityOf(present as CardSecurity),',
+    replace: 'securityOf({ ...present, firewall: undefined } as CardSecurity),',
+    ...ofSettings,
+  },
+  {
+    name: 'null card of a running VM',
+    why: 'a first card that is pending breaks the status of all hosts',
+    file: 'manager/diagnosis/warnings/duplicates.ts',
+    find: 'identityOf(active, id)',
+    replace:
+      'identityOf({ ...spec, ...Object.fromEntries(pending.map((it) => [it.field, it.active])) }, id)',
+    ...ofSettings,
   },
   {
     name: 'cards are matched by position',
