@@ -108,13 +108,14 @@ const mayImport = {
     'scenario/verdicts.ts',
   ],
   lab: ['model', 'schema', 'api/client/', 'yaml', 'scenario'],
-  // Of the manager, only checks that need no cluster.
+  // Of the manager, only checks and merges that need no cluster.
   terraform: [
     'model',
     'schema',
     'api/client/',
     'api/routes/',
     'manager/network/cards/security.ts',
+    'manager/vms/definition/partial-change.ts',
     'manager/network/firewall/rules.ts',
     'manager/cluster/pools/admission.ts',
     'yaml/network-file.ts',

@@ -6,7 +6,7 @@ import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson, withoutNulls } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
+import { append, getOrInsert } from '../../model/primitives/multimap.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
@@ -31,6 +31,8 @@ import type { VmViews } from './vm-views.ts';
 const setsAtOnce = 64;
 
 const encoder = new TextEncoder();
+
+type Failure = SetResult['error'];
 
 interface Found {
   readonly values: ValueOfVm[];
@@ -60,11 +62,11 @@ export function createMetadata(options: {
   }
 
   /** One change of the VM's record. Returns why each of `changes` has failed, or null. */
-  async function setOfVm(vm: VmId, changes: readonly MetadataChange[]): Promise<unknown[]> {
+  async function setOfVm(vm: VmId, changes: readonly MetadataChange[]): Promise<Failure[]> {
     const invalid = changes.map((change) => thrownBy(() => assertWritable(change)));
     if (!invalid.includes(null)) return invalid;
     // The register may try several records, and commit an earlier one. Keyed by the metadata, or else by the refusal.
-    const attempts = new Map<unknown, unknown[]>();
+    const attempts = new Map<unknown, Failure[]>();
     try {
       const { metadata } = await records.changeNamespace(vm, (current) => {
         assertNotBinned(current);
@@ -72,25 +74,26 @@ export function createMetadata(options: {
         const errors = changes.map((one, at) => invalid[at] ?? thrownBy(() => draft.apply(one)));
         const next = errors.includes(null) ? draft.record() : null;
         attempts.set(next?.metadata ?? errors[0], errors);
-        if (next === null) throw errors[0];
+        if (next === null) throw errors[0] as HoldfastError;
         return next;
       });
       return attempts.get(metadata) ?? [...attempts.values()].at(-1) ?? invalid;
     } catch (error) {
-      return attempts.get(error) ?? invalid.map((own) => own ?? error);
+      return attempts.get(error) ?? invalid.map((own) => own ?? asHoldfastError(error, 'internal'));
     }
   }
 
   async function setAll(changes: readonly MetadataChange[]): Promise<SetResult[]> {
     const results = changes.map(({ vm }): SetResult => ({ vm, error: null }));
-    const groups = [...Map.groupBy(changes.entries(), ([, { vm }]) => vm)];
+    const byVm = new Map<VmId, [at: number, change: MetadataChange][]>();
+    for (const entry of changes.entries()) append(byVm, entry[1].vm, entry);
+    const groups = [...byVm];
     await mapInPool(groups, Math.min(setsAtOnce, groups.length), async ([vm, own]) => {
       const errors = await setOfVm(
         vm,
         own.map(([, change]) => change),
       );
-      for (const [index, [at]] of own.entries())
-        if (errors[index]) results[at] = { vm, error: asHoldfastError(errors[index], 'internal') };
+      for (const [index, [at]] of own.entries()) results[at] = { vm, error: errors[index] ?? null };
     });
     return results;
   }
@@ -135,12 +138,12 @@ export function createMetadata(options: {
   };
 }
 
-function thrownBy(check: () => void): unknown {
+function thrownBy(check: () => void): Failure {
   try {
     check();
     return null;
   } catch (error) {
-    return error;
+    return asHoldfastError(error, 'internal');
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostReach } from '../../../src/api/server/access/host-reach.ts';
+import { withIso } from '../../../src/model/vm/drives.ts';
 import { served } from './served-cluster.ts';
 
 async function withWeb(options: string) {
@@ -92,7 +93,8 @@ it('marks the protections that a file takes away', async () => {
 
 it('boots the built-in guest only without a sign of another system', async () => {
   const { set, json, manager } = await withWeb('');
-  expect((await set('--description test')).boot).toBe('counter');
+  const spec = await set('--description test');
+  expect([spec.boot, withIso(spec, { name: 'cdrom' }).boot]).toEqual(['counter', 'disk']);
   expect((await set('--os windows')).boot).toBe('disk');
   expect((await json('vm create win --memory 96M --disk 4M --os windows')).spec.boot).toBe('disk');
   const request = { name: 'api', memoryBytes: 2 ** 27, disks: [{ sizeBytes: 2 ** 20 }] };

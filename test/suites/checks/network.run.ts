@@ -12,7 +12,7 @@ it('reaches its own guest, and nothing else', async ({ signal }) => {
   const status = async (name: string) =>
     Object.values((await lab.cluster.client.vm(name)).service ?? {}).join(': ');
   async function expectOf(name: string, check: string, wanted: RegExp): Promise<void> {
-    await vm(`set ${name} --check ${check} --check-grace 1s --check-interval 1s`);
+    await vm(`set ${name} --unset check --check ${check} --check-grace 1s --check-interval 1s`);
     await expect.poll(() => status(name), { timeout: 30_000, interval: 300 }).toMatch(wanted);
   }
   const server = lab.spawnOnClient(process.execPath, '-e', bystander);

@@ -47,7 +47,7 @@ export function reportedReadiness(
 }
 
 /** The result tells nothing about other VMs than `vms`. */
-export function* readinessOf(
+function* readinessOf(
   context: Pick<ManagerContext, 'storage' | 'isWitness' | 'caKeyHolders'>,
   vms: readonly Pick<VmInfo, 'id' | 'name' | 'power'>[],
   { tolerance, hidesDevices = false }: ReadinessOptions,

@@ -91,16 +91,6 @@ export function createVmViews(
     return (view) => info(view, placeOf(view, reports.get(view.vm) ?? []), now, agesOf);
   }
 
-  function* eachInfo(): Iterable<VmInfo> {
-    const infoOf = infoOfMany();
-    for (const vm of storage.vmIds()) {
-      const view = storage.vm(vm);
-      if (view === null) continue;
-      const named = { id: vm, name: view.name };
-      yield containment.attempt('the state', () => infoOf(view), named) ?? unknownInfo(view);
-    }
-  }
-
   function info(
     view: VmView,
     at: Place | null = running(view),
@@ -171,10 +161,23 @@ export function createVmViews(
         .vms()
         .filter(({ name }) => isVmRecord(name))
         .map(infoOfMany()),
-    eachInfo,
+    eachInfo: () => reportedInfos(storage, containment, infoOfMany()),
     powerWhenNotRunning: (view) => powerOf(context, view, null, haSnapshot()),
     servedBy,
   };
+}
+
+function* reportedInfos(
+  storage: HostContext['storage'],
+  containment: Containment,
+  infoOf: (view: VmView) => VmInfo,
+): Iterable<VmInfo> {
+  for (const vm of storage.vmIds()) {
+    const view = storage.vm(vm);
+    if (view === null) continue;
+    const named = { id: vm, name: view.name };
+    yield containment.attempt('the state', () => infoOf(view), named) ?? unknownInfo(view);
+  }
 }
 
 function unknownInfo({ vm, name, spec, lock, accessible }: VmView): VmInfo {

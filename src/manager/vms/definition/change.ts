@@ -192,7 +192,7 @@ async function followRename(
     'conflict',
     `VM ${from} was renamed to ${to}, but ${failures.join('; ')}`,
     {
-      hint: `Correct that with \`holdfast vm set NAME --after ${to}\`.`,
+      hint: `Correct that with \`holdfast vm set NAME --remove-after ${from} --after ${to}\`.`,
     },
   );
 }

@@ -122,7 +122,7 @@ it('reads the current state of a Proxmox VM, not its snapshots or pending change
       { bus: 'scsi', storage: 'fast', image: 'vm-100-disk-4' },
     ],
     nics: [
-      { bridge: 'br0', vlan: 20, mac: 'bc:24:11:0a:0b:0c', model: 'virtio' },
+      { bridge: 'br0', vlan: 20, firewall: {}, mac: 'bc:24:11:0a:0b:0c', model: 'virtio' },
       { bridge: 'br1', vlan: 7, mac: 'bc:24:11:0a:0b:0d', model: 'e1000e', mtu: 9000 },
     ],
   });
@@ -139,6 +139,7 @@ it('reads the current state of a Proxmox VM, not its snapshots or pending change
     'net1: settings in the guest',
     'time zone of the clock',
     'state of the data disks',
+    "net0: rules of Proxmox's firewall",
   ]);
   expect(items(conversion, false)).toEqual(
     expect.arrayContaining(['snapshot before-update', 'pending changes (memory)', 'cipassword']),
@@ -230,7 +231,9 @@ it.each([
 it("turns libvirt's filters into address filters, and names those that it cannot", () => {
   const converted = (name: string, parameters = '') => {
     const filter = `<filterref filter='${name}'>${parameters}</filterref></interface>`;
-    const conversion = convertDefinition(windows.replace('</interface>', filter));
+    const conversion = convertDefinition(windows.replace('</interface>', filter), {
+      networks: { '*': 'br0' },
+    });
     const [{ filter: kind, addresses } = {}] = conversion.vm.nics;
     return [
       kind,
@@ -240,7 +243,7 @@ it("turns libvirt's filters into address filters, and names those that it cannot
   };
   const ip = "<parameter name='IP' value='10.0.0.1'/>";
   expect(converted('clean-traffic', ip)).toEqual(['ip', ['10.0.0.1'], 0]);
-  expect(converted('clean-traffic')).toEqual(['mac', undefined, 1]);
+  expect(converted('clean-traffic')).toEqual(['ip', [], 1]);
   expect(converted('no-mac-spoofing', ip)).toEqual(['mac', undefined, 0]);
-  expect(converted('own-rules')).toEqual([undefined, undefined, 1]);
+  expect(converted('own-rules')).toEqual(['mac', undefined, 1]);
 });

@@ -24,7 +24,7 @@ export function useManifest(descriptor: File, format: string) {
           <FileField
             label="Manifest (.mf)"
             hint="The descriptor, and each file that has its name from the package, are checked before the upload."
-            onChoose={setManifest}
+            onChoose={async (file) => setManifest(file)}
           />
           {manifest === undefined && (
             <CheckField label="The package has no manifest" value={hasNone} onChange={setHasNone} />
