@@ -79,8 +79,9 @@ export function withDiskReturns(random: SeededRandom, plan: Plan): Plan {
 /** Follows what fills the bin with what could cost an item: the same command again, the removal of a snapshot, a copy out of the bin,
  * and a slow drain. Some commands get `purge`. The plan's faults take hosts away meanwhile. */
 export function withHazardsToUndo(random: SeededRandom, plan: Plan): Plan {
-  const { cluster, steps: drawn } = plan.scenario;
+  const { cluster } = plan.scenario;
   if (!random.chance(0.7)) return plan;
+  const drawn = [...plan.scenario.steps, ...drawLongStay(random.stream('long stay'), plan)];
   const steps = drawn.map((step, index): Step => {
     const { kind } = step;
     const mayPurge =
@@ -93,6 +94,22 @@ export function withHazardsToUndo(random: SeededRandom, plan: Plan): Plan {
     hazardsAfter(random.stream(`step ${index}`), step, cluster, index),
   );
   return extended({ ...plan, scenario: { ...plan.scenario, steps } }, added);
+}
+
+/** Most removed VMs come back or are purged at once. This one stays for long enough to be copied and drained. */
+function drawLongStay(random: SeededRandom, { scenario }: Plan): Step[] {
+  const vms = scenario.vms.filter(({ storage }) => storage === 'object');
+  if (vms.length === 0 || !random.chance(0.2)) return [];
+  const request = { vm: random.pick(vms).name, via: null };
+  const atMs = random.below(Math.floor(scenario.durationMs / 4));
+  const backAtMs = atMs + 10_000 + random.below(Math.floor(scenario.durationMs / 2));
+  const steps: Step[] = [
+    { ...request, atMs, kind: 'powerOff' },
+    { ...request, atMs: atMs + 2500, kind: 'removeVm', toBin: true },
+    { ...request, atMs: backAtMs, kind: 'restoreRemoved' },
+    { ...request, atMs: backAtMs + 2000, kind: 'powerOn' },
+  ];
+  return steps.filter((step) => step.atMs < scenario.durationMs);
 }
 
 function hazardsAfter(
