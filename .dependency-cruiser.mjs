@@ -134,6 +134,7 @@ const mayImport = {
     'backup/repositories.ts',
     'platform/disk/temporary-folder.ts',
     'platform/encryption/folders.ts',
+    'platform/linux/socket-owner.ts',
     'platform/images/',
     'platform/net/nbd-socket.ts',
     'platform/net/pki.ts',

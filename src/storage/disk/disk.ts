@@ -180,7 +180,7 @@ class Disk implements OpenDisk {
       else {
         const merge = await partials.mergeBeforeOpening(stripe);
         if (merge !== 'impossible') return merge;
-        if (!isDamage(outcome.reason)) throw outcome.reason;
+        if (!isDamage(outcome.reason)) throw outcome.reason as Error;
         results.push(await open(stripe, false));
       }
     }

@@ -13,6 +13,7 @@ import { refusal } from '../../../api/session.ts';
 import { resultOf } from '../../../api/task.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import {
+  type Bound,
   CheckField,
   NumberField,
   SelectField,
