@@ -62,20 +62,27 @@ function assertVm(
       projects.privateBridge(card.privateNetwork, { ...present, ...(project && { project }) }));
   if (present && present.project !== project)
     for (const { mac: _, ...card } of cards) assertCard(project, checked(card), [], []);
-  for (const { mark, holder, key } of fields) {
-    if (mark !== 'card' && mark !== 'cardSecurity') continue;
+  // A change keeps what it does not name, and a definition does not.
+  const isSame = (own: unknown, given: unknown) =>
+    (given === undefined && !isPlan) || (own ?? null) === (given ?? null);
+  function staysOnNetwork({ bridge, vlan }: Card, { holder, key }: MarkedField): boolean {
     const card = holder[key] as Card;
-    const same = cards.filter(({ name, bridge, vlan }) => {
-      // A change keeps what it does not name, and a definition does not.
-      const wanted = { bridge: bridgeOf(card), vlan: card.vlan };
-      const isSame = (own: unknown, given: unknown) =>
-        (given === undefined && !isPlan) || (own ?? null) === (given ?? null);
-      const isUnknown = card.privateNetwork !== undefined && wanted.bridge === undefined;
-      const isSameNetwork =
-        !isUnknown && isSame(bridge, wanted.bridge) && isSame(vlan, wanted.vlan);
-      return (isPlan || name === key) && isSameNetwork;
-    });
-    assertCard(project, checked(card), same, cards);
+    const isUnknown = card.privateNetwork !== undefined && bridgeOf(card) === undefined;
+    return !isUnknown && isSame(bridge, bridgeOf(card)) && isSame(vlan, card.vlan);
+  }
+  const changes = fields.filter(({ mark }) => mark === 'card');
+  for (const field of fields) {
+    const { mark, holder, key } = field;
+    if (mark !== 'card' && mark !== 'cardSecurity') continue;
+    // `nicSecurity` applies after the request has moved the card, or has added another under its name.
+    const moves =
+      mark === 'card'
+        ? [field]
+        : changes.filter((one) => one.key === key || Array.isArray(one.holder));
+    const same = cards.filter(
+      (own) => (isPlan || own.name === key) && moves.every((one) => staysOnNetwork(own, one)),
+    );
+    assertCard(project, checked(holder[key] as Card), same, cards);
   }
 }
 

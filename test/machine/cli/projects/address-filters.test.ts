@@ -182,6 +182,15 @@ it('holds a member to the filter and the addresses of the project', async () => 
     [own({ allow: ['router', 'dhcp-server'] }), 'allow=dhcp-server needs the role admin'],
     [own({ floating: ['10.9.0.1'] }), 'floating=10.9.0.1 needs the role admin'],
     [{ nics: { nic0: { ...router, vlan: 21 } } }, 'allow=router needs the role admin'],
+    [{ nics: { nic0: { vlan: 21 } } }, 'was given for its present network'],
+    [
+      { nics: { nic0: { vlan: 21, allow: null } }, ...own({ allow: ['router'] }) },
+      'allow=router needs the role admin',
+    ],
+    [
+      { nics: { nic0: null }, ...added({ vlan: 21 }), ...own({ allow: ['router'] }) },
+      'allow=router needs the role admin',
+    ],
     [added({ allow: ['router'] }), 'allow=router needs the role admin'],
     [added({ mac }), 'choosing a MAC address needs the role admin'],
     [{ addNics: [network] }, 'project requires `filter=ip`'],
