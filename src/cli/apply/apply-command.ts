@@ -34,6 +34,7 @@ export function applyCommand(session: Session): Command {
       const groupSources: GroupSource[] = [];
       const sources = await readVmFiles(await withDirectoriesExpanded(file), {
         needsImages: false,
+        mayExist: true,
         readGroups: readGroups.bind(null, groupSources),
         note: (text) => session.tell(`note: ${text}`),
       });

@@ -42,6 +42,8 @@ export interface VmFileOptions {
   readonly name?: string | undefined;
   /** Whether an image or ISO file that does not exist is a mistake. A VM that exists does not need them any more. */
   readonly needsImages?: boolean;
+  /** The VMs may exist, with user data that a new VM could not have. */
+  readonly mayExist?: boolean;
   /** Gets remarks on valid values, such as which size `2GB` was taken for. */
   readonly note?: (text: string) => void;
   /** Reads the value of a document's key `firewallGroups`. Without it, that key is a mistake. */
@@ -155,7 +157,7 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     place.child('name').report(`duplicate VM name ${vm.name}; the first is at ${first}`);
   }
   const request = withoutImages(vm, limits.minDiskBytes);
-  for (const { path, message } of await batch.check.problemsOf(request)) {
+  for (const { path, message } of await batch.check.problemsOf(request, batch.mayExist)) {
     // A value that was left out as invalid may cause a refusal of the values around it.
     const at = place.at(path);
     const around = place.at(path[0] === 'policy' ? ['disks'] : path.slice(0, 2));

@@ -295,3 +295,14 @@ it('shows that a file lifts the removal lock as a destructive change', async () 
     /update \(destructive\)\n {2}removalLock: true -> false \(destructive: .*1 updated \(1 destructive\)/s,
   );
 });
+
+it('leaves a VM the user data that an earlier release has accepted', async () => {
+  const old = { cloudInit: { userData: '# by Ann\n#cloud-config\n' } };
+  expect((await apply([vm('web', old)])).status).not.toBe(0);
+  await apply([vm('web', { cloudInit })]);
+  const { id } = await host.manager.showVm('web');
+  const { catalog } = host.cluster.machines[0].host;
+  await host.cluster.wait(catalog.changeSpec(id, (spec) => ({ ...spec, ...old })));
+  expect((await apply([vm('web', { ...old, priority: 'high' })])).out).toContain('1 updated');
+  expect(specs()).toMatchObject([old]);
+});

@@ -28,8 +28,10 @@ export class OfflineCheck {
   readonly #macOwners = new Map<string, Owner>();
   readonly #pathUsers = new Map<string, string>();
 
+  /** `mayExist`: only a host knows whether the VM has its user data already, and so may keep it. */
   async problemsOf(
     request: Omit<VmRequest, 'hosts' | 'objectHosts'>,
+    mayExist = false,
   ): Promise<readonly RequestProblem[]> {
     const problems: RequestProblem[] = [];
     /** A refusal has the path of its key; `path` overrides that. */
@@ -70,6 +72,7 @@ export class OfflineCheck {
       });
     }
     for (const [key, value] of Object.entries(cloudInit)) {
+      if (key === 'userData' && mayExist) continue;
       await attempt(['cloudInit', key], () =>
         assertCloudInit({ [key]: value }, { nics, ...(request.os && { os: request.os }) }),
       );
