@@ -1,6 +1,7 @@
 // Reads chunks from their packs, and checks each against its id.
 
 import { chunkBytes } from '../../model/backup/backup.ts';
+import { asHoldfastError } from '../../model/errors.ts';
 import { copyBytes } from './codec.ts';
 import { type Entries, type Entry, placesOf } from './disk-map.ts';
 import { Damage, Unreadable, unlessDamaged } from './files.ts';
@@ -80,6 +81,19 @@ export class ChunkReader {
       throw new Damage(file, `is lost: ${error.message}`, id);
     }
   }
+}
+
+/** For a writer that checks what it would reuse. It has the disk, so no error of a pack is a reason to fail. */
+export function checkingReader(repository: Repository): ChunkReader {
+  const { store } = repository;
+  return new ChunkReader(repository, {
+    isRemote: store.isRemote,
+    read: (file, ...range) =>
+      store.read(file, ...range).catch((error: unknown) => {
+        if (error instanceof Damage) throw error;
+        throw new Unreadable(file, `cannot be read: ${asHoldfastError(error).message}`);
+      }),
+  });
 }
 
 /** Notes that the backup is damaged, and keeps later backups from using the pack, if the damage is in one. */

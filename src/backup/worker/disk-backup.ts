@@ -34,6 +34,7 @@ const maxCleanBytes = 16 * segmentBytes;
 export interface Bases {
   /** Backups of the same VM. */
   readonly own: readonly StoredBackup[];
+  /** Empty unless `own` is. */
   readonly others: readonly StoredBackup[];
 }
 
@@ -214,11 +215,13 @@ export class DiskBackup {
     const former = inherited
       ? [inherited.frame?.entriesAt(inherited.replaced) ?? []]
       : await Promise.all(this.#maps.map((base) => unlessDamaged(() => base.entriesOf(index))));
+    const foreign = this.#context.bases.others.length > 0 ? [...former] : [];
     former.push(await this.#context.draft.earlierEntries(this.#disk.name, index));
     const work: Work = {
       disk: this.#disk.name,
       start,
       former,
+      foreign,
       entries: filled<Entry | null>(count, null),
     };
     let wanted = inherited?.replaced ?? filled(count, true);

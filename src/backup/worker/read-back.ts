@@ -4,7 +4,7 @@
 
 import { chunkBytes, readBackLimits } from '../../model/backup/backup.ts';
 import { sum } from '../../model/primitives/totals.ts';
-import { ChunkReader, markDamage } from './chunk-reader.ts';
+import { type ChunkReader, checkingReader, markDamage } from './chunk-reader.ts';
 import { type Entry, MapReader, placesOf, segmentBytes } from './disk-map.ts';
 import { Damage } from './files.ts';
 import type { Job } from './job.ts';
@@ -36,7 +36,7 @@ export class ReadBack {
     this.#previous = previous;
     this.#packs = packs;
     this.#job = job;
-    this.#chunks = new ChunkReader(repository);
+    this.#chunks = checkingReader(repository);
     this.#window = new RunWindow(repository.threads);
   }
 
@@ -117,7 +117,7 @@ export class ReadBack {
     return placesOf(entry).every(({ pack }) => this.#packs.mayAcquire(pack));
   }
 
-  /** What is missing of a backup that a prune has removed meanwhile is no damage. */
+  /** What is missing of a backup that a prune has removed meanwhile is no damage. An outage of the store fails the question. */
   async #note(error: unknown): Promise<void> {
     if (!(error instanceof Damage)) throw error;
     const { repository, id } = this.#previous.backup;

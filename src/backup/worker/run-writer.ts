@@ -2,9 +2,9 @@
 // seen recently. The threads encode the others, and their blobs join the open pack in the order of the disk.
 
 import { chunkBytes } from '../../model/backup/backup.ts';
-import { ChunkReader } from './chunk-reader.ts';
-import type { Entries, Entry } from './disk-map.ts';
-import { unlessDamaged } from './files.ts';
+import { type ChunkReader, checkingReader } from './chunk-reader.ts';
+import { type Entries, type Entry, placesOf } from './disk-map.ts';
+import { Damage, Unreadable, unlessDamaged } from './files.ts';
 import type { Packs } from './packs.ts';
 import { PatchAttempts } from './patches.ts';
 import type { Repository } from './repository.ts';
@@ -38,6 +38,8 @@ export interface Work {
   readonly entries: (Entry | null)[];
   /** What each base has there; null: its map is damaged. */
   readonly former: readonly (Entries | null)[];
+  /** Those of `former` that are of other VMs. No slice has read them back, so each chunk is checked before it is reused. */
+  readonly foreign: readonly (Entries | null)[];
 }
 
 interface Context {
@@ -63,13 +65,16 @@ export class RunWriter {
   readonly #window: RunWindow;
   readonly #chunks: ChunkReader;
   readonly #attempts = new PatchAttempts();
+  /** The packs of other VMs that have given an error. */
+  readonly #unreadable = new Set<string>();
+  readonly #scratch = Buffer.allocUnsafe(chunkBytes);
   /** Keyed by the id of a chunk that is being encoded: the places of the disk that wait for its entry. */
   readonly #waiting = new Map<string, [work: Work, chunk: number][]>();
 
   constructor(context: Context, window: RunWindow) {
     this.#context = context;
     this.#window = window;
-    this.#chunks = new ChunkReader(context.repository);
+    this.#chunks = checkingReader(context.repository);
   }
 
   /** The first of a run's two steps in the window. It returns the second, after which `work` has the run's entries. */
@@ -115,13 +120,23 @@ export class RunWriter {
   ): Promise<Fresh[]> {
     const { packs, recent } = this.#context;
     const fresh: Fresh[] = [];
+    const foreign = ids.map((id, at) =>
+      work.foreign
+        .map((base) => base?.[first + at])
+        .filter((entry): entry is Entry => entry?.id === id),
+    );
+    if (work.foreign.length > 0) this.#chunks.expect(foreign.map(([entry = null]) => entry));
     for (const [at, id] of ids.entries()) {
       if (id === null) continue;
       const chunk = first + at;
       const former = work.former.map((base) => base?.[chunk]);
       const equal = [...former, recent.get(id)].filter((entry): entry is Entry => entry?.id === id);
       let entry: Entry | null = null;
-      for (const one of equal) if (entry === null && (await packs.acquire(one))) entry = one;
+      for (const one of equal) {
+        if (entry !== null) break;
+        if (foreign[at]?.includes(one) && !(await this.#isIntact(one, chunkOf(run, at)))) continue;
+        if (await packs.acquire(one)) entry = one;
+      }
       if (entry !== null) {
         work.entries[chunk] = entry;
         recent.add(entry);
@@ -133,6 +148,22 @@ export class RunWriter {
       }
     }
     return fresh;
+  }
+
+  async #isIntact(entry: Entry, { length }: Uint8Array): Promise<boolean> {
+    const { packs } = this.#context;
+    if (!placesOf(entry).every(({ pack }) => packs.mayAcquire(pack) && !this.#unreadable.has(pack)))
+      return false;
+    try {
+      await this.#chunks.read(entry, this.#scratch.subarray(0, length));
+      return true;
+    } catch (error) {
+      if (!(error instanceof Damage)) throw error;
+      // Each further read of the pack might take as long to fail.
+      if (error instanceof Unreadable)
+        for (const { pack } of placesOf(entry)) this.#unreadable.add(pack);
+      return false;
+    }
   }
 
   /** Reads the blob that was at the chunk's place; null if a patch of it is not possible or not worthwhile. */

@@ -2,6 +2,7 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { DirectoryStore } from '../../../src/backup/worker/store/directory-store.ts';
 import { call, digest, KiB, noise, Site, sourceOf } from './fixture.ts';
 
 const dayMs = 86_400_000;
@@ -68,4 +69,34 @@ test('a copy does not build on a damaged copy', async () => {
   await call(to.at, 'copy', { from: from.at, backup: second, copy: second, parent });
   expect(await to.restored(second)).toBe(digest(content));
   expect(await damagedIn(to)).toEqual([first]);
+});
+
+test("a VM's first backup shares only the intact data of other VMs", async () => {
+  const site = await Site.create();
+  const content = noise('a', chunks * 64 * KiB);
+  await site.backUp(content, 'template');
+  rot(site, 9);
+  const first = await site.backUp(content);
+  expect(await site.restored(first.id)).toBe(digest(content));
+  expect(first.storedBytes).toBeLessThan(2 * 64 * KiB);
+});
+
+// As when a bucket's server answers 500 for an object that has rotted.
+test('a pack that gives any error stops no backup', async () => {
+  const site = await Site.create();
+  const content = noise('a', chunks * 64 * KiB);
+  await site.backUp(content);
+  const failing = `packs/${site.names('packs')[0]}`;
+  const { read } = DirectoryStore.prototype;
+  const spy = vi.spyOn(DirectoryStore.prototype, 'read');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(function (this: DirectoryStore, ...args) {
+    return args[0] === failing ? Promise.reject(new Error('500')) : read.apply(this, args);
+  });
+  const other = await site.backUp(content, 'clone');
+  expect(await site.restored(other.id)).toBe(digest(content));
+  const next = await site.backUp(content);
+  expect(next.avoidedDamage).toContain('cannot be read');
+  expect(await site.restored(next.id)).toBe(digest(content));
+  expect(await damagedIn(site)).toEqual([]);
 });
