@@ -6,6 +6,7 @@ import { importWarnings } from '../../../manager/diagnosis/warnings/imports.ts';
 import { liveRestoreWarnings } from '../../../manager/diagnosis/warnings/live-restores.ts';
 import { unreadableWarnings } from '../../../manager/diagnosis/warnings/unreadable.ts';
 import { vmWarnings } from '../../../manager/diagnosis/warnings/vms.ts';
+import type { Items } from '../../../manager/services/containment.ts';
 import type { VmInfo } from '../../../manager/services/vm/info.ts';
 import { totalOf } from '../../../model/monitoring/availability.ts';
 import type { NetworkFault } from '../../../model/network/guest-networks.ts';
@@ -228,6 +229,11 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
   );
   const schedules = ofOwnVms(await scope.manager.backupSchedules.list(), scope);
   const jobs = ownJobs(await scope.manager.backupJobs.list(), scope);
+  const ofVms = scope.manager.monitoring.containment.over(
+    'the VM warnings',
+    { vms, hosts: whole.hosts },
+    (items) => warningsOf(items, waiting, scope),
+  );
   const own = {
     cluster,
     answeredBy,
@@ -241,28 +247,7 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
     migrations: ofOwnVms(whole.migrations, scope),
     warnings: [
       ...whole.warnings.filter(({ code }) => sharedWarnings.includes(code)),
-      ...unreadableWarnings(
-        vms.flatMap(({ id, name, unreadable = [] }) =>
-          unreadable.map(({ disk, bytes }) => ({ vm: id, disk: `${name}/${disk}`, bytes })),
-        ),
-      ),
-      ...(await inSlices(
-        turns,
-        vmWarnings(
-          vms,
-          waiting,
-          scope.manager.causesOf,
-          asFullHosts(whole.hosts),
-          asFullHosts(
-            whole.hosts.filter(
-              ({ drain, storage }) =>
-                drain == null && storage !== 'unreachable' && storage !== 'failed',
-            ),
-          ),
-        ),
-      )),
-      ...liveRestoreWarnings(vms),
-      ...importWarnings(vms),
+      ...((await inSlices(turns, ofVms)) ?? []),
       ...backupWarnings(schedules),
       ...jobWarnings(jobs, true),
     ],
@@ -275,6 +260,31 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
   const readiness = await health.readinessOf(vms, { hidesDevices: true });
   const problems = await health.problemsOf({ ...own, hosts }, vms);
   return { ...own, ...(readiness && { readiness }), problems };
+}
+
+function* warningsOf(
+  { vms, hosts }: Items<VmInfo, HostReply>,
+  waiting: Parameters<typeof vmWarnings>[1],
+  { manager }: Scope,
+) {
+  const inService = hosts.filter(
+    ({ drain, storage }) => drain == null && storage !== 'unreachable' && storage !== 'failed',
+  );
+  const damaged = vms.flatMap(({ id, name, unreadable = [] }) =>
+    unreadable.map(({ disk, bytes }) => ({ vm: id, disk: `${name}/${disk}`, bytes })),
+  );
+  return [
+    ...unreadableWarnings(damaged),
+    ...(yield* vmWarnings(
+      vms,
+      waiting,
+      manager.causesOf,
+      asFullHosts(hosts),
+      asFullHosts(inService),
+    )),
+    ...liveRestoreWarnings(vms),
+    ...importWarnings(vms),
+  ];
 }
 
 const asFullHosts = ({ length }: readonly unknown[]) => ({ all: length, full: length });

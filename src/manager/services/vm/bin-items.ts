@@ -15,6 +15,7 @@ import type { BinItem } from '../../../schema/vm/recycle-bin.ts';
 import type { BinnedDisks, BinnedVm } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 import { usageOf } from '../../context/quotas/usage.ts';
+import type { Containment } from '../containment.ts';
 
 type Context = Pick<HostContext, 'storage' | 'settings' | 'clock'>;
 
@@ -63,9 +64,13 @@ function sizeOf(binned: Binned): number {
   return quotaBytesOf((item.kind === 'disk' ? { disks: [item.disk] } : item.former) as VmSpec);
 }
 
-/** The oldest first. */
-export function binItems(context: Context): BinItem[] {
-  const items = allBinned(context.storage).map((one) => binItemOf(context, one));
+/** The oldest first. With `containment`, for a report: an item whose description throws is left out. */
+export function binItems(context: Context, containment?: Containment): BinItem[] {
+  const items = allBinned(context.storage).flatMap((one) => {
+    const describe = () => binItemOf(context, one);
+    const of = { id: one.view.vm, name: one.view.name };
+    return containment ? (containment.attempt('the recycle bin', describe, of) ?? []) : describe();
+  });
   return items.sort((a, b) => a.removedAt - b.removedAt || (a.id < b.id ? -1 : 1));
 }
 

@@ -33,7 +33,7 @@ export class RecycleBin {
   }
 
   list(): BinItem[] {
-    return binItems(this.#context);
+    return binItems(this.#context, this.#context.containment);
   }
 
   /** Looks only among the items for which `isSeen` is true. */

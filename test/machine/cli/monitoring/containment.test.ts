@@ -2,6 +2,7 @@
 
 import { expect, it, vi } from 'vitest';
 import { failureShownMs } from '../../../../src/manager/services/containment.ts';
+import { twoProjects } from '../projects/two-projects.ts';
 import { served } from '../served-cluster.ts';
 
 const defect = (): never => {
@@ -89,4 +90,32 @@ it('goes on without a source of metrics', async () => {
   expect(await reported()).toEqual([
     'host-1 cannot report the metrics of backups: a planted defect',
   ]);
+});
+
+it('lists the rest of the recycle bin', async () => {
+  const { cluster, host, run, json, get, db } = await clusterWithVms();
+  cluster.allowViolation('removed-by-user');
+  for (const name of ['web', 'db']) {
+    await run(`vm stop ${name}`);
+    await run(`vm remove ${name} --yes`);
+  }
+  const { bin } = host.catalog;
+  const items = bin.vms().map((one) => (one.view.vm === db ? { ...one, mark: null } : one));
+  vi.spyOn(bin, 'vms').mockReturnValue(items);
+  expect(await json('bin list')).toMatchObject([{ name: 'web' }]);
+  expect(await get('/v1/cluster')).toContain('cannot report the recycle bin of VM db');
+});
+
+it("gives a project's member the warnings of the other VMs", async () => {
+  const { cluster, run, runVm, manager, ann } = await twoProjects();
+  cluster.allowViolation('no-unexpected-error');
+  await run('project set shop --policies single,default');
+  await runVm('db', 'host-2', { project: 'shop' });
+  await runVm('lone', 'host-1', { project: 'shop', policy: 'single', hosts: ['host-1'] });
+  const [{ catalog }, db] = [cluster.machines[0].host, manager.vm('db').id];
+  const real = catalog.redundancy.bind(catalog);
+  const broken = { state: 'degraded', tolerates: 0, text: { toString: defect } };
+  vi.spyOn(catalog, 'redundancy').mockImplementation((vm) => (vm === db ? broken : real(vm)));
+  const { body } = await ann('GET /v1/cluster');
+  expect(body.warnings.map(({ code }) => code)).toContain('vm-not-redundant');
 });
