@@ -50,9 +50,15 @@ function addChanges(group: Command, session: Session): void {
   forShare(group, 'set')
     .description('Change who may mount a share')
     .option('--client <client>', `replace all clients: ${clientSyntax} (repeatable)`, each(String))
-    .option('--add-client <client>', 'add a client, or set its options (repeatable)', each(String))
+    .option(
+      '--add-client <client>',
+      'add a client, or change the options that you name (repeatable)',
+      each(String),
+    )
     .option('--remove-client <address>', 'remove a client (repeatable)', each(String))
-    .note('With `ro` a client cannot write. With `root` its root user is not mapped to nobody.')
+    .note(
+      'With `ro` a client cannot write. With `root` its root user is not mapped to nobody. In --add-client, `rw` and `noroot` remove these options.',
+    )
     .examples('holdfast share set files --add-client 192.0.2.7,root --remove-client 192.0.2.0/24')
     .action(async (vm, { client, addClient, removeClient }) => {
       const body = defined({ clients: client, addClients: addClient, removeClients: removeClient });

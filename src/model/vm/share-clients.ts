@@ -12,6 +12,7 @@ export const clientSyntax = 'ADDRESS[/PREFIX][,ro][,root]';
 
 /** `ro`: it cannot write. `root`: its root user is not mapped to nobody. */
 const clientOptions = ['ro', 'root'] as const;
+const opposites = { ro: 'rw', root: 'noroot' };
 
 interface Client {
   readonly range: AddressRange;
@@ -31,6 +32,19 @@ function parseClient(text: string): Client | null {
 export function addressOfClient(text: string): string {
   const client = parseClient(text);
   return client === null ? text : rangeText(client.range);
+}
+
+/** A client that is added again keeps the options that `added` does not name. `rw` and `noroot` remove one. */
+export function mergedClient(added: string, present: readonly string[]): string {
+  const [address = '', ...given] = added.split(',');
+  const former = present.find((one) => addressOfClient(one) === addressOfClient(address));
+  const kept = parseClient(former ?? '')?.options ?? [];
+  const options = clientOptions.reduce((all, option) => {
+    if (all.includes(option)) return all;
+    if (all.includes(opposites[option])) return all.filter((one) => one !== opposites[option]);
+    return kept.includes(option) ? [...all, option] : all;
+  }, given);
+  return [address, ...options].join(',');
 }
 
 /** One spelling of each, with the narrowest first: of the subnets that match, the NFS server takes the first. */

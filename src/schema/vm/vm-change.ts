@@ -62,7 +62,7 @@ export const VmChangeSchema = closed({
   removeSeparate: optional(settingSchemas.separate, 'Anti-affinity groups to leave.'),
   addShareClients: optional(
     settingSchemas.shareClients,
-    'Clients to add. One that the share has already gets the new options.',
+    'Clients to add. One that the share has already keeps its options; `rw` removes `ro`, and `noroot` removes `root`.',
   ),
   removeShareClients: optional(
     settingSchemas.shareClients,

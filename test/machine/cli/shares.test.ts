@@ -134,8 +134,20 @@ it('keeps the changes of two admins, and says when the guest has not confirmed o
     ),
   );
   await cluster.run(1000);
+  const after = async (options: string) => {
+    await ok(`share set files ${options}`);
+    return (await show()).clients.at(-1);
+  };
+  expect(await after('--add-client 192.0.2.0/24')).toBe('192.0.2.0/24,ro');
+  expect(await after('--add-client 192.0.2.0/24,root')).toBe('192.0.2.0/24,ro,root');
+  expect(await after('--add-client 192.0.2.0/24,rw')).toBe('192.0.2.0/24,root');
+  expect(await after('--add-client 192.0.2.0/24,ro,noroot')).toBe('192.0.2.0/24,ro');
+  expect(await after('--remove-client 192.0.2.0/24 --add-client 192.0.2.0/24,root')).toBe(
+    '192.0.2.0/24,root',
+  );
+  expect((await run('share set files --add-client 192.0.2.0/24,ro,rw')).err).toContain('expected');
   expect(
-    await run('share set files --add-client 192.0.2.0/24 --remove-client 2001:db8::/64'),
+    await run('share set files --add-client 192.0.2.0/24,noroot --remove-client 2001:db8::/64'),
   ).toMatchObject({ status: 0, err: '' });
   expect((await show()).clients).toEqual(['192.0.2.7,root', '192.0.2.16/28', '192.0.2.0/24']);
   expect(commands.at(-1)).toMatch(

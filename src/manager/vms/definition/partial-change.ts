@@ -35,11 +35,16 @@ const mapped = <From, To>(
 
 /** Whether a host of release 0.8.0 would read the change differently. */
 export function hasParts(change: VmChangeBody): boolean {
-  const { nics, affinity, topology, cloudInit } = change;
+  const { nics, affinity, topology, cloudInit, addShareClients } = change;
   const edits = Object.values(listEdits).flatMap(({ add, remove }) => [add, remove]);
-  return [nics, affinity, topology, cloudInit?.ip, ...edits.map((key) => change[key])].some(
-    Boolean,
-  );
+  return [
+    nics,
+    affinity,
+    topology,
+    cloudInit?.ip,
+    addShareClients?.length,
+    ...edits.map((key) => change[key]),
+  ].some(Boolean);
 }
 
 export function withWholeValues(change: VmChangeBody, spec: VmSpec): WholeChange {

@@ -2,7 +2,6 @@
 
 import { useLocation } from 'preact-iso';
 import { roundSize } from '../../../../src/model/quantities.ts';
-import { addressOfClient } from '../../../../src/model/vm/share-clients.ts';
 import type { Share } from '../../../../src/schema/vm/shares.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -117,10 +116,10 @@ export function ClientsDialog({ share }: { share: Share }) {
   const [form, bind] = useForm({ before: share.clients, text: share.clients.join('\n') });
   async function save(): Promise<void> {
     const wanted = wordsOf(form.text);
-    const addresses = wanted.map(addressOfClient);
+    // A client whose options have changed is removed too, or it would keep the former ones.
     const body = {
       addClients: wanted.filter((client) => !form.before.includes(client)),
-      removeClients: form.before.filter((client) => !addresses.includes(addressOfClient(client))),
+      removeClients: form.before.filter((client) => !wanted.includes(client)),
     };
     const { name, warning } = await call('PATCH /v1/shares/:vm', { vm: share.id, body });
     toast(`Changed the clients of ${name}`, warning === undefined ? 'good' : 'warning', warning);

@@ -2,7 +2,11 @@
 
 import { assertNotSuspended } from '../../../../model/snapshots/saved-memory.ts';
 import { shareDisks, shareSerial } from '../../../../model/vm/share.ts';
-import { addressOfClient, clientsProblem } from '../../../../model/vm/share-clients.ts';
+import {
+  addressOfClient,
+  clientsProblem,
+  mergedClient,
+} from '../../../../model/vm/share-clients.ts';
 import { isScratch, type VmSpec } from '../../../../model/vm/vm.ts';
 import { refused } from '../../../refused.ts';
 import type { VmChange } from '../../../requests.ts';
@@ -33,8 +37,11 @@ function problemOf({ share, disks, cloudInit, boot, os }: VmSpec): string | null
 }
 
 export function changedClients(before: VmSpec, change: VmChange): string[] {
-  const { addShareClients: added = [], removeShareClients: removed = [] } = change;
+  const { addShareClients = [], removeShareClients: removed = [] } = change;
   const clients = change.shareClients ?? before.shareClients ?? [];
+  const gone = removed.map(addressOfClient);
+  const staying = clients.filter((client) => !gone.includes(addressOfClient(client)));
+  const added = addShareClients.map((client) => mergedClient(client, staying));
   const problem = clientsProblem(clients) ?? clientsProblem(added);
   if (problem !== null) throw refused('shareClients', problem);
   // After a typing error, the client that was meant would still get in.
@@ -42,6 +49,6 @@ export function changedClients(before: VmSpec, change: VmChange): string[] {
   const unknown = removed.find((client) => !present.includes(addressOfClient(client)));
   if (unknown !== undefined)
     throw refused('shareClients', `the share has no client ${JSON.stringify(unknown)}`);
-  const replaced = [...added, ...removed].map(addressOfClient);
-  return [...clients.filter((client) => !replaced.includes(addressOfClient(client))), ...added];
+  const replaced = added.map(addressOfClient);
+  return [...staying.filter((client) => !replaced.includes(addressOfClient(client))), ...added];
 }
