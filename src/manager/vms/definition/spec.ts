@@ -57,11 +57,11 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
       'the VM has only disks at paths or on Ceph, and a storage policy does not apply to those',
     );
   }
-  if (!canBoot({ boot: request.boot, disks })) {
+  const boot = request.boot ?? defaultBoot(request);
+  if (!canBoot({ boot, disks })) {
     throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
   }
 
-  const boot = request.boot ?? defaultBoot(request);
   assertFirmware(settings, boot);
   return { name: request.name, ...settings, boot, disks };
 }

@@ -77,6 +77,10 @@ it.each([
   ],
   [{ cloudInit: { sshKeys: [`ssh-ed25519 ${'A'.repeat(68)} a\nruncmd: x`] } }, 'expected one line'],
   [{ cloudInit: { userData: 'packages: [vim]' } }, 'it has no header line'],
+  [
+    { boot: undefined, os: 'linux', disks: [{ sizeBytes: 2 ** 20, required: false }] },
+    'must be required',
+  ],
 ])('creates nothing for %j', async (request, refusal) => {
   cluster = await threeHosts([br0]);
   await expect(cluster.makeWeb({ disks, ...request })).rejects.toThrow(refusal);
