@@ -9,6 +9,7 @@ import {
   assertMaySnapshot,
   type SnapshotRequest,
 } from '../../../model/snapshots/edits.ts';
+import { assertWholeSnapshot } from '../../../model/standby/recovery-points.ts';
 import { maxDescriptionLength } from '../../../model/vm/snapshot.ts';
 import { type Removal } from '../../../schema/vm/recycle-bin.ts';
 import { assertPoolsHaveDevices, poolLackOf } from '../../cluster/pools/supply.ts';
@@ -111,6 +112,7 @@ function revertTask(
     check(view, { change }, isRunning) {
       const { spec } = view;
       const target = assertMayRevert(spec, change.revert, change.removeLater);
+      assertWholeSnapshot(target);
       // A guest is not ended for hardware that cannot start.
       if (!isRunning) return;
       const reverted = withHardwareOf(spec, target);

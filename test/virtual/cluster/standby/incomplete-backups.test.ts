@@ -99,6 +99,9 @@ it('says what the chosen point of a promotion lacks, also if that is yet to be a
     'lacks 4 KiB',
   );
   expect(await site.read(whole)).toEqual({ disk0: [1, 1, 1] });
+  const revert = (to: string) => manager.snapshots.revert('db', to, true, null);
+  await expect(cluster.wait(revert(id))).rejects.toThrow('lacks 4 KiB');
+  expect((await ended(cluster, manager, revert(whole))).error).toBeNull();
 });
 
 it('does not replace its disks with a backup that lacks blocks', async () => {
