@@ -65,12 +65,17 @@ export function incompleteText(points: readonly RecoveryPoint[]): string | null 
   return newest?.lacks === undefined ? null : lacksOfPoint(newest, points).join('. ');
 }
 
-/** Whether an update has left its snapshot to take, or old points to remove. A VM that was just demoted is left alone. */
-export function isUnfinished(vm: string, spec: VmSpec): boolean {
+/** Whether an update has left its snapshot to take, or old points to remove. A VM that was just demoted is left alone, and so are
+ * the snapshots with a `needed` id. */
+export function isUnfinished(vm: string, spec: VmSpec, needed: readonly number[]): boolean {
   const { at, keep } = standbyOf(spec);
   const points = recoveryPoints(spec);
   const fuller = fullerPoints(points);
-  const hasOld = points.slice(0, -keep).some((point) => !fuller.includes(point));
+  const isNeeded = ({ snapshot }: KeptPoint) =>
+    spec.snapshots?.some(({ id, name }) => name === snapshot && needed.includes(id));
+  const hasOld = points
+    .slice(0, -keep)
+    .some((point) => !fuller.includes(point) && !isNeeded(point));
   return at !== null && at.vm !== vm && (hasOld || points.at(-1)?.snapshot === null);
 }
 

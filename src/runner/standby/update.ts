@@ -1,6 +1,7 @@
 // Applies a backup to a standby VM, under its lock. The safety argument is in docs/internals/protocols/standby.md.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
 import { coveredDisks, withoutSnapshots } from '../../model/snapshots/chain.ts';
 import { newSnapshot, withRevertBegun } from '../../model/snapshots/edits.ts';
@@ -239,12 +240,12 @@ export class StandbyUpdate {
 
   async #prune(): Promise<void> {
     const read = this.#readers?.newest;
-    // A demoted VM may have items in the recycle bin.
-    const state = readMoveState(
-      knownValue(this.#context.storage, runnerService, diskMovesKey, this.#held.vm),
-    );
     await this.#held.objects.edit((spec) =>
-      withOldPointsRemoving(spec, read, snapshotsUnder(spec, state)),
+      withOldPointsRemoving(
+        spec,
+        read,
+        neededSnapshots(this.#context.storage, this.#held.vm, spec),
+      ),
     );
     for (const one of this.#spec.snapshots ?? []) {
       if (one.state === 'removing' && one.stopped === undefined && one.id > (read ?? -1))
@@ -276,4 +277,13 @@ const isCdrom = (disk: DiskSpec): boolean => 'media' in disk && disk.media === '
 
 function reached(spec: VmSpec, { point: at, schedules, notes }: NextPoint): VmSpec {
   return { ...spec, standby: { ...standbyOf(spec), at, schedules, notes } };
+}
+
+/** The ids of the snapshots on which a demoted VM's items of the recycle bin build. */
+export function neededSnapshots(
+  storage: Parameters<typeof knownValue>[0],
+  vm: VmId,
+  spec: VmSpec,
+): number[] {
+  return snapshotsUnder(spec, readMoveState(knownValue(storage, runnerService, diskMovesKey, vm)));
 }

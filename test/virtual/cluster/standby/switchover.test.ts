@@ -1,6 +1,7 @@
 // Demotions and promotions between two clusters. The fixture checks all along that the VM does not run in both.
 
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Snapshots } from '../../../../src/runner/snapshots/snapshots.ts';
 import { type Site, SitePair, type Step } from './site-pair.ts';
 
 const hang = () => new Promise(() => {});
@@ -191,4 +192,32 @@ it('waits for the repository after an outage, but not in an ordinary failover', 
   await pair.run(1000);
   await expect(pair.wait(second.manager.startVm('web', {}))).rejects.toThrow('has taken it over');
   expect(pair.guests).toEqual([1, 0]);
+});
+
+it('keeps the recovery point under an item of the recycle bin, and still follows and rests', async () => {
+  const pair = await new SitePair().start();
+  const { first, second } = pair;
+  const switchOver = async (from: Site, to: Site) =>
+    expect([await pair.wait(from.demote()), await pair.wait(to.promote())]).toEqual([[], []]);
+  const web = () => second.manager.vm('web');
+  const snapshots = () => web().spec.snapshots?.map(({ name }) => name) ?? [];
+  await switchOver(first, second);
+  const [point = ''] = snapshots();
+  await pair.wait(second.result(second.manager.snapshots.revert('web', point, true, null)));
+  await pair.run(10_000);
+  await switchOver(second, first);
+  await pair.wait(second.manager.standbys.set('web', { keep: 1 }));
+  for (let count = 0; count < 2; count += 1) {
+    const { id } = await pair.wait(first.backUp());
+    await pair.run(120_000, () => snapshots().includes(id));
+    expect(snapshots()).toContain(id);
+  }
+  await pair.run(10_000);
+  expect([snapshots().length, snapshots()[0]]).toEqual([2, point]);
+  const updates = vi.spyOn(Snapshots.prototype, 'updateStandby');
+  onTestFinished(() => updates.mockRestore());
+  await pair.run(120_000);
+  expect(updates).not.toHaveBeenCalled();
+  await switchOver(first, second);
+  expect(second.manager.bin.list()).toMatchObject([{ kind: 'revert', state: 'restorable' }]);
 });

@@ -18,6 +18,7 @@ import {
 import { type StandbySettings } from '../../../../model/vm/standby-mark.ts';
 import { pause } from '../../../../ports/clock.ts';
 import type { Job } from '../../../../ports/jobs.ts';
+import { neededSnapshots } from '../../../../runner/standby/update.ts';
 import type { VmView } from '../../../../storage/api/storage.ts';
 import { knownHandover, noteSeen } from '../../../services/records/ownership.ts';
 import { markedVms, noteProblem, standbyViews } from '../../../services/records/standbys.ts';
@@ -165,7 +166,10 @@ export class Follower {
           bytesVerb: 'compared',
         };
         if (!(await this.#run(task, (control) => this.#apply(view, backup, control)))) return;
-      } else if (isUnfinished(vm, spec) && !this.#updates.has(vm)) {
+      } else if (
+        isUnfinished(vm, spec, neededSnapshots(storage, vm, spec)) &&
+        !this.#updates.has(vm)
+      ) {
         await this.#context.runner.snapshots.updateStandby(
           vm,
           standbyOf(spec),
