@@ -316,10 +316,9 @@ export class QemuGuest extends LaunchFacts implements Guest {
   }
 
   async sentFrames(): Promise<number | null> {
-    const { client } = this.#monitor;
-    if (client === null || this.endsAtDeadline) return null;
+    if (this.endsAtDeadline) return null;
     const nics = this.#context.machine.hasAgentPort ? this.launch.record?.machine?.nics : [];
-    return await sentFrames(client, this.taps, nics ?? []);
+    return await sentFrames(this.#monitor.client, this.taps, nics ?? []);
   }
 
   async begin(): Promise<void> {

@@ -61,6 +61,13 @@ describe.runIf(isRoot)('the frames that a guest sends', { timeout: patience }, (
       .toBeGreaterThan(announcements);
   });
 
+  test('stand still while QEMU does not answer, so that it counts as hung', async () => {
+    const { driver } = await qemuHost();
+    const guest = await driver.start(withNic({ user: true, restrict: true }));
+    process.kill(guest.pid, 'SIGSTOP');
+    expect(await guest.sentFrames()).toBe(0);
+  });
+
   test('are unknown for an emulated card with user networking', async () => {
     const { driver } = await qemuHost();
     const guest = await driver.start(withNic({ user: true, restrict: true, model: 'e1000e' }));
