@@ -17,13 +17,22 @@ const renameMs = 30_000;
 const retryMs = 1000;
 const answerMs = 30_000;
 const maxComplaintLength = 200;
+/** nft keeps every line in its history, so it is replaced when it has read this much. */
+const maxReadBytes = 512 * 1024;
+
+interface Owner {
+  readonly nft: ChildProcessWithoutNullStreams;
+  /** Of its present tables. */
+  name?: string;
+  readBytes: number;
+}
 
 export class OwnedTables {
   readonly #families: readonly string[];
   readonly #log: Log;
   readonly #load = batched(() => this.#loadWanted());
   #wanted: Filling | null = null;
-  #owner: { readonly nft: ChildProcessWithoutNullStreams; name?: string } | null = null;
+  #owner: Owner | null = null;
   #timer: NodeJS.Timeout | undefined;
   #hasFailed = false;
 
@@ -62,7 +71,9 @@ export class OwnedTables {
   }
 
   async #replace(filling: Filling): Promise<void> {
-    const owner = (this.#owner ??= { nft: this.#spawn() });
+    // The old tables end first: of two backstops, the second would drop every frame.
+    if ((this.#owner?.readBytes ?? 0) > maxReadBytes) await this.#release();
+    const owner = (this.#owner ??= { nft: this.#spawn(), readBytes: 0 });
     const name = `holdfast_owned_${randomBytes(4).toString('hex')}`;
     const script = this.#families.flatMap((family) => [
       ...(owner.name === undefined ? [] : [`delete table ${family} ${owner.name}`]),
@@ -75,6 +86,7 @@ export class OwnedTables {
     ];
     await answerOf(owner.nft, lines, name);
     owner.name = name;
+    owner.readBytes += lines.join().length;
   }
 
   #spawn(): ChildProcessWithoutNullStreams {

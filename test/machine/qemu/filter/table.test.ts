@@ -2,6 +2,8 @@
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { KernelTable } from '../../../../src/qemu/network/filter/kernel-table.ts';
+import { OwnedTables } from '../../../../src/qemu/network/filter/owned-tables.ts';
+import { SilentLog } from '../../../support/silent-log.ts';
 import { until } from '../support.ts';
 import { ip, tcp, udp } from './frames.ts';
 import { daemon, give, isRoot, passes, ports, run, useSegment } from './segment.ts';
@@ -143,6 +145,17 @@ describe.runIf(isRoot)("the daemon's table", () => {
     await until(() => ![first, undefined].includes(owned()));
     run('nft flush ruleset');
     expect(enters(tcp(1, 23, 'S'))).toBe(false);
+  });
+
+  test('replaces the owner of a backstop before its history grows large', async () => {
+    const tables = new OwnedTables(['bridge'], new SilentLog());
+    onTestFinished(() => tables.set(null));
+    const owners = new Set();
+    for (let count = 0; count < 15; count += 1) {
+      await tables.set((table) => [`add chain bridge ${table} c${' '.repeat(50_000)}`]);
+      owners.add(run(`pgrep -P ${process.pid} -x nft`));
+    }
+    expect([owners.size, run('nft list tables').match(/_owned_/g).length]).toEqual([2, 1]);
   });
 
   test("leaves no mark on a frame for the host's own rules", async () => {
