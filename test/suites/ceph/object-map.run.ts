@@ -209,6 +209,10 @@ it("breaks a dead client's lock of an adopted image without an error, and migrat
   await next.close();
   await dead.close().catch(() => undefined);
 
+  await ceph.rbd('create', 'reserved', '--size', '16M', '--image-feature', 'layering');
+  await ceph.rbd('lock', 'add', 'reserved', 'by-an-admin');
+  expect(await provider.silentOwner('reserved')).toBeNull();
+
   const id = await startVm('old', 'h1', { disks: [{ image: 'adopted', storage: 'ceph' }] });
   await cli('vm', 'migrate', 'old', '--to', 'h2');
   expect(await writes(id, 'h1')).toBe('h2');

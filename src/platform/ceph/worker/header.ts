@@ -91,13 +91,17 @@ export function lockersOf({ io }: Pick<Connection, 'io'>, header: string): Promi
   });
 }
 
-/** The address of the lock's owner, if that client has lost its watch. */
+/** The address of the exclusive lock's owner, if that client has lost its watch. */
 export async function silentOwner(
   pool: Pick<Connection, 'io'>,
   header: string,
   image: Handle,
 ): Promise<string | null> {
-  const [owner] = await lockersOf(pool, header);
-  if (owner === undefined) return null;
-  return (await watchersOf(image)).includes(owner.address) ? null : owner.address;
+  // A lock from `rbd lock add` has the same name, but another cookie. It needs no watch, and librbd never breaks it.
+  const read = async () =>
+    (await lockersOf(pool, header)).find(({ cookie }) => cookie.startsWith('auto '))?.address;
+  const owner = await read();
+  if (owner === undefined || (await watchersOf(image)).includes(owner)) return null;
+  // It may have closed the image meanwhile.
+  return (await read()) === owner ? owner : null;
 }
