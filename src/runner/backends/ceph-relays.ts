@@ -40,6 +40,7 @@ export async function openRelay(
   };
   const openAfter = (isFormer: (client: CephClient) => boolean): Promise<OpenImage> =>
     openListed(context, writers, entry, disk, writers.listed(vm).filter(isFormer));
+  await writers.fenceSilentStrangers(entry, [disk]);
   // The client of an earlier daemon may still have a write on its way. The record lists it as alive, so it must not get
   // a short blocklist entry, which a take-over could not extend.
   let image = await openAfter((it) => isImageOf(disk, it) && it.epoch === epoch);

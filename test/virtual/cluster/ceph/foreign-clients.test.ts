@@ -40,16 +40,24 @@ it('starts beside the other client with force, and does not fence it', async () 
   expect(web.ceph.rados.isBlocklisted(address)).toBe(false);
 });
 
-it('fences the silent owner of the lock of an adopted image, which could come back', async () => {
-  const web = await WebOnCeph.empty();
-  const image = web.ceph.addImage('legacy', 2 ** 23);
-  const former = web.ceph.openForeign('legacy');
-  image.lockOwner = former;
-  image.watches.delete(former);
-  await web.cluster.runWeb({ disks: [{ storage: onCeph.storage, image: 'legacy' }] });
-  await web.writes();
-  expect(web.ceph.rados.isBlocklisted(former.address)).toBe(true);
-});
+it.each(['start', 'hot-plug'])(
+  'fences the silent owner of the lock of an adopted image, which could come back, at a %s',
+  async (when) => {
+    const web = await WebOnCeph.empty();
+    const image = web.ceph.addImage('legacy', 2 ** 23);
+    const former = web.ceph.openForeign('legacy');
+    image.lockOwner = former;
+    image.watches.delete(former);
+    const legacy = { storage: onCeph.storage, image: 'legacy' };
+    await web.cluster.runWeb({ disks: [when === 'start' ? legacy : onCeph] });
+    if (when === 'hot-plug') {
+      const task = await web.cluster.wait(web.manager.addDisk('web', legacy, null));
+      await web.cluster.wait(web.manager.tasks.resultOf(task));
+    }
+    await web.writes();
+    expect(web.ceph.rados.isBlocklisted(former.address)).toBe(true);
+  },
+);
 
 it("does not take another VM's guest for its own, if that opens the image during the launch", async () => {
   const web = await stopped();
