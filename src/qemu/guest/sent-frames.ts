@@ -41,7 +41,7 @@ export async function sentFrames(
   nics: readonly Nic[],
 ): Promise<number | null> {
   const counts = await Promise.all(
-    nics.filter((nic) => !isBridged(nic)).map((nic) => qmp && sentByUserCard(qmp, nic)),
+    nics.filter((nic) => !isBridged(nic)).map(async (nic) => qmp && sentByUserCard(qmp, nic)),
   );
   return counts.every((count) => count !== null) ? sentThrough(taps) + sum(counts) : null;
 }
