@@ -227,8 +227,8 @@ dist/.built: $(SOURCES) src/platform/disk/block-crc.c src/platform/fatal-signals
 	@npm run --silent compile
 	@touch $@
 
-# The simulator page bundles the core and the scenarios.
-dist/web/index.html: $(shell find web scenarios -type f -not -name '*.log') $(SOURCES) scripts/build-web.mjs node_modules/.stamp
+# The rehearsal bundles the core.
+dist/web/index.html: $(shell find web -type f) $(SOURCES) scripts/build-web.mjs node_modules/.stamp
 	@$(NODE) scripts/build-web.mjs
 
 # With the folders, whose times change when a page is removed.

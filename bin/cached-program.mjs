@@ -22,7 +22,6 @@ export async function cachedProgram() {
       ...filesIn(root, 'guest'),
       'scripts/build-web.mjs',
       ...filesIn(root, 'web', { recursive: true }),
-      ...filesIn(root, 'scenarios', { recursive: true }),
     ],
     script:
       '"$node" scripts/bundle.mjs --from-sources "$out"; "$node" scripts/build-web.mjs "$out"',

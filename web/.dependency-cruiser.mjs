@@ -10,9 +10,9 @@ export default {
     {
       name: 'web-uses-the-api',
       comment:
-        'The web UI knows a host only through its API. Only the simulator and the planner run the core.',
+        'The web UI knows a host only through its API. Only the rehearsal and the planner run the core.',
       severity: 'error',
-      from: { ...page, pathNot: [page.pathNot, '^web/src/pages/(simulator|planning)/'] },
+      from: { ...page, pathNot: [page.pathNot, '^web/src/pages/(rehearsal|planning)/'] },
       to: { path: '^src/', pathNot: ['^src/(model|schema|report|api/routes)/', networkFile] },
     },
     {

@@ -41,6 +41,11 @@ it('sizes and rehearses a cluster for an export', { timeout: 600_000 }, async ()
   expect(await violations(page)).toEqual([]);
   await click(/^Play host:/);
   await see('All 4 hosts are connected');
+  expect(await page.locator('.card-header .badge').last().innerText()).toBe('Passed');
+  await page.getByRole('slider', { name: 'Time' }).press('End');
+  await click('Show as a table');
+  await page.getByRole('row', { name: /^h\d Down/ }).waitFor();
+  await see(/h\d loses its power/);
 
   await page.getByText('vSphere clusters: all').click();
   await page.getByLabel('Test', { exact: true }).check();

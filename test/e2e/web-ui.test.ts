@@ -368,7 +368,6 @@ it('manages a VM through a migration and a failover', {
     'Tasks',
     'Users',
     'Rehearsal',
-    'Simulator',
   ])) {
     await open(name);
     await page.getByRole('heading', { name, level: 1 }).waitFor();

@@ -74,8 +74,6 @@ export class Tour {
     }`);
     await expect.poll(() => this.#page.title(), { timeout: 60_000 }).not.toMatch(/^Not found/);
     await this.#loaded();
-    if (path === '/simulator' && wanted.test(path))
-      await this.#page.getByRole('button', { name: 'Stop' }).waitFor({ state: 'detached' });
   }
 
   /** `what` is the page's path, or a name for what lies over it. */

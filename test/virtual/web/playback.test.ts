@@ -4,7 +4,7 @@ import {
   countUntil,
   nextChange,
   previousChange,
-} from '../../../web/src/pages/simulator/playback.ts';
+} from '../../../web/src/pages/rehearsal/simulation/playback.ts';
 
 const frames = [0, 1000, 1000, 4500].map((atMs) => ({ atMs }));
 

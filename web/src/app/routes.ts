@@ -6,7 +6,6 @@ import {
   BrickWall,
   DatabaseBackup,
   Disc3,
-  FlaskConical,
   FolderKanban,
   FolderSymlink,
   HardDrive,
@@ -83,10 +82,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/projects': lazy(async () => (await import('../pages/projects/projects-page.tsx')).ProjectsPage),
   '/users': lazy(async () => (await import('../pages/users/users-page.tsx')).UsersPage),
   '/rehearsal': lazy(
-    async () => (await import('../pages/simulator/rehearsal/rehearsal-page.tsx')).RehearsalPage,
-  ),
-  '/simulator': lazy(
-    async () => (await import('../pages/simulator/simulator-page.tsx')).SimulatorPage,
+    async () => (await import('../pages/rehearsal/rehearsal-page.tsx')).RehearsalPage,
   ),
 };
 
@@ -118,7 +114,6 @@ const navigation: readonly MenuGroup[] = [
       { label: 'Recycle bin', href: '/recycle-bin', icon: Trash2 },
       { label: 'Standby', href: '/standby', icon: DatabaseBackup },
       { label: 'Rehearsal', href: '/rehearsal', icon: ShieldCheck },
-      { label: 'Simulator', href: '/simulator', icon: FlaskConical },
     ],
   },
   {

@@ -50,7 +50,6 @@ export const pageTargets: Readonly<Record<string, string>> = {
   '/projects': 'operating/projects.md',
   '/users': 'operating/remote-access.md#add-users-and-reset-passwords',
   '/rehearsal': 'operating/rehearsal.md',
-  '/simulator': 'internals/simulator.md',
 };
 
 export const problemTargets: Readonly<Record<WarningCode | 'no-failover', string>> = {

@@ -1,4 +1,4 @@
-// What the cluster picture shows. The overview builds a scene from the API, and the simulator one for each frame.
+// What the cluster picture shows. The overview builds a scene from the API, and a rehearsal one for each frame.
 
 import type { NetworkPartitions } from '../../../src/model/ha/partitions.ts';
 import { append } from '../../../src/model/primitives/multimap.ts';

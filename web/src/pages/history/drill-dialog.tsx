@@ -24,7 +24,7 @@ async function prepare(
 ): Promise<Prepared> {
   const plan = await call('GET /v1/drills/plan', { query }, { signal });
   if (!rehearses || plan.refusals.length > 0) return plan;
-  const { rehearseOne } = await import('../simulator/rehearsal/pool.ts');
+  const { rehearseOne } = await import('../rehearsal/pool.ts');
   const model = await call('GET /v1/cluster/model');
   const { result } = await rehearseOne(model, `${plan.kind}:${plan.name}`, signal);
   return { ...plan, refusals: rehearsedRefusals(result), prediction: predictionOf(result) };

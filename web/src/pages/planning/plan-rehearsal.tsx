@@ -7,11 +7,11 @@ import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Alert } from '../../components/states.tsx';
-import type { PlayableCase } from '../simulator/recording.ts';
-import { CaseFields, choiceOf, wordOf } from '../simulator/rehearsal/case-fields.tsx';
-import { rehearseOne } from '../simulator/rehearsal/pool.ts';
-import { CaseTable, Weaknesses } from '../simulator/rehearsal/results.tsx';
-import { Run } from '../simulator/run.tsx';
+import { CaseFields, choiceOf, wordOf } from '../rehearsal/case-fields.tsx';
+import { rehearseOne } from '../rehearsal/pool.ts';
+import { CaseTable, Weaknesses } from '../rehearsal/results.tsx';
+import type { PlayableCase } from '../rehearsal/simulation/recording.ts';
+import { Run } from '../rehearsal/simulation/run.tsx';
 
 export function PlanRehearsal({ model }: { model: ClusterModel }) {
   const [choice, choose] = useState(choiceOf(worstCase(model)));

@@ -2,24 +2,24 @@
 
 import { Play } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { Case } from '../../../../../src/simulator/rehearsal/case.ts';
+import type { Case } from '../../../../src/simulator/rehearsal/case.ts';
 import {
   chooseCases,
   existingTrouble,
   omissions,
-} from '../../../../../src/simulator/rehearsal/cases.ts';
-import { call } from '../../../api/client.ts';
-import { once, useResource } from '../../../api/resource.ts';
-import { Button } from '../../../components/button.tsx';
-import { Card } from '../../../components/card.tsx';
-import { Page } from '../../../components/page.tsx';
-import { Progress } from '../../../components/progress.tsx';
-import { Alert, EmptyState, Notice } from '../../../components/states.tsx';
-import type { PlayableCase } from '../recording.ts';
-import { Run } from '../run.tsx';
+} from '../../../../src/simulator/rehearsal/cases.ts';
+import { call } from '../../api/client.ts';
+import { once, useResource } from '../../api/resource.ts';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { Page } from '../../components/page.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Alert, EmptyState, Notice } from '../../components/states.tsx';
 import { CaseFields, choiceOf, wordOf } from './case-fields.tsx';
 import { rehearseAll } from './pool.ts';
 import { CaseTable, VmTable, Weaknesses } from './results.tsx';
+import type { PlayableCase } from './simulation/recording.ts';
+import { Run } from './simulation/run.tsx';
 
 interface State {
   readonly cases: readonly Case[];

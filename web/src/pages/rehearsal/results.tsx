@@ -8,13 +8,13 @@ import {
   type RehearsedVm,
   slowestMs,
   withOutcome,
-} from '../../../../../src/model/ha/rehearsal.ts';
-import { path } from '../../../api/client.ts';
-import { Badge } from '../../../components/badge.tsx';
-import { Button } from '../../../components/button.tsx';
-import { EmptyState, FindingAdvice, Notice } from '../../../components/states.tsx';
-import { type Column, TableCard } from '../../../components/table.tsx';
-import { formatDuration } from '../../../format.ts';
+} from '../../../../src/model/ha/rehearsal.ts';
+import { path } from '../../api/client.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { EmptyState, FindingAdvice, Notice } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
+import { formatDuration } from '../../format.ts';
 
 const time = (ms: number | null) => (ms === null ? '–' : formatDuration(ms));
 

@@ -1,16 +1,16 @@
 // The fields that choose what to rehearse: a failure, perhaps a second one, and the time between them.
 
-import { formatDuration } from '../../../../../src/model/quantities.ts';
-import type { ClusterModel } from '../../../../../src/schema/cluster/model.ts';
-import { pairableCases } from '../../../../../src/simulator/rehearsal/cases.ts';
-import { defaultGapMs } from '../../../../../src/simulator/rehearsal/pairs.ts';
+import { formatDuration } from '../../../../src/model/quantities.ts';
+import type { ClusterModel } from '../../../../src/schema/cluster/model.ts';
+import { pairableCases } from '../../../../src/simulator/rehearsal/cases.ts';
+import { defaultGapMs } from '../../../../src/simulator/rehearsal/pairs.ts';
 import {
   type Bound,
   binder,
   type Option,
   SelectField,
   TextField,
-} from '../../../components/fields.tsx';
+} from '../../components/fields.tsx';
 
 export interface CaseChoice {
   /** A case, `pairs`, or empty for each failure alone. */

@@ -1,9 +1,9 @@
 // The web worker that runs one scenario, or one case of a rehearsal.
 
-import { writeScenario } from '../../../../src/scenario/write.ts';
-import { rehearse } from '../../../../src/simulator/rehearsal/rehearse.ts';
-import { playInTurns } from '../../../../src/simulator/run/script.ts';
-import type { Scene } from '../../picture/scene.ts';
+import { writeScenario } from '../../../../../src/scenario/write.ts';
+import { rehearse } from '../../../../../src/simulator/rehearsal/rehearse.ts';
+import { playInTurns } from '../../../../../src/simulator/run/script.ts';
+import type { Scene } from '../../../picture/scene.ts';
 import { record } from './record.ts';
 import type { WorkerReply, WorkerRequest } from './recording.ts';
 

@@ -1,16 +1,16 @@
 // Runs a scenario in the real simulator, and records a scene whenever the cluster changes. The scenes show the true
 // state, which no single host sees.
 
-import { partitionsOf } from '../../../../src/model/ha/partitions.ts';
-import { sum } from '../../../../src/model/primitives/totals.ts';
-import { readScenario } from '../../../../src/scenario/read.ts';
-import type { Scenario } from '../../../../src/scenario/scenario.ts';
-import { stepText } from '../../../../src/scenario/steps/steps.ts';
-import { scenarioScript } from '../../../../src/simulator/run/run.ts';
-import { playInTurns } from '../../../../src/simulator/run/script.ts';
-import type { Machine } from '../../../../src/simulator/world/machine.ts';
-import type { World } from '../../../../src/simulator/world/world.ts';
-import type { NetworkName, Scene, SceneHost, SceneVm } from '../../picture/scene.ts';
+import { partitionsOf } from '../../../../../src/model/ha/partitions.ts';
+import { sum } from '../../../../../src/model/primitives/totals.ts';
+import { readScenario } from '../../../../../src/scenario/read.ts';
+import type { Scenario } from '../../../../../src/scenario/scenario.ts';
+import { stepText } from '../../../../../src/scenario/steps/steps.ts';
+import { scenarioScript } from '../../../../../src/simulator/run/run.ts';
+import { playInTurns } from '../../../../../src/simulator/run/script.ts';
+import type { Machine } from '../../../../../src/simulator/world/machine.ts';
+import type { World } from '../../../../../src/simulator/world/world.ts';
+import type { NetworkName, Scene, SceneHost, SceneVm } from '../../../picture/scene.ts';
 import type { Frame, LogLine, Recording } from './recording.ts';
 
 const maxCaptures = 1000;

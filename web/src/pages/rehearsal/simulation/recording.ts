@@ -1,9 +1,9 @@
 // A finished simulation as the page plays it, and the messages between the page and its worker.
 
-import type { RehearsedCase } from '../../../../src/model/ha/rehearsal.ts';
-import type { ScenarioResult } from '../../../../src/scenario/scenario.ts';
-import type { RehearsalRequest } from '../../../../src/simulator/rehearsal/rehearse.ts';
-import type { Scene } from '../../picture/scene.ts';
+import type { RehearsedCase } from '../../../../../src/model/ha/rehearsal.ts';
+import type { ScenarioResult } from '../../../../../src/scenario/scenario.ts';
+import type { RehearsalRequest } from '../../../../../src/simulator/rehearsal/rehearse.ts';
+import type { Scene } from '../../../picture/scene.ts';
 
 export interface Frame {
   readonly atMs: number;

@@ -2,11 +2,11 @@
 
 import { CircleCheck, CircleX, Pause, Play, SkipBack, SkipForward } from 'lucide-preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { Badge } from '../../components/badge.tsx';
-import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
-import { ClusterPicture } from '../../picture/cluster-picture.tsx';
-import { vmsByHost } from '../../picture/scene.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { ClusterPicture } from '../../../picture/cluster-picture.tsx';
+import { vmsByHost } from '../../../picture/scene.ts';
 import { advanced, countUntil, nextChange, previousChange } from './playback.ts';
 import type { Recording } from './recording.ts';
 

@@ -1,15 +1,15 @@
 // Simulates a scenario file with a view of its progress, and then plays it.
 
 import { useEffect, useState } from 'preact/hooks';
-import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
-import { Progress } from '../../components/progress.tsx';
-import { Alert, Notice } from '../../components/states.tsx';
-import { ClusterPicture } from '../../picture/cluster-picture.tsx';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { Progress } from '../../../components/progress.tsx';
+import { Alert, Notice } from '../../../components/states.tsx';
+import { ClusterPicture } from '../../../picture/cluster-picture.tsx';
 import { Player } from './player.tsx';
 import type { WorkerReply } from './recording.ts';
 import { startWorker } from './start-worker.ts';
-import './simulator.css';
+import './player.css';
 
 export function Run({ text }: { text: string }) {
   const [reply, setReply] = useState<WorkerReply | null>(null);

@@ -1,9 +1,9 @@
 // Runs the cases of a rehearsal in web workers.
 
-import { Semaphore } from '../../../../../src/model/primitives/semaphore.ts';
-import type { ClusterModel } from '../../../../../src/schema/cluster/model.ts';
-import type { PlayableCase, WorkerReply } from '../recording.ts';
-import { startWorker } from '../start-worker.ts';
+import { Semaphore } from '../../../../src/model/primitives/semaphore.ts';
+import type { ClusterModel } from '../../../../src/schema/cluster/model.ts';
+import type { PlayableCase, WorkerReply } from './simulation/recording.ts';
+import { startWorker } from './simulation/start-worker.ts';
 
 const maxWorkers = 4;
 
