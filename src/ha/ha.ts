@@ -59,7 +59,7 @@ class HaModule implements Ha {
       clockOffsetMs: ha.clock.offsetMs(),
     };
     const nowMs = ha.clock.now();
-    // The table takes in a host that has just joined only at the next turn.
+    // A host that has just joined enters `ha.membership` only at the next tick, so it is added here.
     const joined = ha.options
       .members()
       .filter((host) => !ha.membership.has(host))

@@ -72,7 +72,8 @@ export class ImageBase implements ServedBase {
     return base;
   }
 
-  /** Call it when this host holds the lock, and whenever the record has other gaps. */
+  /** Lets waiting requests through. Call this once this host holds the VM's lock, and again whenever the ranges that
+   * a live restore has yet to fill (its gaps) have changed. */
   attach({ vm, name, epoch }: LockedVm): void {
     const { storage, socketPath } = this.#context;
     const disk = this.#disk.name;

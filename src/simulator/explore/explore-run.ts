@@ -291,7 +291,8 @@ function salvage({ world, plan, invariants, isBroken }: Run, faults: Faults): st
     .flatMap((disk) => play(new SurvivorAudit(world, invariants, disk).problems()));
 }
 
-/** A lone vote cannot be relearned, so the manual has its store emptied before a recovery. False: all stores work. */
+/** Empties each store whose damaged votes have made it fail, as the manual advises before a recovery: a vote that no
+ * other host holds cannot be relearned. Returns whether there was such a store. */
 function emptyLostStores(world: World, { done }: Faults): boolean {
   const lost = world.machines.filter(
     ({ name, host }) =>

@@ -136,7 +136,8 @@ export class LayoutPlanner {
       const marked = byItsData(record);
       if (marked === null || ifRoom(() => choose(record, placementHosts()))?.record === record)
         return await this.#measured(record, choose);
-      // The disk's own stale components count with their whole size until it is marked. The next step places it anew.
+      // Until the record is marked as overcommitted, `placementHosts` counts the disk's stale components with their whole
+      // size, so `hostsAsTheyAre` is used. The next step of the repair places the component again.
       return await this.#measured(marked, choose, hostsAsTheyAre);
     } catch (error) {
       if (isError(error, 'no-capacity') && placedPartials(record).length > 0)

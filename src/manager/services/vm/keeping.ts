@@ -24,7 +24,8 @@ export function whyNoBin({ settings, upgrade }: Context): string | null {
   return binKeepMs(settings) === 0 ? 'the recycle bin is off' : null;
 }
 
-/** Throws unless the recycle bin takes the VM and its disks. `what` begins the error, and `obstacle` is a reason of the request's own. */
+/** Throws unless the recycle bin takes the VM and its disks. `what` begins the error. `obstacle` is a reason that
+ * the caller has already found why the bin cannot take them. */
 export function assertBinTakes(
   { storage }: Context,
   { vm }: VmView,

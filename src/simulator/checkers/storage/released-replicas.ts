@@ -23,7 +23,7 @@ export class ReleasedReplicas {
   readonly #world: World;
   readonly #spoiled: SpoiledCopies;
   readonly #retired = new Map<ObjectId, readonly RetiredReplica[]>();
-  /** By the file of each replica that has left its record. */
+  /** Which block copies of a released replica may be deleted, keyed by the replica's file. */
   readonly #mayGo = new Map<string, (copy: BlockCopy) => boolean>();
   /** By the id of each partial replica, the copies that its base had at first. Nothing verifies those. */
   readonly #onBase = new Map<ComponentId, readonly BlockCopy[]>();
