@@ -4,7 +4,7 @@
 import { Command, CommanderError, type CommandUnknownOpts } from '@commander-js/extra-typings';
 import { capitalised } from '../model/text/state-words.ts';
 import { version } from '../model/version.ts';
-import { loadGroups } from './command-groups.ts';
+import { headingOf, loadGroups } from './command-groups.ts';
 import { addCompletion } from './completion/completion-command.ts';
 import { outlineOf } from './loading/outline.ts';
 import type { CommandGroup } from './loading/parts.ts';
@@ -63,6 +63,8 @@ export function createProgram(
   program
     .command('__outline', { hidden: true })
     .action(() => io.out(JSON.stringify(groups.map((group) => outlineOf(group(session))))));
+  for (const command of program.commands) command.helpGroup(headingOf(command.name()));
+  program.commandsGroup(headingOf('help')).helpCommand(true);
   addAliases(program);
   // `disk serve` has its own `--socket`, so the other global options must come before the command.
   if (scanLine(program, args).command.name() === 'serve') program.enablePositionalOptions();
