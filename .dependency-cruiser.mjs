@@ -27,6 +27,7 @@ const mayImport = {
     'platform/http/',
     'platform/linux/send-buffer.ts',
     'platform/net/',
+    'platform/program-files.ts',
     'storage/export/nbd/server.ts',
   ],
   qemu: [
@@ -62,6 +63,7 @@ const mayImport = {
     'platform/loop-delay.ts',
     'platform/net/identity.ts',
     'platform/net/nbd-socket.ts',
+    'platform/program-files.ts',
     'platform/turn.ts',
   ],
   yaml: ['model', 'schema/network/host-network.ts'],
@@ -107,7 +109,7 @@ const mayImport = {
     'scenario/steps/',
     'scenario/verdicts.ts',
   ],
-  lab: ['model', 'schema', 'api/client/', 'yaml', 'scenario'],
+  lab: ['model', 'schema', 'api/client/', 'yaml', 'scenario', 'platform/program-files.ts'],
   // Of the manager, only checks and merges that need no cluster.
   terraform: [
     'model',
@@ -138,6 +140,7 @@ const mayImport = {
     'platform/images/',
     'platform/net/nbd-socket.ts',
     'platform/net/pki.ts',
+    'platform/program-files.ts',
     'platform/promises.ts',
     'platform/simulation-flags.ts',
     'ports/nbd/',

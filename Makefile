@@ -223,8 +223,8 @@ tofu:
 terraform:
 	@scripts/conda-program.sh terraform terraform
 
-dist/.built: $(SOURCES) src/platform/disk/block-crc.c src/platform/fatal-signals.c tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp | packages
-	@npm run --silent compile
+dist/.built: $(SOURCES) src/platform/disk/block-crc.c src/platform/fatal-signals.c src/platform/entry-points.json tsconfig.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp | packages
+	@$(NODE) scripts/bundle.mjs
 	@touch $@
 
 # The rehearsal bundles the core.

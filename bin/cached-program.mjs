@@ -23,8 +23,7 @@ export async function cachedProgram() {
       'scripts/build-web.mjs',
       ...filesIn(root, 'web', { recursive: true }),
     ],
-    script:
-      '"$node" scripts/bundle.mjs --from-sources "$out"; "$node" scripts/build-web.mjs "$out"',
+    script: '"$node" scripts/bundle.mjs "$out"; "$node" scripts/build-web.mjs "$out"',
   };
   try {
     const entry = entryOf(recipe);

@@ -55,8 +55,7 @@ add_runtime() {
 }
 
 add_program() {
-    # Unlike dist/program, this bundle includes the worker threads, and so needs no node_modules.
-    node scripts/bundle.mjs --from-sources "$home"
+    node scripts/bundle.mjs "$home"
     rm -r "$home/native" "$home/guest"
     node scripts/build-web.mjs "$home"
     cp -a --parents bin/{holdfast,package.json} dist/qemu/guard dist/process-guest/process-guest \

@@ -1,51 +1,25 @@
 // Bundles the program and its packages into a few files in `dist/program`. Loading the thousands of original files
 // takes most of a CPU second for every command, and for every start of a daemon, whose guests wait meanwhile.
 //
-// Usage: node scripts/bundle.mjs                      the last step of `make build`, from the compiled files in dist/
-//        node scripts/bundle.mjs --from-sources DIR   the build on first use, from src/; DIR gets a checkout's layout
+// Usage: node scripts/bundle.mjs [DIR]   DIR gets a checkout's layout, as in the build on first use
 //
 // This and build-web.mjs are JavaScript, because Node strips no types below `node_modules`, where npm installs them.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, join, relative } from 'node:path';
-import { parseArgs } from 'node:util';
+import { dirname, join, resolve } from 'node:path';
 import { rolldown } from 'rolldown';
 import { filesIn } from '../bin/cache.mjs';
+import entryPoints from '../src/platform/entry-points.json' with { type: 'json' };
 
 const root = join(import.meta.dirname, '..');
-const target = parseArgs({ options: { 'from-sources': { type: 'string' } } }).values[
-  'from-sources'
-];
-const [modules, ending] = target === undefined ? ['dist', '.js'] : ['src', '.ts'];
-const dist = join(target ?? root, 'dist');
-const program = join(dist, 'program');
+const target = process.argv[2];
+const program = resolve(target ?? root, 'dist/program');
 /** Loads a native library from a sibling package, one per platform, and so cannot be bundled. */
 const native = 'koffi';
 
-const sources = filesIn(root, 'src', { recursive: true });
-/** Modules that run as a thread or process of their own, and are started by their path in dist/. A checkout has them
- * there already. */
-const separate = (target === undefined ? [] : sources)
-  .filter((file) => /(-worker|\/rehearsal\/worker|\/demo\/poller)\.ts$/.test(file))
-  .map((file) => relative('src', file).slice(0, -'.ts'.length));
-
-/**
- * Keeps `import.meta.url` at each module's place in dist/, from where the module finds other files.
- * @type {import('rolldown').Plugin}
- */
-const originalUrls = {
-  name: 'original URLs',
-  transform(code, id) {
-    if (!id.startsWith(join(root, modules, '/'))) return null;
-    const place = join('..', relative(join(root, modules), id)).replace(/\.ts$/, '.js');
-    const url = `new URL(${JSON.stringify(place)}, import.meta.url).href`;
-    return code.replaceAll('import.meta.url', () => url);
-  },
-};
-
-/** Loads these built-in modules on first use. Together they take a fifth of a command's time, and few commands use them.
+/** Loads these built-in modules on first use. Together they take 8 ms of CPU time, and few commands use them.
  * @type {import('rolldown').Plugin} */
 const lazyBuiltIns = {
   name: 'lazy built-ins',
@@ -69,6 +43,9 @@ const lazyBuiltIns = {
 /**
  * Replaces a chunk with a loader that uses V8's code cache, which is made by the build. Run as a program, the
  * loader writes the cache. Under another release of Node or other V8 flags, the chunk is compiled as usual.
+ *
+ * `module.enableCompileCache()` fills its cache only when a program has run, and for each user. The first start after an
+ * upgrade, for which guests wait, would take 450 instead of 370 ms of CPU time to load the daemon.
  * @param {string} chunk
  */
 function addCodeCache(chunk) {
@@ -100,13 +77,11 @@ if (require.main === module) {
 const common = {
   platform: 'node',
   external: [native],
-  plugins: [originalUrls, lazyBuiltIns],
-  ...(target === undefined ? {} : { tsconfig: join(root, 'tsconfig.json') }),
+  plugins: [lazyBuiltIns],
+  cwd: join(root, 'src'),
+  tsconfig: join(root, 'tsconfig.json'),
 };
-const bundle = await rolldown({
-  ...common,
-  input: ['cli/main', ...separate].map((name) => join(root, modules, `${name}${ending}`)),
-});
+const bundle = await rolldown({ ...common, input: entryPoints });
 // CommonJS, because Node's loader of ECMAScript modules alone takes longer than a command's work. So no bundled module
 // can have a top-level `await`.
 const { output } = await bundle.write({
@@ -121,7 +96,7 @@ const { output } = await bundle.write({
     groups: [
       {
         name: 'shell',
-        test: /\/cli\/(program|vm\/vm|shell\/(io|watch|tables|texts|confirm))\.[jt]s$/,
+        test: /\/cli\/(program|vm\/vm|shell\/(io|watch|tables|texts|confirm))\.ts$/,
       },
     ],
   },
@@ -132,7 +107,7 @@ await bundle.close();
 // before it renews its leases.
 const chunks = output.filter((chunk) => chunk.type === 'chunk');
 const atStart = new Set(
-  chunks.filter(({ moduleIds }) => moduleIds.includes(join(root, modules, `daemon/main${ending}`))),
+  chunks.filter(({ moduleIds }) => moduleIds.includes(join(root, 'src/daemon/main.ts'))),
 );
 for (const { imports } of atStart)
   for (const chunk of chunks) if (imports.includes(chunk.fileName)) atStart.add(chunk);
@@ -143,18 +118,12 @@ for (const chunk of chunks) {
 }
 // One file each, because a daemon keeps them in memory (src/daemon/workers/io-threads.ts).
 for (const name of ['io-thread', 'transfer-thread']) {
-  const thread = await rolldown({
-    ...common,
-    input: join(root, modules, `daemon/workers/${name}${ending}`),
-  });
+  const thread = await rolldown({ ...common, input: `daemon/workers/${name}.ts` });
   await thread.write({ file: `${program}.new/${name}.cjs`, format: 'cjs' });
   await thread.close();
 }
 // Alone, because it runs beside every daemon and must stay small.
-const keeper = await rolldown({
-  ...common,
-  input: join(root, modules, `daemon/keeper/keeper-process${ending}`),
-});
+const keeper = await rolldown({ ...common, input: 'daemon/keeper/keeper-process.ts' });
 await keeper.write({ file: `${program}.new/keeper.cjs`, format: 'cjs' });
 await keeper.close();
 // Copied, because an upgrade reinstalls node_modules, and a daemon may have to start meanwhile.
@@ -181,12 +150,6 @@ rmSync(program, { recursive: true, force: true });
 renameSync(`${program}.new`, program);
 
 if (target !== undefined) {
-  for (const name of separate) {
-    const file = join(dist, `${name}.js`);
-    mkdirSync(dirname(file), { recursive: true });
-    const bundled = relative(dirname(file), join(program, `${basename(name)}.js`));
-    writeFileSync(file, `import '${bundled}';\n`);
-  }
   // The program takes the sources of its guard and guests along: an upgrade replaces the installation's while it runs.
   const others = [...filesIn(root, 'native', { recursive: true }), ...filesIn(root, 'guest')];
   for (const file of ['package.json', ...others]) cpSync(join(root, file), join(target, file));

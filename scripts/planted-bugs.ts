@@ -22,21 +22,14 @@ function checkPatches(): boolean {
   const copy = mkdtempSync(join(tmpdir(), 'hf-planted-'));
   try {
     linkPackages(copy);
-    for (const name of ['src', 'bin', 'tsconfig.json', 'tsconfig.build.json']) {
+    for (const name of ['src', 'bin', 'tsconfig.json', 'tsconfig.check.json']) {
       cpSync(name, join(copy, name), { recursive: true });
     }
     for (const bug of [...plantedBugs, unguardedMirror]) {
       const file = join(copy, 'src', bug.file);
       writeFileSync(file, plant(bug, readFileSync(file, 'utf8')));
     }
-    const tsc = [
-      'node_modules/typescript/bin/tsc',
-      '-p',
-      'tsconfig.build.json',
-      '--noEmit',
-      '--checkers',
-      '1',
-    ];
+    const tsc = ['node_modules/typescript/bin/tsc', '-p', 'tsconfig.check.json', '--checkers', '1'];
     const { stdout, stderr } = spawnSync(process.execPath, tsc, { cwd: copy, encoding: 'utf8' });
     if (stderr !== '') throw new Error(stderr);
     // In code that a patch makes unreachable, the compiler narrows types to `never`.

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { build } from 'rolldown';
 import { readArguments, readOrNull } from '../../src/lab/infra/processes.ts';
 import { run } from '../../src/lab/program.ts';
 import { newBackupId, type RepositoryAccess } from '../../src/model/backup/backup.ts';
@@ -69,12 +70,14 @@ export function newHeader(): BackupSource['header'] {
 export class Engine {
   readonly #repositories: BackupRepositories;
 
-  /** The compiled module, because a worker from src/ would add the time and memory of stripping its types to the figures. */
+  /** Bundled beside the program, so that it starts the built workers. Those of src/ would add the time and memory of
+   * stripping their types to the figures. */
   static async of(checkout: string, threads?: number): Promise<Engine> {
-    // Releases before 0.5.0 have it in dist/platform/.
-    const folder = existsSync(`${checkout}/dist/backup`) ? 'backup' : 'platform/backup';
+    const file = `${checkout}/dist/program/bench-repositories.mjs`;
+    const input = `${checkout}/src/backup/repositories.ts`;
+    await build({ input, platform: 'node', external: ['koffi'], output: { file } });
     const { createBackupRepositories }: typeof import('../../src/backup/repositories.ts') =
-      await import(`${checkout}/dist/${folder}/repositories.js`);
+      await import(file);
     return new Engine(createBackupRepositories({ idleMs, threads }));
   }
 

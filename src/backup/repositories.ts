@@ -4,9 +4,9 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import type { RepositoryAccess, RepositoryAddress } from '../model/backup/backup.ts';
 import { asHoldfastError, errorFrom, HoldfastError, isShortage } from '../model/errors.ts';
+import { entryPoint } from '../platform/program-files.ts';
 import type { BackupRepositories, RepositoryJob } from '../ports/backup-repositories.ts';
 import type { Calls, FileHelper, Progress, Reply } from './calls.ts';
 import { FileSessions } from './file-sessions.ts';
@@ -179,9 +179,7 @@ class Workers {
       const text = `This host has ${maxWorkers} operations on backup repositories in progress or hung`;
       throw new HoldfastError('rate-limited', text);
     }
-    const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
-    const path = fileURLToPath(new URL(`./worker/backup-worker${ending}`, import.meta.url));
-    const child = fork(path, {
+    const child = fork(entryPoint('backup-worker'), {
       execArgv: [...heapFlags, '--no-warnings'],
       env: { ...process.env, ...mallocSettings },
       // Passing on the daemon's own standard error would make the daemon's writes to its log blocking.

@@ -1,7 +1,6 @@
 // Builds access control and the options of the HTTPS port from a host and its configuration.
 
 import { readFile } from 'node:fs/promises';
-import { fileURLToPath } from 'node:url';
 import anyAscii from 'any-ascii';
 import type { RemoteOptions } from '../api/server/access/remote-access.ts';
 import type { Host } from '../host/create-host.ts';
@@ -11,6 +10,7 @@ import { formatRevocations, revocationsOf } from '../model/revocation.ts';
 import { createLdapDirectory } from '../platform/ldap/directory.ts';
 import type { Members } from '../platform/net/members.ts';
 import { isSignedBy } from '../platform/net/trust.ts';
+import { programRoot } from '../platform/program-files.ts';
 import { createSecrets } from '../platform/secrets.ts';
 import { createIdentityProvider } from '../platform/sign-in/identity-provider.ts';
 import { totp } from '../platform/sign-in/totp.ts';
@@ -19,7 +19,7 @@ import type { HostCredentials } from './ca/host-credentials.ts';
 import type { HostConfig } from './config.ts';
 import { configuredUrl, hostUrls, publishUrl } from './host-urls.ts';
 
-const webFolder = fileURLToPath(new URL('../../dist/web/', import.meta.url));
+const webFolder = `${programRoot}/dist/web/`;
 
 export function remoteOptions(
   config: HostConfig,

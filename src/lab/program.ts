@@ -2,11 +2,11 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../model/errors.ts';
+import { builtFile } from '../platform/program-files.ts';
 
 /** The built program, which the daemons run. */
-export const holdfast = fileURLToPath(new URL('../../dist/program/main.js', import.meta.url));
+export const holdfast = builtFile('main.js');
 
 /** Resolves with the command's output; rejects with `internal` and its error output if it fails. */
 export function run(command: readonly string[], input = ''): Promise<string> {

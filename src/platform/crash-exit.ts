@@ -11,7 +11,7 @@ import { printable } from '../model/text/printable.ts';
 const libc = koffi.load('libc.so.6');
 const endNow = libc.func('void _exit(int status)');
 const endAfterSeconds = libc.func('uint32_t alarm(uint32_t seconds)');
-const signalLibrary = fileURLToPath(new URL('../program/fatal-signals.so', import.meta.url));
+const signalLibrary = fileURLToPath(new URL('./fatal-signals.so', import.meta.url));
 const maxChars = 200;
 const lastLineMs = 100;
 

@@ -12,14 +12,20 @@ const count = isLongRun ? 5 : 2;
 
 test(`the product violates no invariant in the first ${count} seeds`, { timeout }, async () => {
   const options = ['--no-outages', '--seeds', count, '--jobs', 1];
-  const { found, seeds, faults } = await explore('dist', ...options);
+  const { found, seeds, faults } = await explore('bin/holdfast', ...options);
   expect(found).toEqual([]);
   expect(seeds).toBe(count);
   expect(faults).toBeGreaterThan(40 * count);
 });
 
 test('every third seed has outages, and the summary counts its states', { timeout }, async () => {
-  const { found, outageLayouts, whileAway } = await explore('dist', '--from', 3, '--seeds', 1);
+  const { found, outageLayouts, whileAway } = await explore(
+    'bin/holdfast',
+    '--from',
+    3,
+    '--seeds',
+    1,
+  );
   expect(found).toEqual([]);
   expect(Object.values(outageLayouts).toSorted((a, b) => a - b)).toEqual([0, 0, 0, 1]);
   expect(whileAway).toMatchObject({ replicaAway: 1 });

@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
+import { entryPoint } from '../../platform/program-files.ts';
 import type { GuestReports } from './guest-reports.ts';
 import type { Answer } from './poller.ts';
 
@@ -14,8 +14,7 @@ export interface ServiceLog {
 
 /** `onClient` are the arguments that put a command where it can reach the URLs. */
 export function pollServices(onClient: readonly string[], urls: readonly string[]): ServiceLog {
-  const poller = fileURLToPath(new URL('./poller.js', import.meta.url));
-  const [program = '', ...args] = [...onClient, process.execPath, poller, ...urls];
+  const [program = '', ...args] = [...onClient, process.execPath, entryPoint('poller'), ...urls];
   // A group of its own: Ctrl-C is for the demo.
   const child = spawn(program, args, { detached: true, stdio: ['pipe', 'pipe', 'inherit'] });
   const answers = new Map<string, Answer[]>(urls.map((url) => [url, []]));

@@ -43,7 +43,7 @@ export function outlineOf(command: CommandUnknownOpts): Outline {
 
 /** Has subcommands only where `words` lead. Null if the program runs from its sources. */
 export function outlinedGroups(words: readonly string[]): CommandGroup[] | null {
-  const file = new URL('../../program/outline.json', import.meta.url);
+  const file = new URL('./outline.json', import.meta.url);
   if (!existsSync(file)) return null;
   const groups = JSON.parse(readFileSync(file, 'utf8')) as Outline[];
   return groups.map((group) => () => commandOf(group, words.join(' ')));

@@ -5,16 +5,14 @@ import { availableParallelism } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import type { RehearsedCase } from '../../model/ha/rehearsal.ts';
+import { entryPoint } from '../../platform/program-files.ts';
 import type { ClusterModel } from '../../schema/cluster/model.ts';
 import { chooseCases } from '../../simulator/rehearsal/cases.ts';
 import type { Rehearsal, RehearsalRequest } from '../../simulator/rehearsal/rehearse.ts';
 
 /** Each holds a whole cluster in memory. */
 const maxThreads = 4;
-const program = new URL(
-  `./worker${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`,
-  import.meta.url,
-);
+const program = entryPoint('rehearsal-worker');
 
 /** The results are in the order of `ids`. Once `signal` is aborted, it returns those that are done. */
 export async function rehearseAll(

@@ -3,6 +3,7 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
+import { entryPoint } from '../../platform/program-files.ts';
 import { simulationFlags } from '../../platform/simulation-flags.ts';
 import type { WorkerMessage, WorkerReply, WorkerTask } from './explore-worker.ts';
 
@@ -14,9 +15,7 @@ export class ExploreThread {
 
   private constructor() {
     for (const flag of simulationFlags) setFlagsFromString(flag);
-    const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
-    const program = new URL(`./explore-worker${ending}`, import.meta.url);
-    this.#worker = new Worker(program, { workerData: this.#steps });
+    this.#worker = new Worker(entryPoint('explore-worker'), { workerData: this.#steps });
   }
 
   /** Only one thread may start at a time, because a thread that starts uses a switch of the whole process. */

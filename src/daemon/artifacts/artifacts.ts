@@ -3,15 +3,12 @@
 
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { buildEntry, CacheError, entryOf, filesIn } from '../../../bin/cache.mjs';
 import { installHint } from '../../model/debian-packages.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { programRoot } from '../../platform/program-files.ts';
 import { assertInstalled, isInstalled } from './prerequisites.ts';
 import { type ArtifactName, recipes } from './recipes.ts';
-
-/** The checkout, the package's directory, or the cache entry of the program. All have the same layout. */
-const programRoot = fileURLToPath(new URL('../../../', import.meta.url));
 
 /** Only a checkout's user can be told to run `make`. */
 export const isCheckout = (): boolean => existsSync(join(programRoot, 'Makefile'));

@@ -3,7 +3,6 @@
 
 import { statSync, unlink } from 'node:fs';
 import { connect, type Socket } from 'node:net';
-import { fileURLToPath } from 'node:url';
 import type { HoldRequest, Pulse } from '../../model/ha/keeper.ts';
 import type { HostId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
@@ -12,6 +11,7 @@ import { type Spawned, spawnDetached } from '../../platform/linux/spawn.ts';
 import type { TlsCredentials } from '../../platform/net/identity.ts';
 import { jsonLine } from '../../platform/net/json-lines.ts';
 import type { Members } from '../../platform/net/members.ts';
+import { builtFile } from '../../platform/program-files.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Keepers } from '../../ports/keepers.ts';
 import type { Log } from '../../ports/log.ts';
@@ -35,7 +35,7 @@ interface KeeperLinkOptions {
   readonly log: Log;
 }
 
-const program = fileURLToPath(new URL('../../../dist/program/keeper.cjs', import.meta.url));
+const program = builtFile('keeper.cjs');
 let build: string | undefined;
 
 export class KeeperLink implements Keepers {

@@ -2,11 +2,11 @@
 
 import { closeSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { fileURLToPath } from 'node:url';
 import { MessageChannel, Worker, type WorkerOptions } from 'node:worker_threads';
 import { crash, type Ending, endingBy } from '../../platform/crash-exit.ts';
 import { type LogLevel, logLevels } from '../../platform/log.ts';
 import { maxConnections } from '../../platform/net/tls-transport.ts';
+import { builtFile, isBundled } from '../../platform/program-files.ts';
 import type { Log } from '../../ports/log.ts';
 import type { StartedWorker, WorkerThreads } from '../../ports/workers.ts';
 import { Calls } from '../../storage/workers/calls.ts';
@@ -40,8 +40,8 @@ export function defaultWorkerCount(cpus = availableParallelism()): number {
 
 /** Reads a thread's program now. The thread may be started days later, when an upgrade has replaced the file. */
 export function readProgram(name: 'io-thread' | 'transfer-thread'): string | URL {
-  if (import.meta.url.endsWith('.ts')) return new URL(`./${name}.ts`, import.meta.url);
-  const file = fileURLToPath(new URL(`../../program/${name}.cjs`, import.meta.url));
+  if (!isBundled) return new URL(`./${name}.ts`, import.meta.url);
+  const file = builtFile(`${name}.cjs`);
   const path = JSON.stringify(file);
   const module = `(function (require, __filename, exports) {${readFileSync(file, 'utf8')}\n})`;
   return `${module}(require('node:module').createRequire(${path}), ${path}, {});\n//# sourceURL=${file}`;

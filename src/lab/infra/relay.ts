@@ -5,13 +5,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import { fileURLToPath } from 'node:url';
 import { defaultHttpsPort } from '../../model/settings/access.ts';
+import { entryPoint } from '../../platform/program-files.ts';
 import type { Network } from '../../scenario/scenario.ts';
 import { run } from '../program.ts';
 import { addressOf, besideHosts } from './namespaces.ts';
 
-const worker = fileURLToPath(new URL('../../../dist/lab/infra/relay-worker.js', import.meta.url));
 /** The relay has the last address of the network, which it shares with Ceph. */
 const relayIndex = 253;
 
@@ -20,7 +19,7 @@ export async function relayHttps(lab: string, network: Network, hosts: number): 
   const own = `${addressOf(network, relayIndex)}/24`;
   await run([...besideHosts(lab), 'ip', 'addr', 'replace', own, 'dev', network]);
   const [program = '', ...args] = besideHosts(lab);
-  const child = spawn(program, [...args, process.execPath, worker], {
+  const child = spawn(program, [...args, process.execPath, entryPoint('relay-worker')], {
     detached: true,
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
   });

@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
+import { entryPoint } from '../../platform/program-files.ts';
 import type { Change } from './instances.ts';
 import type { ObserverData } from './observer-worker.ts';
 import type { DoubleRun, Sample, Watched } from './sampler.ts';
@@ -20,10 +21,7 @@ export class Observer {
     events: { change(change: Change): void; doubled(doubled: DoubleRun): void },
   ) {
     const data: ObserverData = { watched, stop: this.#stop };
-    const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
-    this.#worker = new Worker(new URL(`./observer-worker${ending}`, import.meta.url), {
-      workerData: data,
-    });
+    this.#worker = new Worker(entryPoint('observer-worker'), { workerData: data });
     this.#worker.on('message', (message: Sample & { readonly at: number }) => {
       if (this.#samples === 0) this.#firstAt = message.at;
       else this.#longestGapMs = Math.max(this.#longestGapMs, message.at - this.#lastAt);

@@ -2,9 +2,9 @@
 // run in the daemon. A worker that has died is started again by the next call, and one that is stuck is killed.
 
 import { type ChildProcess, fork } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Log } from '../../ports/log.ts';
+import { entryPoint } from '../program-files.ts';
 import {
   type CallName,
   type Calls,
@@ -91,8 +91,7 @@ export class WorkerClient {
   #start(): ChildProcess {
     const setup = this.#options.setup();
     const [execPath, ...execArgv] = [...this.#options.prefix, process.execPath];
-    const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
-    const child = fork(fileURLToPath(new URL(`./worker/rbd-worker${ending}`, import.meta.url)), {
+    const child = fork(entryPoint('rbd-worker'), {
       execPath,
       execArgv,
       env: { ...process.env, UV_THREADPOOL_SIZE: String(threads) },

@@ -6,7 +6,7 @@ import koffi from 'koffi';
 import type { BlockCrcs } from '../../ports/disk.ts';
 
 const blockBytes = 4096;
-const shipped = fileURLToPath(new URL('../../program/block-crc.so', import.meta.url));
+const shipped = fileURLToPath(new URL('./block-crc.so', import.meta.url));
 
 /** Undefined if the library is missing, does not suit this processor, or disagrees with zlib. */
 export function loadBlockCrcs(library = shipped): BlockCrcs | undefined {

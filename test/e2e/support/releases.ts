@@ -30,7 +30,7 @@ const npmEnvironment = {
 export const currentProgram = join(checkout, 'bin/holdfast');
 
 /** Builds a commit under `build/releases/`, unless it is there already, and returns its `holdfast` program.
- * `isQuick` bundles the sources without the compiler, as an installation from npm does. */
+ * `isQuick` skips the compiler that releases up to 0.8.0 run before they bundle. */
 export async function buildRelease(commit: string, isQuick = false): Promise<string> {
   const releases = join(checkout, 'build/releases');
   const folder = join(releases, isQuick ? `${commit}-quick` : commit);

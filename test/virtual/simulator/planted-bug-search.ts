@@ -1,4 +1,4 @@
-// Searches for a planted bug: patches a copy of the compiled program and runs its `sim explore`, or the bug's
+// Searches for a planted bug: patches a copy of the sources, builds it and runs its `sim explore`, or the bug's
 // scenario. A bug outside the core names an end-to-end test instead, and one that the simulator rarely
 // reaches a test on virtual time.
 
@@ -7,7 +7,6 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { transformSync } from 'rolldown/utils';
 import type { Coverage } from '../../../src/cli/sim/explore-coverage.ts';
 import type { Patch, PlantedBug } from './patch.ts';
 
@@ -23,13 +22,13 @@ interface Exploration extends Coverage {
   readonly found: readonly Finding[];
 }
 
-/** Runs `sim explore` of the compiled program in the folder `program`. */
+/** Runs `sim explore` of the `holdfast` at the path `program`. */
 export function explore(program: string, ...options: (string | number)[]): Promise<Exploration> {
   return sim<Exploration>(program, 'explore', '--no-shrink', ...options);
 }
 
 function sim<Result>(program: string, ...words: (string | number)[]): Promise<Result> {
-  const args = [join(program, 'cli/main.js'), 'sim', ...words.map(String), '--json'];
+  const args = [program, 'sim', ...words.map(String), '--json'];
   return new Promise((done, fail) => {
     execFile(process.execPath, args, { maxBuffer: 2 ** 26 }, (_error, out, err) => {
       try {
@@ -64,10 +63,9 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
   const { maxSeed, jobs, onProgress } = options;
   const copy = mkdtempSync(join(tmpdir(), 'hf-planted-'));
   try {
-    linkPackages(copy);
     if (bug.failingTest !== undefined)
       return { found: await runFailingTest(copy, bug, bug.failingTest), ignored: [] };
-    const program = copyCompiled(copy, bug);
+    const program = await buildProgramWith(bug, copy);
     if (bug.test !== undefined) return { found: await runTest(copy, bug, bug.test), ignored: [] };
     if (bug.scenario !== undefined) {
       return { found: await searchScenario(program, bug, bug.scenario), ignored: [] };
@@ -105,24 +103,14 @@ function modeOf({ beyondPolicy, daemonFaults, outages }: PlantedBug): string {
   return outages === 'differential' ? '--differential' : '--outages';
 }
 
-/** Returns the folder of the compiled program with the bug. */
-function copyCompiled(copy: string, bug: Patch): string {
-  const program = join(copy, 'dist');
-  const filter = (file: string) => !file.endsWith('.map') && file !== 'dist/program';
-  cpSync('dist', program, { recursive: true, filter });
-  writeFileSync(join(program, bug.file.replace(/\.ts$/, '.js')), compileWith(bug));
-  return program;
-}
-
-/** Runs `sim explore` of a copy of the compiled program that has the patch. */
+/** Runs `sim explore` of a copy of the program that has the patch. */
 export async function exploreWith(
   patch: Patch,
   ...options: (string | number)[]
 ): Promise<Exploration> {
   const copy = mkdtempSync(join(tmpdir(), 'hf-planted-'));
   try {
-    linkPackages(copy);
-    return await explore(copyCompiled(copy, patch), ...options);
+    return await explore(await buildProgramWith(patch, copy), ...options);
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
@@ -130,9 +118,10 @@ export async function exploreWith(
 
 /** Returns the path of a `holdfast` that has the bug, in an empty folder. */
 export async function buildProgramWith(bug: Patch, folder: string): Promise<string> {
-  linkPackages(folder);
-  copyCompiled(folder, bug);
-  await checkOut(folder)('scripts/bundle.mjs');
+  checkOut(folder, bug);
+  const filter = (file: string) => !file.startsWith('dist/program');
+  cpSync('dist', join(folder, 'dist'), { recursive: true, filter });
+  await nodeIn(folder)('scripts/bundle.mjs');
   return join(folder, 'bin/holdfast');
 }
 
@@ -154,12 +143,18 @@ async function searchScenario(
   return null;
 }
 
-/** Makes a checkout of the copy, because tests run the program that lies beside them. Returns a way to run Node there. */
-function checkOut(copy: string, env = process.env) {
+/** Makes a checkout that has the bug, because tests run the program that lies beside them. */
+function checkOut(copy: string, bug: Patch): void {
+  linkPackages(copy);
   const names = ['bin', 'guest', 'scripts', 'src', 'test', 'tsconfig.json', 'vitest.config.ts'];
   for (const name of names) cpSync(name, join(copy, name), { recursive: true });
   symlinkSync(resolve('build'), join(copy, 'build'));
-  return (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: copy, env });
+  const source = join(copy, 'src', bug.file);
+  writeFileSync(source, plant(bug, readFileSync(source, 'utf8')));
+}
+
+function nodeIn(cwd: string, env = process.env) {
+  return (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd, env });
 }
 
 const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--project'];
@@ -170,9 +165,8 @@ async function runFailingTest(
   bug: PlantedBug,
   { file, title, seeds }: NonNullable<PlantedBug['failingTest']>,
 ): Promise<Finding | null> {
-  const node = checkOut(copy, { ...process.env, SEEDS: seeds?.toString() });
-  const source = join(copy, 'src', bug.file);
-  writeFileSync(source, plant(bug, readFileSync(source, 'utf8')));
+  checkOut(copy, bug);
+  const node = nodeIn(copy, { ...process.env, SEEDS: seeds?.toString() });
   const project = file.startsWith('test/machine/') ? 'machine*' : 'virtual';
   const failure = await node(...vitest, project, file, '-t', title).then(() => '', String);
   if (failure === '') return null;
@@ -186,9 +180,7 @@ async function runTest(
   { foundBy }: PlantedBug,
   test: string,
 ): Promise<Finding | null> {
-  const node = checkOut(copy);
-  await node('scripts/bundle.mjs');
-  const failure = await node(...vitest, 'e2e', test).then(() => '', String);
+  const failure = await nodeIn(copy)(...vitest, 'e2e', test).then(() => '', String);
   const invariant = foundBy.find((name) => failure.includes(`${name}: `));
   if (invariant === undefined && failure !== '') throw new Error(failure);
   return invariant === undefined ? null : { seed: 0, invariant, text: `in ${test}` };
@@ -205,14 +197,4 @@ export function plant({ name, file, find, replace }: Patch, source: string): str
   const parts = source.split(find);
   if (parts.length === 2) return parts.join(replace);
   throw new Error(`The planted bug "${name}" matches ${parts.length - 1} times in src/${file}`);
-}
-
-function compileWith(bug: Patch): string {
-  const source = plant(bug, readFileSync(join('src', bug.file), 'utf8'));
-  const { code, errors } = transformSync(bug.file, source, {
-    tsconfig: false,
-    typescript: { onlyRemoveTypeImports: true, rewriteImportExtensions: true },
-  });
-  if (errors[0] !== undefined) throw new SyntaxError(errors[0].message);
-  return code;
 }

@@ -10,6 +10,7 @@ import {
 import type { Manager } from '../../../manager/api.ts';
 import { errorFrom } from '../../../model/errors.ts';
 import { Mutex } from '../../../model/primitives/mutex.ts';
+import { entryPoint } from '../../../platform/program-files.ts';
 import type { definitionRoutes } from '../../routes/vm/definitions.ts';
 import type { Handlers } from '../handlers.ts';
 import { scopes } from '../projects/scope.ts';
@@ -22,8 +23,7 @@ const oneThread = new Mutex();
 
 async function converted(text: string, options: ConversionOptions): Promise<Conversion> {
   if (text.length <= maxInlineLength) return convertDefinition(text, options);
-  const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
-  const program = new URL(`./conversion-worker${ending}`, import.meta.url);
+  const program = entryPoint('conversion-worker');
   const [outcome] = (await oneThread.run(() =>
     once(new Worker(program, { workerData: [text, options] }), 'message'),
   )) as [ConversionOutcome];

@@ -5,6 +5,7 @@
 
 import { Worker } from 'node:worker_threads';
 import { version } from '../../../model/version.ts';
+import { entryPoint } from '../../../platform/program-files.ts';
 import type { Task } from './tasks.ts';
 
 /** The start of the threads costs about as much as the work on so many bytes. */
@@ -61,8 +62,7 @@ export class ThreadPool {
   }
 
   #start(): Thread {
-    const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
-    const program = new URL(`./codec-worker${ending}`, import.meta.url);
+    const program = entryPoint('codec-worker');
     const thread: Thread = { worker: new Worker(program, { workerData: version }), waiting: [] };
     thread.worker
       .on('message', (result: unknown) => thread.waiting.shift()?.resolve(result as never))
