@@ -4,12 +4,7 @@
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import {
-  type DiskRecord,
-  isRetiredPartial,
-  isUnopenable,
-  placedPartials,
-} from '../../model/record.ts';
+import { type DiskRecord, isRetiredPartial, placedPartials } from '../../model/record.ts';
 import { isDamage } from '../block/messages.ts';
 import { diskOffset } from '../block/stripe-map.ts';
 import type { Mirror } from '../mirror/mirror.ts';
@@ -55,14 +50,6 @@ export class DiskAudit {
     this.#end();
   }
 
-  /** An operator may have accepted a disk that could not be opened at all. Returns whether that is so. */
-  beforeOpening(record: DiskRecord): boolean {
-    if (!isUnopenable(record)) return false;
-    for (const replica of this.#state.replicas)
-      replica.isAccepted = replica.component.host === record.acceptFrom;
-    return record.acceptFrom !== undefined;
-  }
-
   /** All in-sync replicas of a stripe are damaged. No later request would report that, or end a decision to accept them. */
   async onUnopenable({ acceptFrom }: DiskRecord): Promise<void> {
     await this.#state.unreadable.addAll();
@@ -77,14 +64,15 @@ export class DiskAudit {
     for (const replica of state.replicas) {
       const isSound = isOpen() && isServing(replica) && (await this.#inspect(replica));
       // One at a time, because each keeps the guest waiting for a moment.
-      if (isSound && isOpen() && isServing(replica) && mayConvert && !replica.isProven)
+      if (isSound && isOpen() && isServing(replica) && mayConvert && !replica.opening.isProven)
         failure = (await replica.upkeep.convert()) ?? failure;
     }
     let isCompared = true;
     for (const [stripe, mirror] of layout.mirrors.entries())
       if (!(await this.#compare(mirror, stripe, isOpen))) isCompared = false;
     if (failure !== null) throw failure;
-    const isWhole = (): boolean => state.replicas.every((one) => isServing(one) && one.isProven);
+    const isWhole = (): boolean =>
+      state.replicas.every((one) => isServing(one) && one.opening.isProven);
     if (!mayConvert || state.isProven || !isCompared || !isWhole()) return;
     // From now on versions are compared, so each replica needs one.
     await new Promise<void>((resolve) =>
@@ -158,7 +146,7 @@ export class DiskAudit {
           'diverged',
           `The replica of ${name} on ${host} differs from the others, and is repaired from them`,
         );
-        replica.isOutvoted = true;
+        replica.note('outvoted');
         this.#inSync.evict(replica, 'it differs from the other replicas');
       },
       onUndecided: (offset, replicas) => {

@@ -87,10 +87,10 @@ export class LayoutBuilder {
       mustBeProven: () => this.state.isProven,
       isLast: (replica) =>
         mayBeInSet(replica.state) &&
-        this.state.others(replica).every((one) => !mayBeInSet(one.state) || one.isDamaged),
+        this.state.others(replica).every((one) => !mayBeInSet(one.state) || one.opening.isDamaged),
       onDamage: (replica, error) => this.state.noteDamage(replica, error),
-      onMended: (replica, damage) =>
-        this.onMended(layout.mirrors[stripe] as Mirror, replica, damage),
+      onMended: (replica, damage, isAccepted) =>
+        this.onMended(layout.mirrors[stripe] as Mirror, replica, damage, isAccepted),
       onFault: (replica, fault, error) => this.inSync.onFault(replica, fault, error),
       onLoss: (replica) => this.inSync.onLoss(replica),
       onRefused: (replica, error) => this.inSync.onRefused(replica, error),
@@ -104,11 +104,11 @@ export class LayoutBuilder {
   }
 
   /** Reads all of the last replica, which lists the blocks that are lost. Any other is read by its resync. */
-  private onMended(mirror: Mirror, replica: Replica, damage: string): void {
+  private onMended(mirror: Mirror, replica: Replica, damage: string, isAccepted: boolean): void {
     if (replica.state === 'absent') return this.state.noteDamage(replica, { message: damage });
     const { name, onEvent, clock } = this.state.options;
     const { host, sizeBytes } = replica.component;
-    const outcome = replica.isAccepted
+    const outcome = isAccepted
       ? 'Its blocks are accepted as they are'
       : 'No other replica is in sync, so the blocks that can be proven are used';
     onEvent('replicaDamaged', `${name} on ${host}: ${damage}. ${outcome}`);

@@ -38,18 +38,6 @@ export class DiskState {
   readonly reconciling = new Set<Replica>();
   /** The resyncs in progress. */
   readonly resyncs = new Map<ComponentId, ResyncAttempt>();
-  /** Replicas that are built for a move or a new policy, until they join. With each, the number of in-sync replicas below
-   * which its copy counts as a repair. */
-  readonly additions = new WeakMap<Replica, number>();
-  /** The replicas that this writer has created, each with the time at which it was complete. Null: it is not yet. */
-  readonly filledAtMs = new WeakMap<Replica, number | null>();
-  /** The replicas that have once had all data. A new one has not until it joins. */
-  readonly wereWhole = new WeakSet<Replica>();
-  /** The absent replicas that were equal to the others when this writer evicted them, each with its durable version. */
-  readonly leftWhole = new WeakMap<Replica, number>();
-  /** The version at which each resynchronised replica joined the in-sync set. Its write-intent marks cover only later
-   * writes, because a resync sets no mark where it skips equal data. */
-  readonly joinedAtVersion = new WeakMap<Replica, number>();
   onRecord: (record: DiskRecord) => void = () => {};
   /** A retired replica is tracked, so no write-intent mark is cleared. */
   keepsMarks = false;
@@ -97,19 +85,18 @@ export class DiskState {
   /** Mirrors beyond those of the policy belong to a move that an earlier writer has begun. */
   noteSurplus(wanted: number): void {
     for (const replica of this.mirrors.flatMap(({ replicas }) => replicas.slice(wanted)))
-      if (replica.state === 'absent') this.additions.set(replica, wanted);
+      if (replica.state === 'absent') replica.note('added', wanted);
   }
 
   /** Whether a copy to this replica restores lost redundancy. */
   isRestoredBy(replica: Replica): boolean {
     const inSync = this.others(replica).filter(({ state }) => mayBeInSet(state));
-    return inSync.length < (this.additions.get(replica) ?? Number.POSITIVE_INFINITY);
+    return inSync.length < (replica.facts.repairsBelow ?? Number.POSITIVE_INFINITY);
   }
 
   /** Records that a resync of the replica has failed because its device rejected the data. */
   noteWriteRejected(replica: Replica): void {
-    const { clock } = this.options;
-    replica.refusedAtMs = clock.now();
+    replica.note('refused');
     this.options.failingReplicas.note(replica.component.id, 'writeRejected');
   }
 
@@ -118,7 +105,7 @@ export class DiskState {
     const { failingReplicas, onEvent, name } = this.options;
     const { id, host } = replica.component;
     if (!failingReplicas.isDamaged(id)) onEvent('replicaDamaged', `${name} on ${host}: ${message}`);
-    replica.isSuspect = true;
+    replica.note('damaged');
     if (replica.state !== 'absent') failingReplicas.forget(id);
     failingReplicas.note(id, 'damaged');
   }

@@ -9,12 +9,13 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
-import type {
-  Blueprint,
-  Component,
-  DiskRecord,
-  Fence,
-  PartialReplica,
+import {
+  type Blueprint,
+  type Component,
+  type DiskRecord,
+  type Fence,
+  isUnopenable,
+  type PartialReplica,
 } from '../../model/record.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import { sumProgress } from '../api/progress.ts';
@@ -130,8 +131,9 @@ class Disk implements OpenDisk {
     );
     state.io = state.layout.io;
     state.noteSurplus(replicaCount(record.policy));
-    const isAcceptedWhole = this.audits.beforeOpening(record);
-    const results = await this.openStripes(record).catch(async (error: unknown) => {
+    // An operator may have accepted a disk that could not be opened at all.
+    const acceptFrom = isUnopenable(record) ? record.acceptFrom : undefined;
+    const results = await this.openStripes(record, acceptFrom).catch(async (error: unknown) => {
       if (isDamage(error)) await this.audits.onUnopenable(record);
       throw error;
     });
@@ -142,7 +144,7 @@ class Disk implements OpenDisk {
     const isAnyLost = results.some(({ mayHaveLost }) => mayHaveLost);
     // Must come before the first flush: after a flush the components would not report the loss to the next writer.
     if (isAnyLost && guestRuns) return this.inSync.writesLost();
-    if (record.partials !== undefined) await this.partials.dropUnusable(isAcceptedWhole);
+    if (record.partials !== undefined) await this.partials.dropUnusable(acceptFrom !== undefined);
     for (const [stripe, result] of results.entries())
       this.resyncer.reconcile(state.mirror(stripe), result);
     this.partials.begin();
@@ -157,18 +159,20 @@ class Disk implements OpenDisk {
 
   /** A stripe without a usable in-sync replica may have a partial one. See `Partials.mergeBeforeOpening`.
    * A damaged replica is mended only if no merge is possible, because mending may lose blocks. */
-  private async openStripes(record: DiskRecord): Promise<OpenedReplicas[] | 'again' | 'lost'> {
+  private async openStripes(
+    record: DiskRecord,
+    acceptFrom: HostId | undefined,
+  ): Promise<OpenedReplicas[] | 'again' | 'lost'> {
     const { state, partials } = this;
     const { mirrors, options, isProven } = state;
     if (record.partials === undefined)
-      return Promise.all(mirrors.map((mirror) => openReplicas(mirror, options, isProven)));
+      return Promise.all(
+        mirrors.map((mirror) => openReplicas(mirror, options, isProven, { acceptFrom })),
+      );
     await partials.open(record);
     const open = async (stripe: number, isOutranked: boolean): Promise<OpenedReplicas> => {
-      const mirror = state.mirror(stripe);
-      for (const replica of mirror.replicas) replica.isOutranked = isOutranked;
-      const opened = await openReplicas(mirror, options, isProven).finally(() => {
-        for (const replica of mirror.replicas) replica.isOutranked = false;
-      });
+      const remedy = { acceptFrom, isOutranked };
+      const opened = await openReplicas(state.mirror(stripe), options, isProven, remedy);
       partials.assertNotNewer(stripe);
       return opened;
     };
@@ -313,7 +317,9 @@ class Disk implements OpenDisk {
   }
 
   refusedReplicas(): ComponentId[] {
-    const refused = this.state.replicas.filter(({ refusedAtMs }) => refusedAtMs !== null);
+    const refused = this.state.replicas.filter(
+      ({ facts }) => facts.doubts.refusedAtMs !== undefined,
+    );
     return refused.map(({ component }) => component.id);
   }
 

@@ -17,6 +17,8 @@ import { withUpToDate } from './retire-steps.ts';
 /** Minimum time between two `full` events for the same replica. */
 const fullEventIntervalMs = 60_000;
 
+import type { FactEvent } from '../mirror/replica-facts.ts';
+
 export class InSyncSet {
   private readonly state: DiskState;
   private readonly changes: RecordChanges;
@@ -32,8 +34,6 @@ export class InSyncSet {
   private readonly probing = new Set<Replica>();
   /** Failing replicas whose eviction waits for a check of this host's own link. */
   private readonly awaitingLink = new Set<Replica>();
-  /** Replicas that were evicted for their content. */
-  private readonly distrusted = new WeakSet<Replica>();
   private readonly fullReportedAtMs = new Map<ComponentId, number>();
 
   constructor(
@@ -91,7 +91,7 @@ export class InSyncSet {
     if (options.isOnlyRepair !== true || !isProven) return next;
     const added = mirrors.flatMap(({ replicas, versions }) =>
       replicas
-        .filter((one) => gone.includes(one) && !this.distrusted.has(one))
+        .filter((one) => gone.includes(one) && !one.facts.isDistrusted)
         .filter(({ component }) => current.inSync.includes(component.id))
         .map(({ component }) => ({ id: component.id, version: versions.highestConfirmed })),
     );
@@ -139,7 +139,7 @@ export class InSyncSet {
   evict(replica: Replica, reason: string): void {
     const { isClosed, options } = this.state;
     if (isClosed || replica.state !== 'inSync' || !options.gate.isOpen()) return;
-    this.distrusted.add(replica);
+    replica.note('distrusted');
     if (this.promoteReplacement(replica)) this.fail(replica, reason);
   }
 
@@ -159,7 +159,7 @@ export class InSyncSet {
     const { target, isClosed } = this.state;
     if (isClosed) return 'wait';
     if (target?.has(replica) === true && replica.state === 'syncing') {
-      if (replica.hostReportsFailedSync)
+      if (replica.opening.hasFailedSync)
         this.state.options.onDeviceError(replica.component.store, target.begunAtMs);
       target.lose(replica);
       return 'out';
@@ -182,7 +182,7 @@ export class InSyncSet {
     const isNew = clock.now() - (replica.lostSinceMs ?? 0) < timings.componentTimeoutMs;
     const mayHaveKept = (one: Replica) =>
       one.lostSinceMs === null && (isNew || !one.isUnresponsive);
-    if (replica.isMembershipUnknown || others.some(mayHaveKept)) return 'wait';
+    if (replica.facts.isMembershipUnknown || others.some(mayHaveKept)) return 'wait';
     // No replica that is worth waiting for has kept the writes. This replica has everything that was flushed, so it is
     // chosen.
     for (const other of others)
@@ -221,7 +221,7 @@ export class InSyncSet {
       if (state.isClosed || changes.isBusy) return;
       const failing = state.replicas.filter(
         (replica) =>
-          replica.state === 'failing' && !replica.isLeaving && this.confirmRemovable(replica),
+          replica.state === 'failing' && !replica.facts.isLeaving && this.confirmRemovable(replica),
       );
       if (failing.length === 0) return;
       const leaving = () => failing.filter((replica) => replica.state === 'failing');
@@ -238,13 +238,13 @@ export class InSyncSet {
         (error) => {
           const isUnknown = isError(error, 'outcome-unknown');
           // A replica whose mirror is being removed leaves the set with that change.
-          for (const replica of leaving().filter((one) => !one.isLeaving)) {
-            replica.isMembershipUnknown ||= isUnknown;
+          for (const replica of leaving().filter((one) => !one.facts.isLeaving)) {
+            if (isUnknown) replica.note('undecided');
             // By the next attempt the other replicas may be gone, so they are probed again.
-            replica.failingSinceMs = state.options.clock.now();
+            replica.note('condemned');
             // The replica is still in the in-sync set. By the time the record can be reached again, the replica may be
             // reachable, too.
-            if (replica.isMembershipUnknown) continue;
+            if (replica.facts.isMembershipUnknown) continue;
             this.markInSync(replica);
             replica.keepRetrying();
           }
@@ -267,7 +267,8 @@ export class InSyncSet {
       return false;
     }
     const isLinkGood = this.confirmOwnLink(replica);
-    if (staying.some((one) => one.hasAnsweredSince(replica.failingSinceMs))) return isLinkGood;
+    if (staying.some((one) => one.hasAnsweredSince(replica.facts.failingSinceMs)))
+      return isLinkGood;
     for (const one of staying) {
       if (this.probing.has(one)) continue;
       this.probing.add(one);
@@ -289,13 +290,14 @@ export class InSyncSet {
   private confirmOwnLink(replica: Replica): boolean {
     const { state } = this;
     const { ownLink } = state.options;
-    if (replica.isLocal || ownLink.hasPassedSince(replica.failingSinceMs)) return true;
+    if (replica.isLocal || ownLink.hasPassedSince(replica.facts.failingSinceMs)) return true;
     if (this.awaitingLink.has(replica)) return false;
     this.awaitingLink.add(replica);
-    ownLink.confirm(replica.failingSinceMs, (hasPassed) => {
+    ownLink.confirm(replica.facts.failingSinceMs, (hasPassed) => {
       this.awaitingLink.delete(replica);
       if (state.isClosed || state.isSuspended || replica.state !== 'failing') return;
-      const isUndecided = replica.isLeaving || replica.isMembershipUnknown || this.changes.isBusy;
+      const isUndecided =
+        replica.facts.isLeaving || replica.facts.isMembershipUnknown || this.changes.isBusy;
       // Writes that are resent into a black hole would only stall the session.
       if (hasPassed || isUndecided || ownLink.isBlackHole(replica.component.host)) {
         return this.removeFailing();
@@ -317,7 +319,7 @@ export class InSyncSet {
    * waited for them. */
   private keepOthers(replica: Replica): void {
     for (const other of this.state.others(replica)) {
-      if (other.state === 'failing' && !other.isLeaving) this.keep(other);
+      if (other.state === 'failing' && !other.facts.isLeaving) this.keep(other);
     }
   }
 
@@ -341,7 +343,7 @@ export class InSyncSet {
     const { id } = replica.component;
     if (state.isClosed || !isWanted()) return;
     const again = () => this.join(replica, isWanted, done, sinceMs);
-    replica.isMembershipUnknown = true;
+    replica.note('undecided');
     if (changes.isBusy) {
       clock.after(timings.heartbeatIntervalMs / 10, again);
       return;
@@ -360,11 +362,8 @@ export class InSyncSet {
           return this.removeFailing();
         }
         this.traceChange(record, [], [replica]);
-        replica.isMembershipUnknown = false;
+        replica.note('joined');
         state.resyncs.delete(id);
-        state.leftWhole.delete(replica);
-        state.joinedAtVersion.set(replica, replica.durableVersion);
-        if (state.filledAtMs.get(replica) === null) state.filledAtMs.set(replica, clock.now());
         if (replica.state === 'joining') {
           this.markInSync(replica);
           for (const mirror of state.mirrors) mirror.retryReads();
@@ -420,7 +419,7 @@ export class InSyncSet {
   private noteFull(replica: Replica): void {
     const { clock, name, onEvent } = this.state.options;
     const now = clock.now();
-    replica.refusedAtMs = now;
+    replica.note('refused');
     const reportedAtMs = this.fullReportedAtMs.get(replica.component.id);
     if (reportedAtMs !== undefined && now - reportedAtMs < fullEventIntervalMs) return;
     this.fullReportedAtMs.set(replica.component.id, now);
@@ -430,7 +429,7 @@ export class InSyncSet {
 
   /** The writer no longer knows which replicas it may use, so it gives the disk up, like one that was fenced. HA then
    * restarts the VM, and the next writer begins with the record. */
-  onIllegal({ component, state }: Replica, event: ReplicaEvent): void {
+  onIllegal({ component, state }: Replica, event: ReplicaEvent | FactEvent): void {
     const { log, name, object } = this.state.options;
     const what = `the replica on ${component.host} is ${state}, and has no transition "${event}"`;
     log.error(`${name}: assertion failed: ${what}`, { object, isAssertion: true });
@@ -451,7 +450,7 @@ export class InSyncSet {
     // This replica is not the source of the reconciliation. The source may be back before it is evicted itself.
     if (replica.state !== 'inSync') return false;
     const successor = others.find(
-      (one) => reconciling.has(one) && one.state === 'joining' && !one.isMembershipUnknown,
+      (one) => reconciling.has(one) && one.state === 'joining' && !one.facts.isMembershipUnknown,
     );
     if (successor === undefined) return false;
     successor.transition('serve');
@@ -470,16 +469,14 @@ export class InSyncSet {
   }
 
   /** Each write that such a replica has got reaches the others too, so their marks say all that it misses. But see
-   * `DiskState.joinedAtVersion`. */
+   * `ReplicaFacts.joinedAtVersion`. */
   private noteLeft(replica: Replica): void {
-    const { reconciling, leftWhole } = this.state;
-    if (reconciling.size === 0 && !this.distrusted.has(replica))
-      leftWhole.set(replica, replica.durableVersion);
+    if (this.state.reconciling.size === 0 && !replica.facts.isDistrusted) replica.note('leftWhole');
   }
 
   private dropped(replica: Replica): void {
     const { onEvent, name } = this.state.options;
-    this.state.wereWhole.add(replica);
+    replica.note('evicted');
     this.cancelResync(replica);
     onEvent('copyLost', `The replica of ${name} on ${replica.component.host} is out of sync`);
   }

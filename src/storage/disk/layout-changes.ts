@@ -49,7 +49,8 @@ export class LayoutChanges {
       replicas.some(({ component }) => component.id === old),
     );
     const replica = state.mirrors[stripe]?.replicas.find(({ component }) => component.id === old);
-    const isFree = replica?.state === 'absent' && !replica.isLeaving && !state.resyncs.has(old);
+    const isFree =
+      replica?.state === 'absent' && !replica.facts.isLeaving && !state.resyncs.has(old);
     if (replica === undefined || !isFree) throw state.conflict(`${old} is in use`);
     this.assertNone();
     return { replica, stripe };
@@ -58,20 +59,20 @@ export class LayoutChanges {
   async replaceReplica(old: ComponentId, added: Component): Promise<void> {
     const { state } = this;
     const { replica, stripe } = this.replaceable(old);
-    replica.isLeaving = true;
+    replica.note('leaves');
     try {
       await this.alone(() =>
         this.changes.commit((current) => replaced(current, state.fence, old, added)),
       );
     } catch (error) {
-      replica.isLeaving = false;
+      replica.note('stays');
       throw error;
     }
     if (state.isClosed) return;
     const { probe, object } = state.options;
     probe.reached({ at: 'copy.replaced', object, component: added.id });
     const successor = this.builder.replica(added, state.layout, stripe, 'absent');
-    state.filledAtMs.set(successor, null);
+    successor.note('created');
     state.mirror(stripe).replace(replica, successor);
     this.onAbsent();
   }
@@ -99,10 +100,10 @@ export class LayoutChanges {
       if (component === undefined) continue;
       const mirror = state.mirror(stripe);
       const added = this.builder.replica(component, layout, stripe, 'absent');
-      const had = mirror.replicas.filter((one) => !state.additions.has(one)).length;
+      const had = mirror.replicas.filter((one) => one.facts.repairsBelow === undefined).length;
       // A disk that was created while a host was down gets its second copy in this way.
-      state.additions.set(added, Math.min(replicaCount(policy), Math.max(2, had)));
-      state.filledAtMs.set(added, null);
+      added.note('added', Math.min(replicaCount(policy), Math.max(2, had)));
+      added.note('created');
       mirror.add(added);
     }
     onEvent(
@@ -119,7 +120,7 @@ export class LayoutChanges {
     // A joining replica may be in the in-sync set already.
     const inSyncSet = leaving.filter(({ state }) => mayBeInSet(state));
     const isFree = leaving.every(
-      (replica) => !replica.isLeaving && !state.reconciling.has(replica),
+      (replica) => !replica.facts.isLeaving && !state.reconciling.has(replica),
     );
     const isSpare = inSyncSet.every((replica) => state.others(replica).some(isServing));
     if (!isFree || !isSpare || leaving.length < gone.size) {
@@ -129,7 +130,7 @@ export class LayoutChanges {
     // Nothing is sent to these replicas any more, and writes wait until it is known that they have left the in-sync
     // set.
     for (const replica of leaving) {
-      replica.isLeaving = true;
+      replica.note('leaves');
       if (inSyncSet.includes(replica)) replica.fail();
       else this.inSync.cancelResync(replica);
     }
@@ -139,9 +140,9 @@ export class LayoutChanges {
       );
     } catch (error) {
       for (const replica of leaving) {
-        replica.isLeaving = false;
+        replica.note('stays');
         // The replicas that were there at the beginning may be gone by now, so they are probed again.
-        replica.failingSinceMs = state.options.clock.now();
+        replica.note('condemned');
       }
       this.inSync.removeFailing();
       this.onAbsent();

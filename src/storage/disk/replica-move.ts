@@ -52,13 +52,6 @@ export async function moveReplica(
   const isResyncing = !mayBeInSet(replica.state) && state.resyncs.has(move.component);
   if (replica.isReady || isResyncing) throw state.conflict(`${move.component} is in use`);
   if (move.version < replica.durableVersion) return false;
-  replica.isMoving = true;
-  try {
-    await commit();
-    replica.component = atNewPlace(replica.component, move);
-    replica.refusedAtMs = null;
-  } finally {
-    replica.isMoving = false;
-  }
+  await replica.move(commit, (component) => atNewPlace(component, move));
   return true;
 }

@@ -155,7 +155,7 @@ export class Restriping {
       for (const replica of state.replicas) {
         if (!record.inSync.includes(replica.component.id)) continue;
         replica.transition('serve');
-        state.filledAtMs.set(replica, state.options.clock.now());
+        replica.note('filled');
       }
     });
     const stripes = target.layout.mirrors.length;

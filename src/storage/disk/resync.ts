@@ -8,7 +8,7 @@ import { isDamage } from '../block/messages.ts';
 import { minEstimatedBytes } from '../mirror/copy/resync-passes.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { OpenedReplicas } from '../mirror/open-replicas.ts';
-import type { Replica } from '../mirror/replica.ts';
+import type { Opened, Replica } from '../mirror/replica.ts';
 import { isDeviceError, isTransient } from '../mirror/replica-errors.ts';
 import type { DiskState, ResyncAttempt } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
@@ -21,8 +21,6 @@ export class Resyncer {
   private readonly state: DiskState;
   private readonly inSync: InSyncSet;
   private readonly partials: () => Partials;
-  /** Replicas that a resync would overwrite with older data. */
-  private readonly spared = new WeakSet<Replica>();
   private timer: Timer | null = null;
   /** The time of the next poll, if one is needed. Null while the disk is being opened. */
   private nextPollMs: number | null = null;
@@ -40,8 +38,8 @@ export class Resyncer {
     const kept = inSyncSet.filter((replica) => intact.includes(replica));
     const best = kept.length > 0 ? kept : inSyncSet;
     // One with a lower version may have lost the last flush with its files.
-    const highest = Math.max(...best.map(({ openedVersion }) => openedVersion));
-    const newest = best.filter(({ openedVersion }) => openedVersion === highest);
+    const highest = Math.max(...best.map(({ opening }) => opening.version));
+    const newest = best.filter(({ opening }) => opening.version === highest);
     // One whose daemon has crashed cannot tell whether its files still have the writes since that flush.
     const proven = newest.filter((replica) => settled.includes(replica));
     const candidates = proven.length > 0 ? proven : newest;
@@ -61,7 +59,7 @@ export class Resyncer {
       // This includes the source, because another replica may have taken its place.
       for (const replica of inSyncSet) {
         reconciling.delete(replica);
-        if (replica.state === 'joining' && !replica.isMembershipUnknown)
+        if (replica.state === 'joining' && !replica.facts.isMembershipUnknown)
           replica.transition('serve');
       }
       mirror.retryReads();
@@ -113,9 +111,9 @@ export class Resyncer {
     const { resyncs, options } = this.state;
     const { clock } = options;
     const { id, host } = replica.component;
-    if (resyncs.has(id) || replica.isLeaving || !options.peer.isConnected(host)) return;
-    if (this.spared.has(replica)) return;
-    if (replica.refusedAtMs !== null && clock.now() - replica.refusedAtMs < refusedPauseMs) return;
+    const { isLeaving, isSpared, doubts } = replica.facts;
+    if (resyncs.has(id) || isLeaving || isSpared || !options.peer.isConnected(host)) return;
+    if (clock.now() - (doubts.refusedAtMs ?? -Infinity) < refusedPauseMs) return;
     // The data would not arrive, and would stall the session, which also carries votes and leases.
     if (options.ownLink.isBlackHole(host)) return options.failingReplicas.note(id, 'late');
     const attempt: ResyncAttempt = { meter: null };
@@ -133,14 +131,14 @@ export class Resyncer {
         else if (isLate) options.failingReplicas.note(id, 'late');
         // Pause the attempts, or the replica would be in use whenever repair wants to rebuild it.
         if (isLate && options.failingReplicas.hasFailedFor(id, refusedPauseMs))
-          replica.refusedAtMs = clock.now();
+          replica.note('refused');
         resyncs.delete(id);
         return;
       }
-      replica.isSuspect ||= options.failingReplicas.isDamaged(id);
+      if (options.failingReplicas.isDamaged(id)) replica.note('damaged');
       options.failingReplicas.noteOpened(id);
       if (replica.isNewerThanSet) return this.spare(replica);
-      if (replica.hostReportsFailedSync) this.state.noteWriteRejected(replica);
+      if (replica.opening.hasFailedSync) this.state.noteWriteRejected(replica);
       // From here on the replica gets every write. What it missed is in the union of the bits.
       replica.transition('resync');
       const missed = mirror.dirtyRegions();
@@ -169,21 +167,18 @@ export class Resyncer {
   }
 
   /** A mended replica looks undamaged, and may lack data until its resync ends. So the record must not call it up to date. */
-  private open(
-    replica: Replica,
-    isCurrent: () => boolean,
-    done: Parameters<Replica['openAndFence']>[0],
-  ): void {
+  private open(replica: Replica, isCurrent: () => boolean, done: Opened): void {
     const { resyncs, options } = this.state;
     const { id } = replica.component;
     const mayBeListed = options.isOnlyRepair === true;
-    const isDamaged = replica.isSuspect || options.failingReplicas.isDamaged(id);
+    const isDamaged =
+      replica.facts.doubts.wasDamaged === true || options.failingReplicas.isDamaged(id);
     if (this.partials().basedOn(replica) !== null)
       return this.openBase(replica, isDamaged, isCurrent, done);
-    replica.mayBeMended = !mayBeListed || isDamaged;
-    if (!mayBeListed || !isDamaged) return replica.openAndFence(done);
+    const remedy = { mayMend: !mayBeListed || isDamaged };
+    if (!mayBeListed || !isDamaged) return replica.openAndFence(done, remedy);
     this.inSync.delist(replica).then(
-      () => isCurrent() && replica.openAndFence(done),
+      () => isCurrent() && replica.openAndFence(done, remedy),
       () => isCurrent() && resyncs.delete(id),
     );
   }
@@ -193,7 +188,7 @@ export class Resyncer {
     base: Replica,
     isDamaged: boolean,
     isCurrent: () => boolean,
-    done: Parameters<Replica['openAndFence']>[0],
+    done: Opened,
   ): void {
     const partials = this.partials();
     const whenDone = (change: Promise<void>, then: () => void) =>
@@ -205,7 +200,6 @@ export class Resyncer {
       const removal = partials.remove(partials.basedOn(base), 'its base is damaged');
       return whenDone(removal, () => this.open(base, isCurrent, done));
     }
-    base.mayBeMended = false;
     base.openAndFence((error, mayHaveLost, marks) => {
       if (error !== null || !isCurrent()) return done(error, mayHaveLost, marks);
       whenDone(partials.beforeResync(base, marks), () => done(null, mayHaveLost, marks));
@@ -215,7 +209,7 @@ export class Resyncer {
   private spare(replica: Replica): void {
     const { resyncs, options } = this.state;
     const { id, host } = replica.component;
-    this.spared.add(replica);
+    replica.note('spared');
     resyncs.delete(id);
     options.onEvent(
       'diverged',
@@ -234,11 +228,7 @@ export class Resyncer {
     const isWanted = () =>
       isCurrent() && (replica.state === 'syncing' || replica.state === 'joining');
     this.inSync.join(replica, isWanted, () => {
-      replica.refusedAtMs = null;
-      replica.isSuspect = false;
-      replica.hasGoneBack = false;
-      replica.isOutvoted = false;
-      this.state.additions.delete(replica);
+      replica.note('resynced');
       mirror.onJoined();
       // It may have blocks that the others have lost.
       this.state.unreadable.recheck();

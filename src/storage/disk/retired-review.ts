@@ -94,21 +94,20 @@ async function run(
 
 /** Whether the replica is the last one, and its device keeps answering a write with the lack of space. The write may be
  * waiting for the space of the retired replicas. */
-export function isOutOfSpace(
-  { options }: DiskState,
-  { isRefusing, refusedAtMs }: Replica,
-): boolean {
+export function isOutOfSpace({ options }: DiskState, { isRefusing, facts }: Replica): boolean {
   const sinceMs = options.clock.now() - options.timings.componentTimeoutMs;
-  return isRefusing && (refusedAtMs ?? -Infinity) >= sinceMs;
+  return isRefusing && (facts.doubts.refusedAtMs ?? -Infinity) >= sinceMs;
 }
 
 /** Whether a full copy has just read every block of the stripe, and at least two replicas have the result. */
 function wasJustCopied(state: DiskState, { replicas }: Mirror): boolean {
-  const { options, filledAtMs, unreadable } = state;
+  const { options, unreadable } = state;
   if (unreadable.hasListed) return false;
   const sinceMs = options.clock.now() - options.timings.repairDelayMs / 6;
   const inSync = replicas.filter((one) => one.state === 'inSync');
-  return inSync.length > 1 && inSync.some((one) => (filledAtMs.get(one) ?? -Infinity) >= sinceMs);
+  return (
+    inSync.length > 1 && inSync.some(({ facts }) => (facts.filledAtMs ?? -Infinity) >= sinceMs)
+  );
 }
 
 /** Reads the data of these regions, or else of the whole stripe, within the budget for repair, or until `isEnough`. That

@@ -122,7 +122,7 @@ export class TargetLayout {
       flush,
     });
     passes.run(() => {
-      for (const replica of this.replicas) replica.isCatchingUp = false;
+      for (const replica of this.replicas) replica.note('caughtUp');
       // Or the switch would keep requests waiting for it.
       flush(() => void (this.isAborted || done()));
     });

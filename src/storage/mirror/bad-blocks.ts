@@ -132,7 +132,7 @@ export class BadBlockQuery {
     const page = Math.floor(block / entriesPerPage);
     const ask = async (replica: Replica): Promise<Uint32Array | null> => {
       // In format 1 the checksum itself may be what is damaged.
-      if (!replica.isProven) return null;
+      if (!replica.opening.isProven) return null;
       const table = await replica.upkeep.entries(page);
       this.isIncomplete ||= table === null;
       return table;
@@ -165,7 +165,7 @@ export async function healBlock(
     };
     const write = (): void =>
       replica.state === 'absent' ? landed() : replica.write(offset, bytes, true, landed, refused);
-    if (replica.isCatchingUp) write();
+    if (replica.facts.isCatchingUp) write();
     else replica.writeBad(offset, bytes.length, write, { entry }, refused);
   };
   await new Promise<void>((resolve) => toAll(replicas, heal, resolve));

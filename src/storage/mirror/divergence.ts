@@ -37,7 +37,9 @@ export async function findDivergence(
     options.isOpen() &&
     stripe.gate.isOpen() &&
     stripe.closed.isEmpty &&
-    replicas.every(({ state, isReady, isProven }) => state === 'inSync' && isReady && isProven);
+    replicas.every(
+      ({ state, isReady, opening }) => state === 'inSync' && isReady && opening.isProven,
+    );
   if (!isWanted() || replicas.length < 2) return isWanted();
   // A job that is no longer wanted would never get its turn.
   const job = { isWanted: () => !isOver && options.isOpen(), inSyncReplicas: () => Infinity };

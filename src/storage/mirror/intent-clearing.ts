@@ -42,8 +42,8 @@ export class IntentClearing {
     if (steady?.length === replicas.length && !this.#keepsMarks()) dirty.reactivate();
     if (!dirty.settleQuiet(quietMs) || steady === null || !gate.isOpen()) return false;
     const partial = this.#partial();
-    const counted = partial?.replica.isCatchingUp === false ? [partial] : [];
-    const flushed = [...replicas.filter(({ isCatchingUp }) => !isCatchingUp), ...counted];
+    const counted = partial?.replica.facts.isCatchingUp === false ? [partial] : [];
+    const flushed = [...replicas.filter(({ isCounted }) => isCounted), ...counted];
     const quiet = dirty.quietOnes();
     this.#isUnderWay = true;
     flushAll(flushed, () => {

@@ -567,6 +567,6 @@ export class Mirror {
   }
 }
 
-function takesPartInFlushes({ isCatchingUp }: Replica): boolean {
-  return !isCatchingUp;
+function takesPartInFlushes({ facts }: Replica): boolean {
+  return !facts.isCatchingUp;
 }

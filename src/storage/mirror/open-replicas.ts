@@ -7,7 +7,7 @@ import type { Timings } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { type Marks, noMarks } from './marks.ts';
 import type { Mirror } from './mirror.ts';
-import type { Replica } from './replica.ts';
+import type { Remedy, Replica } from './replica.ts';
 
 export interface OpenContext {
   /** The name in messages, such as `web-1/disk0`. */
@@ -49,15 +49,16 @@ export async function openReplicas(
   mirror: Mirror,
   context: OpenContext,
   isProven: boolean,
+  remedy: Remedy,
 ): Promise<OpenedReplicas> {
   const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
   const confirmed = (): number =>
-    isProven ? Math.max(...inSyncSet.map(({ openedConfirmed }) => openedConfirmed)) : 0;
-  let results = await openAll(inSyncSet, context, confirmed);
-  const areAllDamaged = (): boolean => inSyncSet.every(({ isDamaged }) => isDamaged);
+    isProven ? Math.max(...inSyncSet.map(({ opening }) => opening.confirmed)) : 0;
+  let results = await openAll(inSyncSet, context, confirmed, remedy);
+  const areAllDamaged = (): boolean => inSyncSet.every(({ opening }) => opening.isDamaged);
   // Now each counts as the last one, and is mended.
   if (inSyncSet.length > 1 && areAllDamaged())
-    results = await openAll(inSyncSet, context, confirmed);
+    results = await openAll(inSyncSet, context, confirmed, remedy);
   const opened = results.filter(isAlive);
   const fenced = results.find((result) => result.error?.code === 'fenced');
   if (fenced?.error) throw fenced.error;
@@ -74,8 +75,8 @@ export async function openReplicas(
     replica.expectVersion(confirmed());
   }
   // Mending may have taken the latest versions, and what it has lost comes back with a resync.
-  if (isProven && !inSyncSet.some(({ wasMended }) => wasMended))
-    mirror.versions.atOpening = Math.max(...opened.map(({ replica }) => replica.openedVersion));
+  if (isProven && !inSyncSet.some(({ opening }) => opening.wasMended))
+    mirror.versions.atOpening = Math.max(...opened.map(({ replica }) => replica.opening.version));
   const usable = replicasOf(usableOf(opened, context));
   return {
     unusable: inSyncSet.filter((replica) => !usable.includes(replica)),
@@ -102,24 +103,29 @@ async function openAll(
   replicas: readonly Replica[],
   context: OpenContext,
   confirmed: () => number,
+  remedy: Remedy,
 ): Promise<OpenResult[]> {
-  const answers = await Promise.all(replicas.map((replica) => openOne(replica, context)));
+  const answers = await Promise.all(replicas.map((replica) => openOne(replica, context, remedy)));
   const results = answers.map((result) => {
-    const hasGoneBack = isAlive(result) && result.replica.openedVersion < confirmed();
+    const hasGoneBack = isAlive(result) && result.replica.opening.version < confirmed();
     return hasGoneBack ? { ...result, error: result.replica.wentBack() } : result;
   });
   const chosen = usableOf(results.filter(isAlive), context);
   if (chosen.length === 0 || chosen.length === results.length) return results;
   const others = results.filter((result) => !chosen.includes(result));
-  const again = await openAll(replicasOf(chosen), context, confirmed);
+  const again = await openAll(replicasOf(chosen), context, confirmed, remedy);
   if (again.some(isAlive)) return [...others, ...again];
-  return [...(await openAll(replicasOf(others), context, confirmed)), ...again];
+  return [...(await openAll(replicasOf(others), context, confirmed, remedy)), ...again];
 }
 
 const isAlive = ({ error }: OpenResult) => error === null;
 const replicasOf = (results: readonly OpenResult[]) => results.map(({ replica }) => replica);
 
-export function openOne(replica: Replica, context: OpenContext): Promise<OpenResult> {
+export function openOne(
+  replica: Replica,
+  context: OpenContext,
+  remedy?: Remedy,
+): Promise<OpenResult> {
   const { clock, timings, isReachable, mayReturn } = context;
   const { host } = replica.component;
   if (!context.guestRuns && context.isPresumedDown?.(host) === true) {
@@ -133,7 +139,7 @@ export function openOne(replica: Replica, context: OpenContext): Promise<OpenRes
         const mayAnswer = error?.code === 'unreachable' && (isReachable(host) || mayReturn(host));
         if (mayAnswer && clock.now() < until) clock.after(100, attempt);
         else resolve({ replica, error, mayHaveLost, marks });
-      });
+      }, remedy);
     };
     attempt();
   });

@@ -154,7 +154,7 @@ function readBlock(
     // A reconciliation may take long, and its targets get what is adopted here. Any other replica that joins has
     // everything.
     const isReconciled = (replica: Replica) =>
-      replica.state === 'joining' && !replica.isMembershipUnknown;
+      replica.state === 'joining' && !replica.facts.isMembershipUnknown;
     const others = mirror.replicas.filter(
       (replica) => mayHaveIt(replica) && (index < 0 || !isReconciled(replica)),
     );
@@ -186,7 +186,9 @@ function readBlock(
   function mayHaveIt(replica: Replica): boolean {
     const { state } = replica;
     const isInSyncSet =
-      state === 'inSync' || state === 'joining' || (state === 'failing' && !replica.isLeaving);
+      state === 'inSync' ||
+      state === 'joining' ||
+      (state === 'failing' && !replica.facts.isLeaving);
     return isInSyncSet && !failures.some((one) => one.replica === replica);
   }
 }

@@ -35,7 +35,15 @@ import {
   type ReplicaLink,
 } from './operation-queue.ts';
 import { isBlockError, isRefusal, isTransient } from './replica-errors.ts';
-import { mayBeInSet, type ReplicaEvent, type ReplicaState, stateAfter } from './replica-states.ts';
+import {
+  type FactEvent,
+  factsAfter,
+  firstFacts,
+  type LastOpening,
+  neverOpened,
+  type ReplicaFacts,
+} from './replica-facts.ts';
+import { type ReplicaEvent, type ReplicaState, stateAfter } from './replica-states.ts';
 import { ReplicaUpkeep } from './replica-upkeep.ts';
 import type { StripeVersions } from './versions.ts';
 
@@ -55,51 +63,29 @@ const readFlags = {
 } as const;
 export type ReadKind = 'plain' | keyof typeof readFlags | MayBeRepair;
 
+/** What an opening may do about damaged files. Without any of these, only the last in-sync replica is mended. */
+export interface Remedy {
+  /** An absent replica is mended too, because a resync follows. */
+  readonly mayMend?: boolean;
+  /** A partial replica and its base may have all data, so the last replica is not mended yet. */
+  readonly isOutranked?: boolean;
+  /** An operator has accepted all of the disk as this host has it. */
+  readonly acceptFrom?: HostId | undefined;
+}
+
+export type Opened = (error: HoldfastError | null, mayHaveLost: boolean, marks: Marks) => void;
+
 const reopenDelayMs = 100;
 
 export class Replica {
-  component: Component;
   readonly upkeep: ReplicaUpkeep;
-  /** The component is open and has no fault, so it can serve reads. */
-  isReady = false;
-  /** It is not in the in-sync set, and will be flushed before it joins. So no guest's flush or FUA waits for what a
-   * resync has written to it. */
-  isCatchingUp: boolean;
-  /** The replica is about to be replaced by another component, or removed without a replacement. */
-  isLeaving = false;
+  #component: Component;
+  #facts: ReplicaFacts;
+  #opening = neverOpened;
+  #isReady = false;
+  #lostSinceMs: number | null = null;
   /** The record is about to name another device for the component, so no opening of it counts. */
-  isMoving = false;
-  /** When the replica came back without writes that it had acknowledged. Null: it has lost none, as far as is known. */
-  lostSinceMs: number | null = null;
-  /** Its eviction or its join has an unknown outcome, so the replica may or may not be in the in-sync set. */
-  isMembershipUnknown = false;
-  /** When the device last refused data of this replica, for lack of space or with an error, or was too slow for too
-   * long. Null: never since the replica last joined. */
-  refusedAtMs: number | null = null;
-  /** When the component was last opened, its host reported a failed sync. */
-  hostReportsFailedSync = false;
-  /** When the eviction of the replica was last decided. */
-  failingSinceMs = 0;
-  /** What the component said when it was last opened: that it has format 2, its versions, or that its files are damaged. */
-  isProven = false;
-  openedVersion = 0;
-  openedConfirmed = 0;
-  isDamaged = false;
-  wasMended = false;
-  /** Damaged files are mended when it is opened for a resync. */
-  mayBeMended = false;
-  /** A partial replica and its base may have all of its data, so damaged files are not mended yet. */
-  isOutranked = false;
-  /** Its files have been damaged since it last joined, so a resync reads all of it. */
-  isSuspect = false;
-  /** Its files have gone back since it last joined, so it may lack writes that no mark names. */
-  hasGoneBack = false;
-  /** An audit has found it different from a majority of the replicas since it last joined. */
-  isOutvoted = false;
-  /** The disk is being opened, and an operator has accepted all of it as this replica has it. */
-  isAccepted = false;
-  /** This writer has sent it versions. */
-  isStamped = false;
+  #isMoving = false;
   private current: ReplicaState;
   private token = '';
   private readonly durability = new Durability();
@@ -126,21 +112,21 @@ export class Replica {
     /** It is in the in-sync set, and any other replica there is damaged. */
     readonly isLast: (replica: Replica) => boolean;
     readonly onDamage: (replica: Replica, error: HoldfastError) => void;
-    readonly onMended: (replica: Replica, damage: string) => void;
+    readonly onMended: (replica: Replica, damage: string, isAccepted: boolean) => void;
     readonly onFault: (replica: Replica, fault: ReplicaFault, error: HoldfastError | null) => void;
     readonly onLoss: (replica: Replica) => LossDecision;
     /** The device has refused a write. Returns whether the replica stays all the same. */
     readonly onRefused: (replica: Replica, error: HoldfastError) => boolean;
     /** `unsettled`: the regions in which the host does not know for certain what the component holds. */
     readonly onReady: (replica: Replica, unsettled: RegionSet) => void;
-    /** A transition was asked for that the table lacks. The replica keeps its state. */
-    readonly onIllegal: (replica: Replica, event: ReplicaEvent) => void;
+    /** An event has come that the tables do not allow. The replica stays as it is. */
+    readonly onIllegal: (replica: Replica, event: ReplicaEvent | FactEvent) => void;
   };
 
   constructor(component: Component, state: ReplicaState, options: Replica['options']) {
-    this.component = component;
+    this.#component = component;
     this.current = state;
-    this.isCatchingUp = !mayBeInSet(state);
+    this.#facts = firstFacts(state);
     this.options = options;
     this.peer = typedPeer(options.peer);
     const link: ReplicaLink = {
@@ -149,7 +135,7 @@ export class Replica {
       timings: options.timings,
       component: () => this.component,
       token: () => this.token,
-      isReady: () => this.isReady,
+      isReady: () => this.#isReady,
       hasEnded: () => this.ended,
       onRefused: (error) => options.onRefused(this, error),
       onFault: (error, sentAtMs) => this.fault(error, sentAtMs),
@@ -160,6 +146,36 @@ export class Replica {
 
   get state(): ReplicaState {
     return this.current;
+  }
+
+  get component(): Component {
+    return this.#component;
+  }
+
+  get facts(): ReplicaFacts {
+    return this.#facts;
+  }
+
+  get opening(): LastOpening {
+    return this.#opening;
+  }
+
+  /** The component is open and has no fault, so it can serve reads. */
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
+  /** When the replica came back without writes that it had acknowledged. Null: it has lost none, as far as is known. */
+  get lostSinceMs(): number | null {
+    return this.#lostSinceMs;
+  }
+
+  /** Makes every change of the facts. */
+  note(event: FactEvent, value = this.durableVersion): void {
+    const moment = { facts: this.#facts, nowMs: this.options.clock.now(), value };
+    const next = factsAfter(this.current, event, moment);
+    if (next === null) this.options.onIllegal(this, event);
+    else this.#facts = next;
   }
 
   /** Makes every change of state. Returns false if the transition is illegal. */
@@ -182,12 +198,13 @@ export class Replica {
 
   /** As far as this writer knows, it lacks only what the marks name. */
   get isSound(): boolean {
-    return !this.isSuspect && !this.hasGoneBack && !this.isOutvoted;
+    const { wasDamaged, hasGoneBack, isOutvoted } = this.#facts.doubts;
+    return !wasDamaged && !hasGoneBack && !isOutvoted;
   }
 
   /** See `StripeVersions`. */
   get isCounted(): boolean {
-    return !this.isCatchingUp;
+    return !this.#facts.isCatchingUp;
   }
 
   get durableVersion(): number {
@@ -197,23 +214,42 @@ export class Replica {
   /** It shows that the replicas with which the disk was opened had gone back. */
   get isNewerThanSet(): boolean {
     const { atOpening } = this.options.versions();
-    return !this.isStamped && atOpening !== null && this.openedConfirmed > atOpening;
+    return !this.#facts.isStamped && atOpening !== null && this.#opening.confirmed > atOpening;
   }
 
   /** Its device had no space for the version that its resync ended with. */
   get lacksVersion(): boolean {
-    return this.isProven && this.durableVersion < this.options.versions().highestConfirmed;
+    return this.#opening.isProven && this.durableVersion < this.options.versions().highestConfirmed;
   }
 
   /** Every in-sync replica has had this version durably when the disk was opened. */
   expectVersion(confirmed: number): void {
-    this.durability.version = Math.min(confirmed, this.openedVersion);
+    this.durability.version = Math.min(confirmed, this.#opening.version);
+  }
+
+  /** Takes the place of a second link, which has brought the component to this version and into the in-sync set. */
+  takeOverAt(version: number): void {
+    this.#opening = { ...this.#opening, version };
+    this.expectVersion(version);
+    this.note('joined', version);
+  }
+
+  /** Follows the component to another device, once `commit` has put that into the record. */
+  async move(commit: () => Promise<unknown>, moved: (from: Component) => Component): Promise<void> {
+    this.#isMoving = true;
+    try {
+      await commit();
+      this.#component = moved(this.#component);
+      this.note('moved');
+    } finally {
+      this.#isMoving = false;
+    }
   }
 
   /** Returns the error for a component whose files are whole, but older than they have been. */
   wentBack(): HoldfastError {
     const error = staleFiles(this.component);
-    this.hasGoneBack = true;
+    this.note('wentBack');
     this.options.onDamage(this, error);
     return error;
   }
@@ -242,28 +278,26 @@ export class Replica {
   /** Whether it could go on, by the answer to a second link that has just opened its component. */
   couldResume(link: Replica, mayHaveLost: boolean): boolean {
     const isKept = this.durability.isKeptBy(link.durability, mayHaveLost);
-    return isKept && link.openedVersion >= this.durableVersion;
+    return isKept && link.opening.version >= this.durableVersion;
   }
 
   /** Marks the replica for eviction. It stays in the in-sync set until the record is changed. */
   fail(): void {
-    this.failingSinceMs = this.options.clock.now();
+    this.note('condemned');
     this.transition('fail');
-    this.isReady = false;
+    this.#isReady = false;
   }
 
   /** Takes the component's new size from the record. The replica is not ready until it has been opened with that. */
   grow(component: Component): void {
     if (component.sizeBytes === this.component.sizeBytes) return;
-    this.component = component;
+    this.#component = component;
     const reason = new HoldfastError('fenced', `component ${component.id} has to grow`);
-    if (this.isReady) this.fault(reason, this.options.clock.now());
+    if (this.#isReady) this.fault(reason, this.options.clock.now());
   }
 
   /** Opens the component and fences off older writers. */
-  openAndFence(
-    done: (error: HoldfastError | null, mayHaveLost: boolean, marks: Marks) => void,
-  ): void {
+  openAndFence(done: Opened, allowed: Remedy = {}): void {
     if (this.ended) return;
     const { timings, fence, clock } = this.options;
     const sentAtMs = clock.now();
@@ -271,7 +305,7 @@ export class Replica {
     const thick = this.options.isThick === true ? ({ thick: true } as const) : {};
     const growth = grown === true ? { growth: { sizeBytes, ...thick } } : {};
     const { epoch, open } = fence;
-    const remedy = this.remedy();
+    const remedy = this.remedy(allowed);
     const body = {
       component: id,
       fence: { epoch, open },
@@ -287,21 +321,20 @@ export class Replica {
       timings.componentTimeoutMs,
       (failure, response, payload) => {
         if (this.ended) return;
-        if (this.isMoving || store !== this.component.store)
+        if (this.#isMoving || store !== this.component.store)
           return done(new HoldfastError('unreachable', `${id} is moving`), false, noMarks());
         const isOld = failure === null && response.version === undefined && remedy.isLast !== true;
         const error = isOld && this.options.mustBeProven() ? staleFiles(this.component) : failure;
-        this.isDamaged = isDamage(error);
+        this.#opening = { ...this.#opening, isDamaged: isDamage(error) };
         if (isDamage(error)) this.options.onDamage(this, error);
         if (error !== null) return done(error, false, noMarks());
-        this.noteOpened(response);
-        if (sizeBytes !== this.component.sizeBytes) return this.openAndFence(done);
+        this.noteOpened(response, remedy.accepted !== undefined);
+        if (sizeBytes !== this.component.sizeBytes) return this.openAndFence(done, allowed);
         this.durability.confirm(sentAtMs);
         this.token = response.token;
-        this.hostReportsFailedSync = response.hasFailedSync === true;
         this.faultSinceMs = null;
         this.isRetryingForever = false;
-        this.isReady = true;
+        this.#isReady = true;
         const marks = marksOf(response, payload);
         done(null, this.durability.opened(response, marks), marks);
       },
@@ -309,33 +342,42 @@ export class Replica {
   }
 
   /** What the component is to do if its files are damaged. One that is in sync beside a whole one is evicted first. */
-  private remedy(): Pick<FenceComponent, 'isLast' | 'mendAs' | 'accepted'> {
+  private remedy({
+    mayMend,
+    isOutranked,
+    acceptFrom,
+  }: Remedy): Pick<FenceComponent, 'isLast' | 'mendAs' | 'accepted'> {
     const { isLast, isThick } = this.options;
     if (this.state === 'absent')
-      return this.mayBeMended ? { mendAs: isThick === true ? 'thick' : 'thin' } : {};
-    if (!isLast(this) || (this.isOutranked && !this.isAccepted)) return {};
-    const { sizeBytes, grown } = this.component;
+      return mayMend === true ? { mendAs: isThick === true ? 'thick' : 'thin' } : {};
+    const { sizeBytes, grown, host } = this.component;
+    const isAccepted = host === acceptFrom;
+    if (!isLast(this) || (isOutranked === true && !isAccepted)) return {};
     return {
       isLast: true,
-      ...(this.isAccepted && { accepted: { sizeBytes, isGrown: grown === true } }),
+      ...(isAccepted && { accepted: { sizeBytes, isGrown: grown === true } }),
     };
   }
 
-  private noteOpened({ version, confirmed = 0, mended }: FenceResponse): void {
-    this.isProven = version !== undefined;
-    this.openedVersion = version ?? 0;
-    this.openedConfirmed = confirmed;
-    this.options.versions().catchUp({ version: this.openedVersion, confirmed });
-    this.wasMended ||= mended !== undefined;
-    if (mended !== undefined) this.options.onMended(this, mended);
-    this.isAccepted = false;
+  private noteOpened(response: FenceResponse, isAccepted: boolean): void {
+    const { version = 0, confirmed = 0, mended } = response;
+    this.#opening = {
+      isProven: response.version !== undefined,
+      version,
+      confirmed,
+      isDamaged: false,
+      wasMended: this.#opening.wasMended || mended !== undefined,
+      hasFailedSync: response.hasFailedSync === true,
+    };
+    this.options.versions().catchUp({ version, confirmed });
+    if (mended !== undefined) this.options.onMended(this, mended, isAccepted);
   }
 
   /** For a flush or FUA write. Only a replica that has all completed writes may claim their version. */
   private stamp(): Stamp | null {
     const { versions, isReconciling, isLast } = this.options;
-    if (!this.isProven || this.isCatchingUp || isReconciling(this)) return null;
-    this.isStamped = true;
+    if (!this.#opening.isProven || this.#facts.isCatchingUp || isReconciling(this)) return null;
+    if (!this.#facts.isStamped) this.note('stamped');
     return { ...versions().issue(), isMirrored: !isLast(this) };
   }
 
@@ -346,7 +388,7 @@ export class Replica {
     done: () => void,
     refused: Operation['refused'] = null,
   ): void {
-    if (fua && this.isCatchingUp)
+    if (fua && this.#facts.isCatchingUp)
       return this.write(offset, bytes, false, this.lateFua(done), refused);
     const fields = fua ? { offset, fua, ...this.stamp() } : { offset, fua };
     this.queue.submit('component.write', fields, bytes, fua, 0, done, refused);
@@ -376,7 +418,7 @@ export class Replica {
 
   /** Completes a FUA write that was sent without FUA. The replica may have had its last flush of the resync meanwhile. */
   private lateFua(done: () => void): () => void {
-    return () => (this.isCatchingUp ? done() : this.flush(done));
+    return () => (this.#facts.isCatchingUp ? done() : this.flush(done));
   }
 
   /** Marks whole blocks as bad, because nobody knows what they should hold. Whoever reads them gets an error. */
@@ -400,7 +442,7 @@ export class Replica {
     refused: Operation['refused'] = null,
   ): void {
     const { fua, unmap } = options;
-    if (fua && this.isCatchingUp)
+    if (fua && this.#facts.isCatchingUp)
       return this.zero(offset, length, { unmap, fua: false }, this.lateFua(done), refused);
     const fields = { offset, length, fua, unmap, ...(fua && this.stamp()) };
     this.queue.submit('component.zero', fields, noPayload, fua, 0, done, refused);
@@ -427,7 +469,7 @@ export class Replica {
    * although its flush may have failed. */
   probe(done: (isAlive: boolean, isFlushed: boolean) => void): void {
     // A replica that is not ready may have lost writes, and would no longer report that after a flush.
-    if (!this.isReady) return done(false, false);
+    if (!this.#isReady) return done(false, false);
     this.flushOnce((error, sentAtMs) => {
       if (this.ended) return done(false, false);
       const isAlive = error === null || error.code === 'disk-full';
@@ -483,7 +525,7 @@ export class Replica {
       noPayload,
       this.options.timings.componentTimeoutMs,
       (error, bytes) => {
-        const isCurrent = error === null && this.isReady && token === this.token;
+        const isCurrent = error === null && this.#isReady && token === this.token;
         if (!isCurrent || !Number.isSafeInteger(bytes) || bytes <= 0) return done(0);
         this.countAsWrite();
         done(Math.min(bytes, length));
@@ -551,7 +593,7 @@ export class Replica {
   /** Sends nothing until the returned function is called, so that another link can open the component meanwhile. */
   pause(): () => void {
     this.isPaused = true;
-    this.isReady = false;
+    this.#isReady = false;
     return () => {
       this.isPaused = false;
       this.reopen();
@@ -563,10 +605,9 @@ export class Replica {
    */
   drop(): void {
     if (!this.transition('drop')) return;
-    this.isCatchingUp = true;
-    this.isMembershipUnknown = false;
-    this.isReady = false;
-    this.lostSinceMs = null;
+    this.note('detached');
+    this.#isReady = false;
+    this.#lostSinceMs = null;
     this.isRetryingForever = false;
     this.faultSinceMs = null;
     this.durability.forgetLosses();
@@ -579,7 +620,7 @@ export class Replica {
    * no read, write or flush calls back. */
   end(): void {
     this.ended = true;
-    this.isReady = false;
+    this.#isReady = false;
     this.timer?.cancel();
     this.queue.removeAll();
   }
@@ -591,7 +632,7 @@ export class Replica {
 
   private fault(error: HoldfastError, sinceMs: number): void {
     if (this.isOut()) return;
-    this.isReady = false;
+    this.#isReady = false;
     const { clock, timings } = this.options;
     const nowMs = clock.now();
     // A request can only last this long if the host kept sending `working`, so the fault starts now, not when the
@@ -611,8 +652,8 @@ export class Replica {
 
   /** The replica has lost acknowledged writes and must not continue: its outstanding operations are not sent to it. */
   private loseWrites(): void {
-    this.isReady = false;
-    this.lostSinceMs ??= this.options.clock.now();
+    this.#isReady = false;
+    this.#lostSinceMs ??= this.options.clock.now();
     if (this.options.onLoss(this) === 'wait') this.reopenAfter(reopenDelayMs);
   }
 
@@ -629,16 +670,16 @@ export class Replica {
     this.openAndFence((error, mayHaveLost, { active, isUnsettled }) => {
       this.isReopening = false;
       if (this.isOut() || this.isPaused) {
-        this.isReady = false;
+        this.#isReady = false;
         return;
       }
       if (error === null) {
-        if (this.openedVersion < this.durability.version) {
-          if (this.lostSinceMs === null) this.wentBack();
+        if (this.#opening.version < this.durability.version) {
+          if (this.#lostSinceMs === null) this.wentBack();
           return this.loseWrites();
         }
         if (mayHaveLost && !this.durability.isClean) return this.loseWrites();
-        this.lostSinceMs = null;
+        this.#lostSinceMs = null;
         this.queue.resendAll();
         // Without this flush, each later open would report a loss, although nothing was lost.
         if (mayHaveLost) this.flushOnce(() => {});

@@ -385,14 +385,14 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/mirror/copy/replica-resync.ts',
     // It gets its version, without which it could not join.
     find: 'keep(done);',
-    replace: 'keep(() => { target.isCatchingUp = true; done(); });',
+    replace: 'keep(() => { target.facts.isCatchingUp = true; done(); });',
     ...ofDegradedDisk('flushes for the guest without waiting'),
   },
   {
     name: 'resync target acknowledges FUA without a sync',
     why: 'the write was sent before its last flush, and has landed after it',
     file: 'storage/mirror/replica.ts',
-    find: '(this.isCatchingUp ? done() : this.flush(done))',
+    find: '(this.#facts.isCatchingUp ? done() : this.flush(done))',
     replace: 'done()',
     ...ofDegradedDisk('makes a FUA write durable'),
   },

@@ -105,14 +105,14 @@ export class Merge {
     const absent = this.#partial.base;
     if (absent !== undefined) {
       this.#context.inSync.cancelResync(absent);
-      absent.isLeaving = true;
+      absent.note('leaves');
     }
     try {
       await this.#partial.whilePaused(work);
     } finally {
       if (absent !== undefined) {
-        absent.isLeaving = false;
-        absent.isStamped ||= this.#base.isStamped;
+        absent.note('stays');
+        if (this.#base.facts.isStamped) absent.note('stamped');
       }
     }
   }
@@ -174,7 +174,7 @@ export class Merge {
     const link: Replica = this.#partial.beside(replica.component, how, () => {});
     try {
       const { error, mayHaveLost } = await openOne(link, options);
-      if (error !== null || link.openedVersion < this.#confirmed) return false;
+      if (error !== null || link.opening.version < this.#confirmed) return false;
       const isIntact = this.#isOpening
         ? !(mayHaveLost && options.guestRuns)
         : replica.couldResume(link, mayHaveLost);
@@ -199,7 +199,7 @@ export class Merge {
   #freeze(): () => void {
     const { mirror } = this.#partial;
     for (const replica of this.#assertLost()) {
-      replica.isLeaving = true;
+      replica.note('leaves');
       replica.fail();
     }
     return mirror.holdWrites();
@@ -207,7 +207,7 @@ export class Merge {
 
   /** Without a merge, the replicas stay: they have missed nothing, because every write has waited for them. */
   #thaw(): void {
-    for (const replica of this.#lost) replica.isLeaving = false;
+    for (const replica of this.#lost) replica.note('stays');
     this.#context.inSync.removeFailing();
   }
 
@@ -250,9 +250,7 @@ export class Merge {
     const { mirror, entry, copy } = this.#partial;
     if (state.isClosed || state.isSuspended) return;
     const serving = builder.replica(this.#component, state.layout, entry.stripe, 'inSync');
-    serving.openedVersion = this.#base.durableVersion;
-    serving.expectVersion(serving.openedVersion);
-    state.joinedAtVersion.set(serving, serving.openedVersion);
+    serving.takeOverAt(this.#base.durableVersion);
     absent?.end();
     mirror.replace(absent ?? (this.#lost[0] as Replica), serving);
     mirror.markDirty(marks.regions, marks.active);

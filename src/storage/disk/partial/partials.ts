@@ -59,7 +59,7 @@ export class Partials {
     const { state } = this.#context;
     const one = this.#usable(stripe);
     const { atOpening } = state.mirror(stripe).versions;
-    if (one === undefined || one.copy.replica.openedConfirmed <= (atOpening ?? Infinity)) return;
+    if (one === undefined || one.copy.replica.opening.confirmed <= (atOpening ?? Infinity)) return;
     if (one.base?.state === 'inSync') return;
     throw state.inaccessible('its in-sync replica is older than its partial replica');
   }
@@ -90,9 +90,9 @@ export class Partials {
     const { change, object } = state.options;
     for (const [one, { mayHaveLost, marks }] of this.#opened) {
       const { entry, mirror, copy } = one;
-      const confirmed = Math.max(...mirror.replicas.map((replica) => replica.openedConfirmed));
+      const confirmed = Math.max(...mirror.replicas.map((replica) => replica.opening.confirmed));
       const isIntact =
-        !mayHaveLost && !marks.isUnsettled && copy.replica.openedVersion >= confirmed;
+        !mayHaveLost && !marks.isUnsettled && copy.replica.opening.version >= confirmed;
       // The last writer may have died with a write that only the base has.
       const isUsable = this.#usable(entry.stripe) === one && entry.isBaseWritten !== true;
       if (isUsable && isIntact && !isAcceptedWhole) copy.replica.expectVersion(confirmed);
@@ -138,10 +138,10 @@ export class Partials {
     const isWhole = (one: Replica): boolean =>
       one.state === 'inSync'
         ? state.options.isOnlyRepair !== true
-        : !state.resyncs.has(one.component.id) && state.wereWhole.has(one);
+        : !state.resyncs.has(one.component.id) && one.facts.wasWhole;
     const [best] = mirror.replicas
       .filter((one) => candidates.includes(one.component.id) && isWhole(one) && one.isSound)
-      .sort((a, b) => (state.leftWhole.get(b) ?? -1) - (state.leftWhole.get(a) ?? -1));
+      .sort((a, b) => (b.facts.leftWholeAt ?? -1) - (a.facts.leftWholeAt ?? -1));
     return best?.component.id ?? null;
   }
 
@@ -208,10 +208,10 @@ export class Partials {
 
   /** Of the replicas that were absent before this writer, those of a rebuild or a move may never have been filled. */
   #noteWholeOnes(): void {
-    const { mirrors, additions, wereWhole } = this.#context.state;
+    const { mirrors } = this.#context.state;
     for (const [stripe, { replicas }] of mirrors.entries()) {
       if (this.#record?.retired?.some((one) => one.isTracked && one.stripe === stripe)) continue;
-      for (const one of replicas) if (!additions.has(one)) wereWhole.add(one);
+      for (const one of replicas) if (one.facts.repairsBelow === undefined) one.note('inherited');
     }
   }
 
@@ -254,10 +254,10 @@ export class Partials {
     const { error } = await openOne(copy.replica, state.options);
     if (error !== null) throw error;
     const inSet = mirror.replicas.filter((replica) => mayBeInSet(replica.state));
-    const markedFrom = Math.max(...inSet.map((replica) => state.joinedAtVersion.get(replica) ?? 0));
+    const markedFrom = Math.max(...inSet.map(({ facts }) => facts.joinedAtVersion));
     const wholeAt = (): number | undefined => {
       if (base.state !== 'absent') return base.durableVersion;
-      const version = state.leftWhole.get(base);
+      const version = base.facts.leftWholeAt;
       return version !== undefined && version >= markedFrom ? version : undefined;
     };
     if (copy.isEnded) return;
@@ -351,7 +351,7 @@ export class Partials {
     const polls = inSet.every(isLost) ? (this.#unservedPolls.get(one) ?? 0) + 1 : 0;
     this.#unservedPolls.set(one, polls);
     if (base?.isSound === false) return this.#evict(one, 'its base is damaged');
-    const absent = base?.isLeaving === true ? undefined : this.#absentBase(one);
+    const absent = base?.facts.isLeaving === true ? undefined : this.#absentBase(one);
     if (absent === undefined) return null;
     if (polls >= pollsBefore.merge && state.options.peer.isConnected(absent.host)) {
       if (copy.replica.lostSinceMs === null) {

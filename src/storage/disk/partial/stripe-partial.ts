@@ -62,7 +62,7 @@ export class StripePartial {
       else onFault(error?.message ?? 'it does not respond, or has lost writes');
     };
     this.copy = this.#link(onLinkFault, () => onFault('it has a bad block'));
-    this.copy.replica.isCatchingUp = !this.isSettled;
+    if (this.isSettled) this.copy.replica.note('caughtUp');
     this.reader = this.copy;
   }
 
@@ -87,7 +87,7 @@ export class StripePartial {
       const { error, marks, mayHaveLost } = await openOne(reader.replica, options);
       const isDamaged: boolean = isDamage(error);
       if (error !== null && !isDamaged) throw error;
-      if (error !== null || reader.replica.openedVersion < replica.durableVersion)
+      if (error !== null || reader.replica.opening.version < replica.durableVersion)
         throw await this.refuseAsDamaged();
       reader.opened(marks);
       this.reader = reader;
@@ -144,7 +144,7 @@ export class StripePartial {
   /** Whether the base, which has just been opened, holds all that the partial replica lacks. */
   async fits(base: Replica, marks: Marks): Promise<boolean> {
     const { baseVersion = 0, proof } = this.entry;
-    if (base.openedVersion < baseVersion) return false;
+    if (base.opening.version < baseVersion) return false;
     return (
       proof === undefined || (await this.during(hasProof(base, marks, this.reader, proof), base))
     );
@@ -173,7 +173,7 @@ export class StripePartial {
     if (!(await new Promise<boolean>((done) => base.probe(done))))
       throw this.#context.state.conflict('the base of its partial replica does not respond');
     const { proof: _, ...entry } = this.entry;
-    await this.commit({ ...entry, baseVersion: base.openedVersion, isBaseWritten: true });
+    await this.commit({ ...entry, baseVersion: base.opening.version, isBaseWritten: true });
     this.mayWriteBase = true;
   }
 

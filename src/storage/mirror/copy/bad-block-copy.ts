@@ -49,7 +49,7 @@ function remainsFor(
   if (own === undefined) return source;
   // A new replica has zeros, but for what guests have written to it and to the source alike.
   const isBlank =
-    target.openedVersion === 0 &&
+    target.opening.version === 0 &&
     own.every((byte, at) => byte === 0 || byte === source.bytes?.[at]);
   if (hasEntry(own, source.entry) && !(isBlank && source.entry === 0))
     return { ...source, bytes: own };

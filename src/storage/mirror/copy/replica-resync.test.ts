@@ -12,6 +12,8 @@ import { RepairBudget } from './repair-budget.ts';
 const sizeBytes = 2 ** 20;
 const pieceBytes = sizeBytes / 16;
 
+import { firstFacts, neverOpened } from '../replica-facts.ts';
+
 function replica(state: Replica['state']) {
   const self = {
     state,
@@ -41,6 +43,9 @@ function replica(state: Replica['state']) {
         done(new Uint16Array(count).fill(self.marked, 0, 1)),
     },
     flush: (done: () => void) => done(),
+    facts: firstFacts(state),
+    opening: neverOpened,
+    note: () => {},
   };
   return self;
 }

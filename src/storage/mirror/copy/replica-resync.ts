@@ -81,7 +81,7 @@ function copyMissed(
   const uses = () => usesOf(stripe.source(), [target]);
   const job = { isWanted, isRestoring, inSyncReplicas, uses };
   // Checksums that equal the source's say nothing of the blocks in a file that was damaged, so each region is read.
-  const { isSuspect } = target;
+  const isSuspect = target.facts.doubts.wasDamaged === true;
   const visited = isSuspect
     ? { regions: new RegionSet(allRegions(sizeBytes)), pieces: new PieceMap() }
     : { regions, pieces };
@@ -107,7 +107,7 @@ function copyMissed(
   const narrow = (ranges: readonly Range[], then: (missed: readonly Range[]) => void): void => {
     const source = stripe.source();
     const isWhole = lengthOf(ranges) === limits.regionBytes;
-    const isNew = target.openedVersion === 0;
+    const isNew = target.opening.version === 0;
     if (!isWhole || isNew || source === undefined || !isWanted()) return then(ranges);
     comparison.narrow(ranges, [source, target], budget.flagsOf(job), then);
   };
@@ -134,11 +134,13 @@ function copyMissed(
   const finish = (unmarkedBytes: number | null): void => {
     if (unmarkedBytes === null || !isWanted()) return;
     if (unmarkedBytes > 0) onUnmarked(unmarkedBytes);
-    target.isCatchingUp = false;
+    target.note('caughtUp');
     keep(done);
   };
   passes.run(() =>
-    target.isProven ? void copyUnmarked(stripe, target, budget, job).then(finish) : finish(0),
+    target.opening.isProven
+      ? void copyUnmarked(stripe, target, budget, job).then(finish)
+      : finish(0),
   );
 }
 

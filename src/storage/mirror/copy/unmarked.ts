@@ -24,7 +24,7 @@ export async function copyUnmarked(
   const { isWanted } = job;
   let isOver = false;
   let wrongBytes = 0;
-  let areMarksWrong = target.hasGoneBack;
+  let areMarksWrong = target.facts.doubts.hasGoneBack === true;
   let hasSpared = false;
   const turn = budget.addJob({ ...job, isWanted: () => !isOver && isWanted() });
   const copy = (blocks: readonly DifferingBlock[]): Promise<void> => {
@@ -41,8 +41,8 @@ export async function copyUnmarked(
     const source = stripe.replicas.find(({ state, isReady }) => state === 'inSync' && isReady);
     if (source === undefined) continue;
     const isCompared =
-      !source.isProven ||
-      !target.isProven ||
+      !source.opening.isProven ||
+      !target.opening.isProven ||
       (await compare(stripe, [source, target], { turn, isWanted, maxBlocks, onDifferences: copy }));
     const mustRepeat = hasSpared && wrongBytes > 0 && !areMarksWrong;
     areMarksWrong ||= wrongBytes > 0;

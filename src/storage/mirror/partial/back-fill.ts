@@ -59,7 +59,7 @@ export class BackFill {
     );
     if (!partial.skipped.isEmpty)
       throw new HoldfastError('bad-block', 'the in-sync replica has an unreadable block');
-    partial.replica.isCatchingUp = false;
+    partial.replica.note('caughtUp');
     await new Promise<void>((done) => partial.flush(done));
     return missed.proof;
   }

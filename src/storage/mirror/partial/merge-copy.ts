@@ -38,7 +38,7 @@ export async function mergeInto(
   );
   await forEachWritten(partial, (range) => copy(base, partial, range));
   for (const replay of unlanded) await new Promise<void>((done) => replay(base, unmap, done));
-  base.isCatchingUp = false;
+  base.note('caughtUp');
   await new Promise<void>((done) => base.flush(done));
 }
 
