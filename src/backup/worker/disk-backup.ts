@@ -16,7 +16,7 @@ import {
   MapWriter,
   segmentBytes,
 } from './disk-map.ts';
-import { unlessDamaged } from './files.ts';
+import { type Damage, unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
 import type { StoredBackup } from './manifest.ts';
 import type { Packs } from './packs.ts';
@@ -70,6 +70,8 @@ interface Context extends Destination {
   readonly bases: Bases;
   readonly recent: RecentChunks;
   readonly unreadable: UnreadableRanges;
+  /** What was found in the backups of other VMs, keyed by the backup's id. */
+  readonly foreignDamage: Map<string, Damage>;
 }
 
 export class DiskBackup {
@@ -182,6 +184,14 @@ export class DiskBackup {
     return dirty;
   }
 
+  /** Marks another VM's backup, unless a prune has removed it. Its pack stays in use, because this backup checks each chunk. */
+  async #noteDamage({ backup }: MapReader, damage: Damage): Promise<void> {
+    const { repository, foreignDamage } = this.#context;
+    if (foreignDamage.has(backup) || !(await repository.store.hasBackup(backup))) return;
+    foreignDamage.set(backup, damage);
+    await repository.store.setNote(`backups/${backup}/damaged`, true);
+  }
+
   /** Acquires and counts what the segment keeps of the parent's frame. Null if that frame is damaged. */
   async #inherit(index: number, bitmap: DiskSource): Promise<Inherited | null> {
     const { packs } = this.#context;
@@ -222,6 +232,7 @@ export class DiskBackup {
       start,
       former,
       foreign,
+      onDamage: (base, damage) => this.#noteDamage(this.#maps[base] as MapReader, damage),
       entries: filled<Entry | null>(count, null),
     };
     let wanted = inherited?.replaced ?? filled(count, true);

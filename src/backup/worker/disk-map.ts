@@ -167,6 +167,8 @@ export class MapWriter {
 
 /** Its calls throw `Damage`, and must not overlap. */
 export class MapReader {
+  /** The id of the backup. */
+  readonly backup: string;
   readonly disk: StoredDisk;
   readonly #repository: Repository;
   readonly #place: string;
@@ -187,6 +189,7 @@ export class MapReader {
   }
 
   constructor({ repository, id, manifest }: StoredBackup, disk: number, cachedSegments = 4) {
+    this.backup = id;
     this.disk = manifest.disks[disk] as StoredDisk;
     this.#cachedSegments = cachedSegments;
     for (const [frame, start] of this.disk.landmarks ?? []) this.#starts[frame] = start;

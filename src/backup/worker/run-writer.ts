@@ -40,6 +40,8 @@ export interface Work {
   readonly former: readonly (Entries | null)[];
   /** Those of `former` that are of other VMs. No slice has read them back, so each chunk is checked before it is reused. */
   readonly foreign: readonly (Entries | null)[];
+  /** A chunk of the backup with this index in `foreign` has failed its check. */
+  readonly onDamage: (base: number, damage: Damage) => Promise<void>;
 }
 
 interface Context {
@@ -134,7 +136,9 @@ export class RunWriter {
       let entry: Entry | null = null;
       for (const one of equal) {
         if (entry !== null) break;
-        if (foreign[at]?.includes(one) && !(await this.#isIntact(one, chunkOf(run, at)))) continue;
+        const base = work.foreign.findIndex((entries) => entries?.[chunk] === one);
+        const onDamage = (damage: Damage): Promise<void> => work.onDamage(base, damage);
+        if (base >= 0 && !(await this.#isIntact(one, chunkOf(run, at), onDamage))) continue;
         if (await packs.acquire(one)) entry = one;
       }
       if (entry !== null) {
@@ -150,7 +154,11 @@ export class RunWriter {
     return fresh;
   }
 
-  async #isIntact(entry: Entry, { length }: Uint8Array): Promise<boolean> {
+  async #isIntact(
+    entry: Entry,
+    { length }: Uint8Array,
+    onDamage: (damage: Damage) => Promise<void>,
+  ): Promise<boolean> {
     const { packs } = this.#context;
     if (!placesOf(entry).every(({ pack }) => packs.mayAcquire(pack) && !this.#unreadable.has(pack)))
       return false;
@@ -162,6 +170,7 @@ export class RunWriter {
       // Each further read of the pack might take as long to fail.
       if (error instanceof Unreadable)
         for (const { pack } of placesOf(entry)) this.#unreadable.add(pack);
+      else await onDamage(error);
       return false;
     }
   }

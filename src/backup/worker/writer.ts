@@ -121,6 +121,7 @@ async function writeFiles(
     bases,
     unreadable,
     recent: new RecentChunks(),
+    foreignDamage: new Map<string, Damage>(),
   };
   const slice = bases.previous && new ReadBack(bases.previous, packs, context.job);
   const readBack = await slice?.run(isFrequent ? 0 : readBackLimits.leastBytes);
@@ -148,7 +149,8 @@ async function writeFiles(
     definition: definition as unknown as JsonValue,
     readBack: readBack ?? { at: Date.now(), disk: '', offsetBytes: 0 },
   };
-  return { manifest, damage: slice?.damage ?? null };
+  const [foreign = null] = context.foreignDamage.values();
+  return { manifest, damage: slice?.damage ?? foreign };
 }
 
 /** Finds the backups whose chunks the new one may reuse, and offers their packs. */

@@ -64,6 +64,7 @@ export async function scheduleBody(
     calendar,
     ...defined({ verify: unlessOff(verify), test: unlessOff(test), newRepository }),
     ...at,
+    ...(options.keyFile === false && { unencrypted: true }),
     ...(keyFile && { keyFile: hostPath(keyFile, await session.isRemote()) }),
     ...retentionKeys(options, old),
   };
@@ -87,9 +88,10 @@ function retentionKeys(options: Options, old: Keys | undefined): Keys {
       weekly: options[`${key}Weekly`],
       monthly: options[`${key}Monthly`],
     };
-    const left = Object.entries({ ...old?.[key], ...defined(given) }).filter(
-      ([, count]) => count > 0,
-    );
+    // Copies without rules of their own have followed `keep`, so a first such rule adds to those.
+    const isFirst = old?.copyTo !== undefined && Object.keys(defined(given)).length > 0;
+    const before = old?.[key] ?? (isFirst ? old.keep : undefined);
+    const left = Object.entries({ ...before, ...defined(given) }).filter(([, count]) => count > 0);
     return left.length === 0 ? undefined : Object.fromEntries(left);
   }
   const { copyTo = old?.copyTo } = options;

@@ -25,7 +25,7 @@ import {
 } from '../common.ts';
 import { Tag } from '../vm/settings.ts';
 import { newRepository } from './backups.ts';
-import { scheduleSettings } from './schedules.ts';
+import { scheduleSettings, unencrypted } from './schedules.ts';
 
 const { maxExclusions, maxParallel, defaultParallel, maxRetries, defaultRetries } = jobLimits;
 
@@ -51,6 +51,7 @@ export const BackupJobRequestSchema = closed({
   parallel: optional(between(1, maxParallel), parallel, `\`${defaultParallel}\``),
   retries: optional(between(0, maxRetries), retries, `\`${defaultRetries}\``),
   newRepository,
+  unencrypted,
 });
 
 const JobVmSchema = closed({

@@ -59,7 +59,17 @@ const run = {
   startedAt: number('Milliseconds since 1970.'),
 };
 
-export const BackupScheduleRequestSchema = closed({ ...scheduleSettings, newRepository });
+export const unencrypted = optional(
+  Flag,
+  'Allow a move from an encrypted repository to a plain one.',
+  '`false`',
+);
+
+export const BackupScheduleRequestSchema = closed({
+  ...scheduleSettings,
+  newRepository,
+  unencrypted,
+});
 
 export const BackupScheduleSchema = closed({
   vm: text('Id of the VM.'),

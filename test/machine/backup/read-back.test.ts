@@ -74,11 +74,12 @@ test('a copy does not build on a damaged copy', async () => {
 test("a VM's first backup shares only the intact data of other VMs", async () => {
   const site = await Site.create();
   const content = noise('a', chunks * 64 * KiB);
-  await site.backUp(content, 'template');
+  const template = await site.backUp(content, 'template');
   rot(site, 9);
   const first = await site.backUp(content);
   expect(await site.restored(first.id)).toBe(digest(content));
   expect(first.storedBytes).toBeLessThan(2 * 64 * KiB);
+  expect([first.avoidedDamage, await damagedIn(site)]).toEqual([expect.any(String), [template.id]]);
 });
 
 // As when a bucket's server answers 500 for an object that has rotted.

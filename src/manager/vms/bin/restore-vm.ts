@@ -9,7 +9,7 @@ import { assertAdoptable } from '../../../runner/ceph/image-ownership.ts';
 import type { BinRestored, BinRestoreRequest } from '../../../schema/vm/recycle-bin.ts';
 import type { BinnedVm, VmView } from '../../../storage/api/storage.ts';
 import { untilOffered } from '../../network/cards/private-cards.ts';
-import { usedGroups } from '../../network/firewall/group-copies.ts';
+import { usedGroups, withGroupCopies } from '../../network/firewall/group-copies.ts';
 import { IdentityInUse, ownedBy } from '../../services/identity/identity.ts';
 import { projectOf } from '../../services/vm/bin-items.ts';
 import type { ManagerContext } from '../../shared-context.ts';
@@ -26,11 +26,16 @@ export async function restoreVm(
   const { vm } = view;
   const { name = view.name } = request;
   const hasProject = projectOf(context, binned) !== null;
-  const edit = ({ project, ...rest }: VmSpec): VmSpec => ({
-    ...rest,
-    name,
-    ...(hasProject && project !== undefined && { project }),
-  });
+  // Its copies of firewall groups have not followed their edits in the bin.
+  const edit = ({ project, ...rest }: VmSpec): VmSpec =>
+    withGroupCopies(
+      {
+        ...rest,
+        name,
+        ...(hasProject && project !== undefined && { project }),
+      },
+      settings,
+    );
   const spec = edit(view.spec);
   assertNameFree(context, name);
   assertNoSuccessor(context, view);

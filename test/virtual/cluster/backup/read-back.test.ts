@@ -16,6 +16,6 @@ it.each(['avoided', 'too late'] as const)(
     await web.backUp();
     await web.cluster.run(1000);
     expect(web.backups.map(({ damaged }) => damaged)).toEqual([true, false]);
-    expect(texts[0]).toMatch(/^An earlier backup of VM web .* A pack is corrupt$/);
+    expect(texts[0]).toMatch(/^An earlier backup .* VM web .* A pack is corrupt$/);
   },
 );

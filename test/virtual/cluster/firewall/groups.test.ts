@@ -39,6 +39,17 @@ it('has an edit in force when it returns, and leaves the entity tag of the VM al
   await expect(cluster.wait(on(3).firewall.remove('www'))).rejects.toThrow('attached to VM web');
 });
 
+it('gives a VM that comes back from the recycle bin the present rules at once', async () => {
+  const { cluster, on } = await started();
+  cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
+  await cluster.wait(on(1).stopVm('web', { force: true }));
+  await cluster.wait(on(1).discardVm('web', { user: 'ann' }));
+  await cluster.wait(on(1).firewall.change('http', { rules: [allow(443)] }));
+  await cluster.wait(on(1).bin.restore('web', {}));
+  await cluster.wait(on(1).startVm('web', {}));
+  expect(openPorts(cluster)).toEqual([443]);
+});
+
 it('loses no edit that races with others on other hosts', async () => {
   const { cluster, on, add } = await started();
   await cluster.wait(Promise.all([add(1, 1), add(2, 2), add(3, 3)]));

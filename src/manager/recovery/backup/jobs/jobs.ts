@@ -35,7 +35,7 @@ import {
 } from '../../../services/records/backup-jobs.ts';
 import { assertAccessible } from '../../../services/vm/in-use.ts';
 import type { ScheduleContext } from '../schedules/context.ts';
-import { checkSettings, openRepository } from '../schedules/settings.ts';
+import { assertKeepsEncryption, checkSettings, openRepository } from '../schedules/settings.ts';
 import type { JobSummaries } from './job-summaries.ts';
 
 export class BackupJobs {
@@ -85,11 +85,13 @@ export class BackupJobs {
   ): Promise<JobSavedReply> {
     const context = this.#context;
     const { defaultParallel, defaultRetries } = jobLimits;
-    const { newRepository, tag, project, exclude: excluded = [], ...rest } = request;
+    const { newRepository, unencrypted, tag, project, exclude: excluded = [], ...rest } = request;
     const { parallel = defaultParallel, retries = defaultRetries, ...settings } = rest;
     this.check(name, request);
     await context.storage.caughtUp();
-    const exclude = this.#idsOf(excluded, context.settings.get('backupJob', name));
+    const before = context.settings.get('backupJob', name);
+    const exclude = this.#idsOf(excluded, before);
+    if (before !== null && !unencrypted) assertKeepsEncryption(context, before.settings, settings);
     const repositoryId = await openRepository(context, settings, newRepository);
     const job = (current: StoredJob | null): StoredJob => ({
       id: current?.id ?? context.random.id(),

@@ -15,7 +15,7 @@ export function followUpDamage(
   { vm, vmName }: Pick<Backup, 'vm' | 'vmName'>,
   damage: string,
 ): string {
-  const text = `An earlier backup of VM ${vmName} in ${at.path} is damaged: ${damage}`;
+  const text = `An earlier backup in ${at.path}, whose data VM ${vmName} would reuse, is damaged: ${damage}`;
   context.emit('backup.damaged', text, context.storage.vm(vm as VmId) ?? undefined);
   void requireRepositories(context)
     .list(at, { vm })
@@ -26,5 +26,5 @@ export function followUpDamage(
     .catch((error: unknown) =>
       context.log.warn(`${at.path} was not verified: ${asHoldfastError(error).message}`),
     );
-  return `${text}. New backups do not use that file. All backups of the VM are being verified.`;
+  return `${text}. New backups do not use the damaged data. All backups of the VM are being verified.`;
 }

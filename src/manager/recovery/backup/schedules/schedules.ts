@@ -22,7 +22,7 @@ import { BackupJobs } from '../jobs/jobs.ts';
 import type { ScheduleContext } from './context.ts';
 import { responsibility } from './duty.ts';
 import { Scheduler } from './scheduler.ts';
-import { checkSettings, openRepository } from './settings.ts';
+import { assertKeepsEncryption, checkSettings, openRepository } from './settings.ts';
 
 export function createScheduling(context: ScheduleContext, { routed }: Forwarding) {
   const summaries = new JobSummaries(context);
@@ -63,14 +63,15 @@ class Schedules {
   /** Creates or replaces the schedule. A directory that is new to the cluster becomes a repository if it is missing or empty. */
   async set(nameOrId: string, name: string, request: BackupScheduleBody): Promise<ScheduleInfo> {
     const { clock, emit } = this.#context;
-    const { newRepository, ...settings } = request;
+    const { newRepository, unencrypted, ...settings } = request;
     checkSettings(this.#context, name, settings);
     const view = await this.#find(nameOrId);
     assertAccessible(view);
     assertRoom(view, name, this.#of(view));
     const { repository: path, calendar } = settings;
-    const repositoryId = await openRepository(this.#context, settings, newRepository);
     const before = this.#of(view).find((it) => it.name === name);
+    if (before && !unencrypted) assertKeepsEncryption(this.#context, before, settings);
+    const repositoryId = await openRepository(this.#context, settings, newRepository);
     const info = await this.#change(view, name, (current, all) => {
       assertRoom(view, name, all);
       const { running = null, last = null, paused } = current ?? {};

@@ -34,6 +34,22 @@ export function checkSettings(
   }
 }
 
+/** Call this when a schedule or job that exists gets new settings, unless the request allows plain backups. */
+export function assertKeepsEncryption(
+  { settings }: ScheduleContext,
+  before: ScheduleSettings,
+  after: ScheduleSettings,
+): void {
+  const hasKey = ({ repository, keyFile }: ScheduleSettings): boolean =>
+    (keyFile ?? settings.get('backupRepository', repository)?.key) !== undefined;
+  if (!hasKey(before) || hasKey(after)) return;
+  throw refused(
+    'repository',
+    `the backups in ${before.repository} are encrypted, and those in ${after.repository} would not be`,
+    'Choose an encrypted repository, or a key file. To accept plain backups, give --no-key-file, or remove this schedule or job and create it anew.',
+  );
+}
+
 /** Resolves with the repository's id. `isNew` is as in `openTarget`. */
 export async function openRepository(
   context: ScheduleContext,
