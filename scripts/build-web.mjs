@@ -23,7 +23,7 @@ await build({
   build: {
     outDir: `${target}.new`,
     emptyOutDir: true,
-    target: 'es2023',
+    target: 'es2025',
     // The content security policy allows no scripts or fonts from `data:` URLs.
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },

@@ -6,7 +6,6 @@ import type { Route } from '../../src/api/routes/route-list.ts';
 import { maxBodyBytes, maxHeaderBytes } from '../../src/api/server/app.ts';
 import { maxSecretBodyBytes } from '../../src/api/server/bind.ts';
 import { maxKeysPerObject } from '../../src/api/server/json-body.ts';
-import { getOrInsert } from '../../src/model/primitives/multimap.ts';
 
 export interface Input {
   /** What is large about it. */
@@ -42,7 +41,7 @@ const validators = new Map<Schema, Validator>();
 /** Their schemas make them optional, but disks, cards and rules are refused without them. */
 const neededKeys = ['sizeBytes', 'bridge', 'protocol'];
 const fits = (schema: Schema, value: unknown): boolean =>
-  getOrInsert(validators, schema, () => Compile(schema as TSchema)).Check(value);
+  validators.getOrInsertComputed(schema, () => Compile(schema as TSchema)).Check(value);
 const bytesOf = (value: unknown): number => JSON.stringify(value)?.length ?? 0;
 const isList = (schema: Schema): boolean =>
   schema.anyOf?.some(isList) ??

@@ -8,7 +8,6 @@ import { createHost, type Host } from '../host/create-host.ts';
 import type { HostOptions } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
-import { Deferred } from '../model/primitives/deferred.ts';
 import { requiresEncryption } from '../model/settings/settings.ts';
 import { Ceph } from '../platform/ceph/provider.ts';
 import { createClock } from '../platform/clock.ts';
@@ -110,7 +109,7 @@ async function runOnce(
   let host: Host | null = null;
   const started = (): Host => host ?? stillStarting(config);
   const tokens = joinTokensOf(config, files, () => reachedBy(host), started);
-  const { promise: restartWanted, resolve: restart } = new Deferred<string>();
+  const { promise: restartWanted, resolve: restart } = Promise.withResolvers<string>();
   const membersChanged = () => host?.membersChanged();
   const daemon = { config, members, certificates, clock, random, log, tokens, membersChanged };
   const { storageNetwork, haNetwork, migrations, workers, keepers } = createTransports({

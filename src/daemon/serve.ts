@@ -7,7 +7,6 @@ import type { HostCommands } from '../api/server/cluster/host-handlers.ts';
 import type { ApiServer } from '../api/server/server.ts';
 import type { Manager } from '../manager/api.ts';
 import { HoldfastError } from '../model/errors.ts';
-import { Deferred } from '../model/primitives/deferred.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 
@@ -34,7 +33,7 @@ const signals = ['SIGTERM', 'SIGINT'] as const;
 /** Resolves when the daemon has stopped, on a signal (`stopped`) or for a restart (`again`). */
 export async function serveUntilStopped(host: Served): Promise<'stopped' | 'again'> {
   const { log } = host;
-  const { promise: signal, resolve: onSignal } = new Deferred<NodeJS.Signals>();
+  const { promise: signal, resolve: onSignal } = Promise.withResolvers<NodeJS.Signals>();
   // Done first, because a signal during the start must not end the process half-way.
   for (const name of signals) process.once(name, onSignal);
   let isSignalled = false;
@@ -42,7 +41,7 @@ export async function serveUntilStopped(host: Served): Promise<'stopped' | 'agai
     isSignalled = true;
   });
   let isOver = false;
-  const over = new Deferred<void>();
+  const over = Promise.withResolvers<void>();
   const serving = Promise.race([host.after, over.promise]).then(() =>
     isOver ? null : serveWhenPossible(host, () => isOver),
   );

@@ -2,7 +2,6 @@
 // which take much of a start's CPU time, wait for those.
 
 import type { Host } from '../host/create-host.ts';
-import { Deferred } from '../model/primitives/deferred.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { HistoryFiles } from '../ports/history-files.ts';
 
@@ -11,7 +10,7 @@ const maxWaitMs = 5000;
 const pollMs = 25;
 
 export class StartOrder {
-  readonly #guestsServed = new Deferred<void>();
+  readonly #guestsServed = Promise.withResolvers<void>();
   /** Resolves when the adopted guests have their leases and disks, or the wait for that has ended. */
   readonly guestsServed = this.#guestsServed.promise;
 

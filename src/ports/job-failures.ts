@@ -2,7 +2,6 @@
 
 import { asHoldfastError, type ErrorCode, isError } from '../model/errors.ts';
 import type { FailingJob } from '../model/monitoring/host-faults.ts';
-import { getOrInsert } from '../model/primitives/multimap.ts';
 import type { Clock } from './clock.ts';
 import type { Log } from './log.ts';
 
@@ -79,7 +78,7 @@ export class JobFailures {
     const { clock, log } = this.#options;
     const [key, nowMs] = [`${job} ${subject}`, clock.now()];
     const isUnexpected = !mayFail || isBug(error) || isError(error, 'internal');
-    const totals = getOrInsert(this.totals, job, () => ({ expected: 0, unexpected: 0 }));
+    const totals = this.totals.getOrInsertComputed(job, () => ({ expected: 0, unexpected: 0 }));
     totals[isUnexpected ? 'unexpected' : 'expected'] += 1;
     const known = this.#series.get(key);
     if (known?.isUnexpected && !isUnexpected && nowMs - known.lastMs < quietMs) return false;

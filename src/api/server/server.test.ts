@@ -16,7 +16,6 @@ import { patiently } from '../../../test/machine/patience.ts';
 import type { Manager } from '../../manager/api.ts';
 import { errorCatalogue, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import {
   ClusterStatusSchema,
   HostInfoSchema,
@@ -405,7 +404,7 @@ describe('the client', () => {
   it('never sends a command twice: without an answer its outcome is unknown', async () => {
     await host.server.close();
     await host.serve({ heartbeatMs: 60_000 });
-    const [created, answer] = [await host.manager.createVm(good), new Deferred()];
+    const [created, answer] = [await host.manager.createVm(good), Promise.withResolvers<void>()];
     const createVm = vi.fn<Manager['createVm']>(() => answer.promise.then(() => created));
     host.manager.createVm = createVm;
     const client = createClient([socketPath, socketPath], { commandTimeoutMs: 50 });

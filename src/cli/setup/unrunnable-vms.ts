@@ -2,7 +2,6 @@
 
 import type { ApiClient } from '../../api/client/client.ts';
 import { unmetCpu } from '../../model/cpu/cpu.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
 
@@ -25,7 +24,7 @@ export async function unrunnableVms(
     const lacks = offer.machineTypes.includes(machineType)
       ? unmetCpu(spec.hardware, offer)
       : `machine type ${machineType}`;
-    if (lacks !== null) getOrInsert(byReason, lacks, () => []).push(name);
+    if (lacks !== null) byReason.getOrInsertComputed(lacks, () => []).push(name);
   }
   return [...byReason].map(([lacks, vms]) => ({ vms, lacks }));
 }

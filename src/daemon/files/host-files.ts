@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Host } from '../../host/create-host.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { copyOf, type FileDamage } from '../../model/primitives/seal.ts';
 import type { Members } from '../../platform/net/members.ts';
@@ -39,7 +38,7 @@ export function assertHasData({ dataDir, name }: HostConfig): void {
 /** The store must be locked, because repairs write. */
 export async function openHostFiles(config: HostConfig, log: Log): Promise<HostFiles> {
   const { name, dataDir } = config;
-  const started = new Deferred<Host>();
+  const started = Promise.withResolvers<Host>();
   const stopped = new AbortController();
   function onDamage({ path, how, goodPath }: FileDamage): void {
     const outcome = goodPath === null ? 'has no good copy there' : `${goodPath} replaces it`;

@@ -3,7 +3,7 @@
 // advice for people and for HA; no safety rule reads it. See docs/internals/protocols/site-links.md.
 
 import type { HostId } from '../../model/ids.ts';
-import { append, getOrInsert } from '../../model/primitives/multimap.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { LostLink } from '../api.ts';
 import type { Emit } from '../events.ts';
@@ -135,7 +135,7 @@ export class SiteLinks {
     );
     const contacts = new Map<string | null, Set<string | null>>();
     for (const [from, hosts] of this.#reports) {
-      const sites = getOrInsert(contacts, this.#options.siteOf(from), () => new Set());
+      const sites = contacts.getOrInsertComputed(this.#options.siteOf(from), () => new Set());
       for (const host of hosts) sites.add(siteOf.get(host) ?? null);
     }
     const all = [...this.#alive.keys()].sort();

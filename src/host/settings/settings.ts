@@ -8,7 +8,6 @@ import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { clockToleranceMs } from '../../model/monitoring/clocks.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { changedMeanwhile, type Fenced, type Precondition } from '../../model/settings/editor.ts';
 import { ancestryAfter, hasLost, reportLoss } from '../../model/settings/lost-changes.ts';
 import { reportEntry } from '../../model/settings/recorded-values.ts';
@@ -88,7 +87,7 @@ export class GossipedSettings implements ClusterSettings {
   }
 
   all<Kind extends SettingKind>(kind: Kind): ReadonlyMap<string, SettingValues[Kind]> {
-    const values = getOrInsert(this.#byKind, kind, () => {
+    const values = this.#byKind.getOrInsertComputed(kind, () => {
       const entries = [...this.#copy.entries.values()].filter(
         (entry) =>
           entry.kind === kind &&

@@ -5,7 +5,6 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import type { Fenced } from '../../model/settings/editor.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
@@ -135,7 +134,7 @@ export class Turns {
       this.#grants.delete(id);
     };
     const enqueue = () => new Promise<Grant>((granted) => void this.#lock.run(() => hold(granted)));
-    return getOrInsert(this.#grants, id, enqueue);
+    return this.#grants.getOrInsertComputed(id, enqueue);
   }
 
   #confirm({ ticket, counter }: Grant): boolean {

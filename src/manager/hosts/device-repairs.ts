@@ -1,7 +1,6 @@
 // The repair as each device sees it: which of its replicas are being written, are being copied, or wait.
 
 import { mainDeviceName } from '../../model/device.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { DeviceRepair } from '../../schema/cluster/host-system.ts';
@@ -24,11 +23,13 @@ export function* deviceRepairs(
     for (const object of storage.storedObjects(vm)) {
       for (const [place, role] of rolesIn(object)) {
         const resync = role === 'waiting' ? null : object.resync;
-        getOrInsert(byDevice, place, () => []).push({
-          disk: `${name}/${object.name}`,
-          role,
-          resync,
-        });
+        byDevice
+          .getOrInsertComputed(place, () => [])
+          .push({
+            disk: `${name}/${object.name}`,
+            role,
+            resync,
+          });
       }
     }
   });

@@ -1,7 +1,5 @@
 // What has become of the VMs of a dead host, in the same words for `host why`, `host show` and the web UI.
 
-import { getOrInsert } from '../primitives/multimap.ts';
-
 /** The gravest comes first. */
 const fates = {
   failed: 'not restarted: HA has given up',
@@ -26,7 +24,7 @@ export function byFate<Vm extends LostVm>(vms: readonly Vm[]): [text: string, vm
   const sorted = vms.toSorted(
     (a, b) => rank(a) - rank(b) || (a.host ?? '').localeCompare(b.host ?? ''),
   );
-  for (const vm of sorted) getOrInsert(groups, fateText(vm), () => []).push(vm);
+  for (const vm of sorted) groups.getOrInsertComputed(fateText(vm), () => []).push(vm);
   return [...groups];
 }
 

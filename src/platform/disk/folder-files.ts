@@ -6,7 +6,6 @@ import { closeSync, constants, statfsSync } from 'node:fs';
 import { open, readdir, realpath, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ifMissing } from '../../model/errors.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { identityFile } from '../../ports/device.ts';
 import { type Allocation, DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
@@ -164,7 +163,10 @@ export class FolderFiles {
 
   #limitersOf(name: string): DeviceLimiters {
     const of = dirname(name);
-    return getOrInsert(this.#limiters, of, () => new DeviceLimiters(() => this.#marks.syncBegan()));
+    return this.#limiters.getOrInsertComputed(
+      of,
+      () => new DeviceLimiters(() => this.#marks.syncBegan()),
+    );
   }
 
   async #attempt<T>(what: string, name: string, action: () => Promise<T>): Promise<T> {

@@ -7,7 +7,6 @@ import { on, once } from 'node:events';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { BerReader, ExtendedRequest, ProtocolOperation } from 'ldapts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { trusting } from '../http/trust-store.ts';
 import { connectFailure, serverFailure } from './failures.ts';
 
@@ -18,7 +17,7 @@ const lookups = new Map<string, Promise<LookupAddress[]>>();
 /** A domain controller is often the name server too. Look-ups cannot be cancelled, and would pile up while it is down. */
 const sharedLookup: LookupFunction = (host, _options, done) => {
   const begin = () => lookup(host, { all: true }).finally(() => lookups.delete(host));
-  getOrInsert(lookups, host, begin).then(
+  lookups.getOrInsertComputed(host, begin).then(
     (addresses) => done(null, addresses),
     (error: Error) => done(error, []),
   );

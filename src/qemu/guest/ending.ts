@@ -1,7 +1,6 @@
 // The end of a guest: the daemon kills it, powers it off or lets go of it, or it exits by itself.
 
 import { aboutVm, HoldfastError } from '../../model/errors.ts';
-import type { Deferred } from '../../model/primitives/deferred.ts';
 import { lingerMs } from '../../ports/capture/dirty-bitmaps.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { LiveBitmaps } from '../capture/live-bitmaps.ts';
@@ -35,7 +34,7 @@ interface EndingParts extends Pick<GuestAccess, 'files' | 'clock'> {
   readonly cpu: GuestCgroup;
   readonly rules: GuestRules;
   readonly bitmaps: LiveBitmaps | undefined;
-  readonly up: Deferred;
+  readonly up: PromiseWithResolvers<void>;
   readonly save: (change: LaunchChange) => Promise<void>;
   readonly logError: (level: 'info' | 'warn', message: string, error: unknown) => void;
   readonly gone: (cleanup: Promise<unknown> | null) => void;

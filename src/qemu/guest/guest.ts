@@ -7,7 +7,6 @@ import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import { pinningMs } from '../../model/passthrough/pinning.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import { inTime, settlesWithin } from '../../ports/clock.ts';
 import type {
@@ -107,7 +106,7 @@ export class QemuGuest extends LaunchFacts implements Guest {
   readonly #button: PowerButton;
   readonly #ending: GuestEnding;
   /** Settles when QEMU first responds, or the guest is paused or exits. */
-  readonly #up = new Deferred();
+  readonly #up = Promise.withResolvers<void>();
   #hasResponded = false;
 
   constructor(identity: Pick<Guest, 'vm' | 'name' | 'epoch'>, context: GuestContext) {
@@ -118,6 +117,7 @@ export class QemuGuest extends LaunchFacts implements Guest {
     this.wasMigrating = context.launch?.migration === 'stopped';
     this.#firstEpoch = identity.epoch;
     this.#context = context;
+    this.#up.promise.catch(() => undefined); // a guest may end while nobody waits for its start
     this.#events = new GuestEventQueue(clock);
     this.stalls = new Stalls(clock);
     this.#process = this.#createProcess(context);

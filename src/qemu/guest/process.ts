@@ -3,7 +3,6 @@
 // exited only once all its processes are gone.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { fastTimings } from '../../model/settings/timing-profile.ts';
 import { type Clock, pause as sleep } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
@@ -53,7 +52,7 @@ export class GuestProcess {
   #pid: number | null = null;
   #killing: Promise<boolean> | null = null;
   #foundDeadlineMs = 0;
-  readonly #ended = new Deferred();
+  readonly #ended = Promise.withResolvers<void>();
 
   constructor(options: GuestProcessOptions) {
     this.#options = options;

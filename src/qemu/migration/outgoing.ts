@@ -5,7 +5,6 @@ import { rm } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { firstDowntimeMs, type MigrationLimits } from '../../model/ha/migration.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { MachineState } from '../../ports/hypervisor/migration.ts';
 import type { GuestAccess } from '../guest-access.ts';
@@ -100,7 +99,7 @@ export async function outgoingMemory(
   onFirstPass: () => boolean,
 ) {
   let passBytes = record()?.memoryBytes ?? 0;
-  const closed = new Deferred<string | null>();
+  const closed = Promise.withResolvers<string | null>();
   const saver = await memory.saveMemory({
     to: { name, socket },
     machine,

@@ -3,7 +3,6 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { hugepageBytes } from '../../model/vm/settings/hugepages.ts';
 
 export interface HostNode {
@@ -47,7 +46,7 @@ const firstSiblings = new Map<string, number>();
 
 function coreOf(root: string, cpu: number): number {
   const file = join(root, `sys/devices/system/cpu/cpu${cpu}/topology/thread_siblings_list`);
-  return getOrInsert(firstSiblings, file, () => numbersIn(textOf(file))[0] ?? cpu);
+  return firstSiblings.getOrInsertComputed(file, () => numbersIn(textOf(file))[0] ?? cpu);
 }
 
 /** The nodes with CPUs that the daemon may use, also those without memory; none unless there are several. */

@@ -9,7 +9,6 @@ import {
 } from '../../model/backup/live-restore.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type Epoch, type VmId } from '../../model/ids.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { isImageOf } from '../../model/storage/backing.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
 import { problemText, stallsGuests } from '../../model/storage-problem.ts';
@@ -39,7 +38,7 @@ export class ImageBase implements ServedBase {
   /** It needs neither a fence nor space in the pool. */
   readonly #reader: PatientClient;
   readonly #writer: PatientClient;
-  readonly #locked = new Deferred<LockedVm>();
+  readonly #locked = Promise.withResolvers<LockedVm>();
   #server: BaseServer | null = null;
   #hasWritten = false;
 

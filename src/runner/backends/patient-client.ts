@@ -2,7 +2,6 @@
 // end of its worker, it opens the image again and repeats the request.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
 
@@ -39,7 +38,8 @@ export class PatientClient {
 
   /** `request` may be repeated. Rejects only after `close`, or with a final error. */
   run<Result>(request: (image: OpenImage) => Promise<Result>): Promise<Result> {
-    const { promise, resolve, reject } = new Deferred<Result>();
+    const { promise, resolve, reject } = Promise.withResolvers<Result>();
+    promise.catch(() => undefined); // `close` also rejects requests that nobody awaits any more
     this.#waiting.add(reject);
     void this.#repeat(request)
       .then(resolve, reject)

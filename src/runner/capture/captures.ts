@@ -6,7 +6,6 @@ import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
@@ -118,7 +117,7 @@ export class Captures {
         link,
         request.onlyDisk,
       );
-      const closing = new Deferred<string | undefined>();
+      const closing = Promise.withResolvers<string | undefined>();
       const close = async (keepAs?: string): Promise<void> => {
         closing.resolve(keepAs);
         await settlesWithin(clock, closeTimeoutMs, ended());

@@ -1,14 +1,13 @@
 // The sockets, processes and clients through which an operation reads a held VM's disks, and the first failure of any.
 
 import { aboutVm, HoldfastError, reworded } from '../../model/errors.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 
 export class CaptureScope {
   readonly context: RunnerContext;
   readonly held: SnapshotVm;
-  readonly #broken = new Deferred<HoldfastError>();
+  readonly #broken = Promise.withResolvers<HoldfastError>();
   readonly broken = this.#broken.promise;
   protected failure: HoldfastError | null = null;
   protected isClosed = false;

@@ -1,7 +1,6 @@
 // Serves a new disk to the client that imports its content, before it becomes a disk of its VM.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import { unlessObstacle } from '../../ports/clock.ts';
@@ -33,7 +32,8 @@ export async function fillTarget(
   fill: FillDisk,
 ): Promise<void> {
   const { self, storage, clock, timings } = context;
-  const { promise: failed, reject: fail } = new Deferred<never>();
+  const { promise: failed, reject: fail } = Promise.withResolvers<never>();
+  failed.catch(() => undefined); // it may fail before the disk is open
   held.onCancel(fail);
 
   let workedAtMs = clock.now();

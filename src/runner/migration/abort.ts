@@ -1,10 +1,8 @@
 // The first reason to abort a migration. It interrupts whatever step is awaited.
 
-import { Deferred } from '../../model/primitives/deferred.ts';
-
 export class Abort {
   #reason: string | null = null;
-  readonly #signalled = new Deferred();
+  readonly #signalled = Promise.withResolvers<void>();
   readonly signalled = this.#signalled.promise;
 
   get reason(): string | null {

@@ -8,7 +8,6 @@ import {
   operationRules,
 } from '../../model/operations/conflicts.ts';
 import { Control, VmMoved } from '../../model/operations/control.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { type Hold, holdEnded, type Operation } from './held.ts';
 
 export class Turn {
@@ -17,7 +16,7 @@ export class Turn {
   readonly control: Control;
   /** It takes or holds the lock of a stopped VM. */
   isOffline = false;
-  readonly #ended = new Deferred();
+  readonly #ended = Promise.withResolvers<void>();
   readonly ended = this.#ended.promise;
   readonly end = this.#ended.resolve;
   /** Not the requester's token: after an interruption, its task may want to begin again. */

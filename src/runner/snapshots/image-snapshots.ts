@@ -5,7 +5,6 @@
 
 import { aboutVm, asHoldfastError, HoldfastError, type Statement } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { layersOf } from '../../model/snapshots/chain.ts';
 import { sizeAt } from '../../model/snapshots/disk-history.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
@@ -208,7 +207,8 @@ export class ImageSnapshots implements SnapshotParticipant {
 
   /** The next step may never come on this host. */
   #watched(held: SnapshotVm, images: Session['images']): Session {
-    const { promise: lost, reject } = new Deferred<never>();
+    const { promise: lost, reject } = Promise.withResolvers<never>();
+    lost.catch(() => undefined); // the session may be idle then
     const session: Session = { images, lost, timer: null };
     const watch = (): void => {
       session.timer = this.#context.jobs.afterUntilDone('ceph-snapshots', held.vm, watchMs, () => {

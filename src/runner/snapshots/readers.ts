@@ -5,7 +5,6 @@ import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capt
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { unlessObstacle } from '../../ports/clock.ts';
 import type { BackendOf, ReadScope } from '../backends/backend.ts';
@@ -89,7 +88,7 @@ export class SnapshotReaders {
     const shared = this.#shared.get(vm) ?? this.#hold(vm, request);
     shared.snapshots.add(request.snapshot);
     for (const turn of shared.updates) turn.interrupt('a recovery point is to be read');
-    const broken = new Deferred<HoldfastError>();
+    const broken = Promise.withResolvers<HoldfastError>();
     const exports: { close(): unknown }[] = [];
     let reason: HoldfastError | null = null;
     let closing: Promise<void> | null = null;
@@ -145,8 +144,8 @@ export class SnapshotReaders {
 
   #hold(vm: VmId, { purpose, control: first }: SnapshotCaptureRequest): SharedHold {
     const { clock } = this.#context;
-    const granted = new Deferred<SnapshotVm>();
-    const released = new Deferred();
+    const granted = Promise.withResolvers<SnapshotVm>();
+    const released = Promise.withResolvers<void>();
     const keep = async (held: SnapshotVm): Promise<void> => {
       // This also ends a merge that an earlier daemon has left running in the guest.
       await this.#steps.abandonCreations(held);

@@ -19,7 +19,6 @@ import {
 } from '../../model/older-messages.ts';
 import type { OperationKind } from '../../model/operations/conflicts.ts';
 import { Control, hasVmMoved } from '../../model/operations/control.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import {
   assertNotReverting,
   chainOf,
@@ -335,7 +334,8 @@ export class Snapshots implements Snapshotter {
     const { clock, storage, timings } = this.#context;
     const follower = { vm, report: control.reportBytes };
     let accessibleAtMs = clock.now();
-    const { promise: failed, reject } = new Deferred<never>();
+    const { promise: failed, reject } = Promise.withResolvers<never>();
+    failed.catch(() => undefined); // it may fail when nothing is left to wait for
     // A daemon that stops ends only the task.
     control.onCancel((reason) => {
       if (reason.details?.kind !== 'cancelled-by-user') return reject(reason);

@@ -2,7 +2,6 @@
 // of a VM never run at the same instant, and no instance starts without the VM's lock.
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Ledger } from './ledger.ts';
@@ -136,6 +135,6 @@ export class Guests {
   }
 
   #instances(vm: VmId): Instances {
-    return getOrInsert(this.#vms, vm, () => ({ alive: new Map(), readEpoch: 0 }));
+    return this.#vms.getOrInsertComputed(vm, () => ({ alive: new Map(), readEpoch: 0 }));
   }
 }

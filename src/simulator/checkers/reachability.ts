@@ -4,7 +4,6 @@
 import type { Host } from '../../host/create-host.ts';
 import type { HostInfo } from '../../manager/api.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { isQuorum, majority, type Voter, type Voting } from '../../model/record.ts';
 import { rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
@@ -132,7 +131,7 @@ export class Reachability {
 
   /** What the machine says about itself. */
   #own(host: HostId): HostInfo | undefined {
-    return getOrInsert(this.#infos, host, () => {
+    return this.#infos.getOrInsertComputed(host, () => {
       const own = this.#working.get(host)?.host.manager.hosts();
       return own?.find((one) => one.name === host);
     });
@@ -140,7 +139,7 @@ export class Reachability {
 
   /** The VM's objects as that machine lists them; none if it does not know the VM. */
   #ownObjects(host: HostId, vm: VmId): readonly ObjectView[] {
-    return getOrInsert(this.#objects, `${host} ${vm}`, () => {
+    return this.#objects.getOrInsertComputed(`${host} ${vm}`, () => {
       const own = this.#working.get(host)?.host.manager;
       return own?.vms().some((one) => one.id === vm) === true ? own.vm(vm).objects : [];
     });

@@ -10,7 +10,6 @@ import { haLimits } from '../../ha/limits.ts';
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import { hostsNeeded, replicaCount } from '../../model/policy.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import {
   type Component,
   components,
@@ -82,7 +81,10 @@ export class Budget implements Observer {
   reached(_machine: Machine, point: Point): void {
     if (point.at !== 'register.accepting' && point.at !== 'register.committed') return;
     const { object, ballot, record } = point;
-    const known = getOrInsert(this.#objects, object, () => ({ committed: null, proposed: null }));
+    const known = this.#objects.getOrInsertComputed(object, () => ({
+      committed: null,
+      proposed: null,
+    }));
     if (isNewer(ballot, known.proposed)) known.proposed = { ballot, record };
     if (point.at === 'register.committed' && isNewer(ballot, known.committed)) {
       known.committed = { ballot, record };

@@ -4,7 +4,7 @@
 import { isBroken } from '../../ha/capacity/failure-model.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
-import { append, getOrInsert } from '../../model/primitives/multimap.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { formatDuration, readDuration } from '../../model/quantities.ts';
 import type { ClusterModel, ModelVm } from '../../schema/cluster/model.ts';
 import type { Case, Fault } from './case.ts';
@@ -129,7 +129,7 @@ function effects({ vms }: ClusterModel): (hosts: readonly string[]) => Effect {
   }
   const known = new Map<string, Effect>();
   return (hosts) =>
-    getOrInsert(known, hosts.toSorted().join(), () => {
+    known.getOrInsertComputed(hosts.toSorted().join(), () => {
       const gone = new Set(hosts.map(hostId));
       const effect = { loss: 'nothing' as Effect['loss'], broken: 0, displacedBytes: 0 };
       for (const vm of new Set(hosts.flatMap((host) => byHost.get(host) ?? []))) {
@@ -160,7 +160,7 @@ function representatives(model: ClusterModel, pairs: readonly Pair[]) {
     const [a, b] = pair;
     const effect = effectOf([...hostsOf(a), ...hostsOf(b)]);
     const kinds = pair.map((it) => (it.minority === undefined ? kindOf(it) : it.id)).join();
-    const classes = getOrInsert(byKinds, kinds, () => new Map());
+    const classes = byKinds.getOrInsertComputed(kinds, () => new Map());
     const key = [isWitness(a), isWitness(b), siteOf(a) === siteOf(b), effect.loss].join();
     const worst = classes.get(key);
     if (worst === undefined || worstFirst(effect, worst) < 0) classes.set(key, { ...effect, pair });

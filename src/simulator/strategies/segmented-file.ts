@@ -11,7 +11,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { type ProtectionState, readProtection } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { append, getOrInsert } from '../../model/primitives/multimap.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { fileService, HiddenVm, segmentName } from './hidden-vms.ts';
 import {
   assertNewer,
@@ -113,7 +113,7 @@ export class SegmentedFile implements ProtectionFile {
 
   #segment(host: HostId): HiddenVm {
     const { storage } = this.#host;
-    return getOrInsert(this.#segments, host, () => new HiddenVm(storage, segmentName(host)));
+    return this.#segments.getOrInsertComputed(host, () => new HiddenVm(storage, segmentName(host)));
   }
 }
 

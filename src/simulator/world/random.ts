@@ -1,7 +1,6 @@
 // Seeded randomness: the same seed gives the same run. Each named stream has its own sequence, so a new draw in one
 // place leaves the others unchanged.
 
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import type { Random } from '../../ports/random.ts';
 
 export class SeededRandom implements Random {
@@ -33,7 +32,7 @@ export class SeededRandom implements Random {
   }
 
   stream(name: string): SeededRandom {
-    return getOrInsert(this.#streams, name, () => new SeededRandom(`${this.#seed}/${name}`));
+    return this.#streams.getOrInsertComputed(name, () => new SeededRandom(`${this.#seed}/${name}`));
   }
 
   /** Uniform integer in [0, bound). */

@@ -7,7 +7,6 @@ import type { Manager } from '../../manager/api.ts';
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostKind } from '../../model/host.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { hasSecondPath } from '../../model/settings/settings.ts';
 import { isPathDisk, specOf } from '../../model/vm/vm.ts';
@@ -185,7 +184,7 @@ export class World implements Surroundings {
   }
 
   truthOf(key: string): DiskTruth {
-    return getOrInsert(this.#truths, key, () => new DiskTruth(this.#truths.size + 1));
+    return this.#truths.getOrInsertComputed(key, () => new DiskTruth(this.#truths.size + 1));
   }
 
   /** The blocks that any VM has used of its disk of this number. */
@@ -217,7 +216,7 @@ export class World implements Surroundings {
   }
 
   sharedDisk(path: string, vm: VmId): SharedDisk {
-    const disk = getOrInsert(this.#sharedDisks, path, () => {
+    const disk = this.#sharedDisks.getOrInsertComputed(path, () => {
       const random = this.random.stream(`shared disk ${path}`);
       return new SharedDisk(this.time, random, (text) => this.notify('staleWrite', path, text));
     });

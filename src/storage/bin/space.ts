@@ -4,7 +4,6 @@
 import { isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type ComponentId, type HostId, type StoreId } from '../../model/ids.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { allComponents, isQuorum } from '../../model/record.ts';
 import { moveStateOf } from '../../model/storage/disk-items.ts';
@@ -196,7 +195,7 @@ export class BinSpace {
     for (const [id, bytes] of before) {
       if (!this.#isLeaving(id)) continue;
       if (files.has(dataPath(id))) this.#seenAtMs.delete(id);
-      const sinceMs = getOrInsert(this.#seenAtMs, id, () => clock.now());
+      const sinceMs = this.#seenAtMs.getOrInsertComputed(id, () => clock.now());
       const isFreeing = isShort && clock.now() - sinceMs < freeingMs;
       if (files.has(dataPath(id)) || isFreeing) sizes.set(id, bytes);
       else this.#seenAtMs.delete(id);

@@ -2,7 +2,6 @@
 
 import { componentId, type StoreId, type VmId } from '../../model/ids.ts';
 import type { SpaceOutlook } from '../../model/monitoring/device-space.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { allComponents, type NamespaceRecord } from '../../model/record.ts';
 import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
@@ -43,7 +42,9 @@ export class SpaceOutlooks {
       const { vm, lock } = owner;
       const isWritten =
         record.inSync.includes(component) &&
-        getOrInsert(written, vm, () => writtenObjects(owner)).includes(diskName(owner, record.id));
+        written
+          .getOrInsertComputed(vm, () => writtenObjects(owner))
+          .includes(diskName(owner, record.id));
       const isRunning = lock.holder !== null && lock.use === undefined;
       const { sizeBytes } = placed;
       return [{ component, vm, name: owner.name, bytes, sizeBytes, isWritten, isRunning }];

@@ -6,7 +6,6 @@
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -187,7 +186,7 @@ export class DirectorySync {
 
   /** Sends nothing, because it can take minutes to fill an emptied witness. The host stays fresh, so a comparison does that. */
   #learnFrom(host: HostId): Promise<void> {
-    return getOrInsert(this.#learning, host, () => {
+    return this.#learning.getOrInsertComputed(host, () => {
       const learning: Promise<void> = this.#farLine
         .run(() => this.#catchUpByPages(host, 'fetch'))
         .then(

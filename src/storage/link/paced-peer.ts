@@ -7,7 +7,6 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -44,7 +43,7 @@ export function pacedPeer(options: PacedPeerOptions): Peer {
   const isPaced = (host: HostId) => topology.isFar(host) && peer.isConnected(host);
 
   function submit(host: HostId, message: Omit<Waiting, 'sinceMs'>): void {
-    const line = getOrInsert(lines, host, () => ({ queue: [], unansweredBytes: 0 }));
+    const line = lines.getOrInsertComputed(host, () => ({ queue: [], unansweredBytes: 0 }));
     line.queue.push({ ...message, sinceMs: clock.now() });
     advance(host, line);
   }

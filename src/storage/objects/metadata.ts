@@ -6,7 +6,7 @@ import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson, withoutNulls } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
-import { append, getOrInsert } from '../../model/primitives/multimap.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
@@ -164,8 +164,7 @@ class MetadataDraft {
   /** A null value removes the key, and with its last key the service. A change that throws has no effect. */
   apply({ service, key, value, condition = {} }: MetadataChange): void {
     const { metadata, name } = this.#current;
-    const keys = getOrInsert(
-      this.#services,
+    const keys = this.#services.getOrInsertComputed(
       service,
       () => new Map(Object.entries((Object.hasOwn(metadata, service) && metadata[service]) || {})),
     );

@@ -11,7 +11,6 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
-import { Deferred } from '../../model/primitives/deferred.ts';
 import {
   components,
   type DiskRecord,
@@ -281,7 +280,7 @@ export class OfflineRepair {
   private begin(vm: NamespaceRecord): void {
     const { clock } = this.options;
     const session = new OfflineSession(this.options, this.badBlocks, () => this.job.isStopped);
-    const { promise: ended, resolve: end } = new Deferred();
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     this.running.set(vm.vm, { session, ended });
     this.idleVms.keepIdle(vm);
     void this.job.contain(vm.vm, async () => {

@@ -2,7 +2,6 @@
 // the data of such a disk fits. See docs/internals/protocols/space.md.
 
 import type { ComponentId, HostId } from '../../model/ids.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { allComponents, type Component, type DiskRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { SpaceDemand, StorageSpace } from '../api/space.ts';
@@ -52,7 +51,7 @@ export class ReplicaSpace {
   async measure(record: DiskRecord, disk: OpenDisk): Promise<void> {
     if (this.#isRecent(record, disk)) return;
     const estimate = () => this.#estimate(record, disk).finally(() => this.#measuring.delete(disk));
-    await getOrInsert(this.#measuring, disk, estimate);
+    await this.#measuring.getOrInsertComputed(disk, estimate);
   }
 
   async #estimate(record: DiskRecord, disk: OpenDisk): Promise<void> {

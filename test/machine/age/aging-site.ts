@@ -2,7 +2,6 @@
 
 import { expect } from 'vitest';
 import type { Manager } from '../../../src/manager/api.ts';
-import { Deferred } from '../../../src/model/primitives/deferred.ts';
 import type { BackupRepositories } from '../../../src/ports/backup-repositories.ts';
 import type { Task } from '../../../src/schema/tasks.ts';
 import { virtualRepositories } from '../../../src/simulator/world/copies/repositories.ts';
@@ -52,7 +51,7 @@ export class AgingSite {
   }
 
   wait<Result>(work: Promise<Result>): Promise<Result> {
-    const late = new Deferred<never>();
+    const late = Promise.withResolvers<never>();
     const timer = this.cluster.world.time.after(limitMs, () => late.reject(new Error('no end')));
     return this.cluster.wait(Promise.race([work, late.promise])).finally(() => timer.cancel());
   }

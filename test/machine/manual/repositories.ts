@@ -5,7 +5,6 @@ import { noRepository } from '../../../src/backup/worker/store/store.ts';
 import type { Backup, RepositoryAccess } from '../../../src/model/backup/backup.ts';
 import type { FileEntry } from '../../../src/model/backup/files.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
-import { Deferred } from '../../../src/model/primitives/deferred.ts';
 import type { BackupRepositories } from '../../../src/ports/backup-repositories.ts';
 import { type Cluster, type ClusterOptions, GiB, MiB } from '../../support/cluster.ts';
 import {
@@ -26,7 +25,8 @@ const files: Readonly<Record<string, FileEntry[]>> = {
 };
 
 function endless() {
-  const { promise: done, reject } = new Deferred<never>();
+  const { promise: done, reject } = Promise.withResolvers<never>();
+  done.catch(() => undefined);
   return { done, cancel: () => reject(new HoldfastError('stopped', 'It was cancelled')) };
 }
 

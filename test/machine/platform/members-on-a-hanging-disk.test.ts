@@ -2,7 +2,6 @@
 
 import { expect, it, vi } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
-import { Deferred } from '../../../src/model/primitives/deferred.ts';
 import { openMembers } from '../../../src/platform/net/members.ts';
 
 // The wait for the device takes a hundredth of its time.
@@ -25,7 +24,7 @@ it('refuses the removal, which has no effect even if the write ends later', asyn
   const address = { storageAddress: '127.0.0.1:1', haAddress: '127.0.0.1:2' };
   await members.merge([{ name: hostId('a'), kind: 'full', ...address, issuer: false }]);
   const before = device.text;
-  const recovery = new Deferred<void>();
+  const recovery = Promise.withResolvers<void>();
   device.answers = recovery.promise;
   await expect(members.remove(hostId('a'))).rejects.toMatchObject({ code: 'timeout' });
   recovery.resolve();

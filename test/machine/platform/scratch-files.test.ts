@@ -14,7 +14,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { HoldfastError } from '../../../src/model/errors.ts';
-import { Deferred } from '../../../src/model/primitives/deferred.ts';
 import { createScratchFiles } from '../../../src/platform/capture/scratch-files.ts';
 import { clusterBytes } from '../../../src/ports/capture/copy-before-write.ts';
 import { canMount } from '../../support/can-mount.ts';
@@ -37,7 +36,7 @@ function drive(sizeMiB: number, options = 'rw'): string {
 }
 
 function host(dataDir: string, devices: readonly string[], allowed = devices) {
-  const shortage = new Deferred<HoldfastError>();
+  const shortage = Promise.withResolvers<HoldfastError>();
   const files = createScratchFiles({
     ...{ dataDir, runDir: dataDir, nearFullAtPercent: 85, fullAtPercent: 95 },
     devices: devices.map((path) => ({ name: path, path })),

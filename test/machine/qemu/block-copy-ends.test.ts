@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { vmId } from '../../../src/model/ids.ts';
-import { Deferred } from '../../../src/model/primitives/deferred.ts';
 import { createStreams } from '../../../src/platform/net/streams.ts';
 import type { Clock } from '../../../src/ports/clock.ts';
 import { QemuBlockCopy } from '../../../src/qemu/block-copy/block-copy.ts';
@@ -195,7 +194,7 @@ it('skips the holes of a served disk, but not what the guest changes behind the 
     [50 * GiB, 3],
   ]);
   const target = new ThinDevice(source.sizeBytes);
-  const [halfWay, written] = [new Deferred(), new Deferred()];
+  const [halfWay, written] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const device = blockDeviceOf(source);
   const server = await serve(folder, 'disk0', {
     ...device,

@@ -1,7 +1,6 @@
 // Decides when each request may begin, and which are shed. It is fair queueing: each caller has a lane for each route.
 // Callers take turns, and so do the lanes of a caller, so a flood fills only its own lane.
 
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import type { Clock, Timer } from '../../../ports/clock.ts';
 import type { PassBudget } from '../../../ports/pass-budget.ts';
 
@@ -67,8 +66,8 @@ class Lanes {
   readonly #byCaller = new Map<string, Map<string, Lane>>();
 
   of({ caller, lane }: QueuedRequest): Lane {
-    const own = getOrInsert(this.#byCaller, caller, () => new Map<string, Lane>());
-    return getOrInsert(own, lane, () => ({ waiting: new Set(), inProgress: 0 }));
+    const own = this.#byCaller.getOrInsertComputed(caller, () => new Map<string, Lane>());
+    return own.getOrInsertComputed(lane, () => ({ waiting: new Set(), inProgress: 0 }));
   }
 
   /** The request whose turn it is. Its caller and its lane go to the back. */

@@ -5,7 +5,6 @@
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { mayMemberCancel } from '../../../model/operations/task.ts';
 import { unknownPool } from '../../../model/passthrough/pool.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { notAllowed, unknownProject } from '../../../model/settings/projects.ts';
 import { type SettingKey, settingValue } from '../../../model/vm/settings/values.ts';
 import { separateLabels, type VmSpec } from '../../../model/vm/vm.ts';
@@ -259,7 +258,7 @@ function assertNameFree({ scope, awaited }: Checked, name: string | undefined): 
   const others = projects.vmsCalled(name);
   const isAwaited =
     others.every((one) => one.name !== name) &&
-    getOrInsert(awaited, project, () => projects.awaitedOutside(project)).has(name);
+    awaited.getOrInsertComputed(project, () => projects.awaitedOutside(project)).has(name);
   if (!isAwaited && others.every(({ vm, spec }) => vm !== name && scope.sees(spec.project))) return;
   throw new HoldfastError('name-in-use', `The name ${name} is not available`, {
     hint: 'Choose another name.',

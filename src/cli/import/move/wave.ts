@@ -2,7 +2,6 @@
 // so any machine can run it again. One VM that fails does not stop the others.
 
 import { setMaxListeners } from 'node:events';
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import { Semaphore } from '../../../model/primitives/semaphore.ts';
 import { namesText } from '../../../model/text/names-text.ts';
@@ -156,7 +155,7 @@ class Wave {
   async #see(move: VmMove): Promise<void> {
     while (move.outcome === null) {
       // A warm import that waits for its shutdown gives up its turn. Its guest will be down, so it does not queue again.
-      const waits = new Deferred();
+      const waits = Promise.withResolvers<void>();
       let work = Promise.resolve();
       await this.#turns.run(() => {
         work = this.#work(move, waits.resolve);

@@ -2,7 +2,6 @@
 
 import { basename, join } from 'node:path';
 import { tryImport } from '../../../api/client/import.ts';
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import { printable } from '../../../model/text/printable.ts';
 import type { TrialNews, TrialOptions, TrialOutcome } from '../../../schema/import/trial.ts';
 import { replaceFile } from '../../console/screenshot.ts';
@@ -59,7 +58,7 @@ async function run(
   const { format, omissions, running } = source;
   assertCopied(source);
   for (const line of [...omissionLines(source), ...readingLines(source)]) session.tell(line);
-  const outcome = new Deferred<Extract<TrialNews, { tried: unknown }>>();
+  const outcome = Promise.withResolvers<Extract<TrialNews, { tried: unknown }>>();
   const onNews = (news: TrialNews): void => {
     if ('tried' in news) outcome.resolve(news);
     else if ('progress' in news) session.tell(`${printable(news.progress)} ...`);

@@ -6,7 +6,6 @@ import { vmSubject } from '../../../model/facts/subject.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { isPrivateBridge, isTestBridge, mayJoin } from '../../../model/network/private-networks.ts';
 import { policyText, type StoragePolicy } from '../../../model/policy.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import {
   allows,
   allowsNetwork,
@@ -94,7 +93,7 @@ export class ProjectLimits {
     const totals = new Map<string, Usage>();
     const planned = new Map<string, { spec: VmSpec }>(storage.vms().map((view) => [view.vm, view]));
     const usedBy = (project: string): Usage =>
-      getOrInsert(totals, project, () =>
+      totals.getOrInsertComputed(project, () =>
         totalOf([...planned.values()].filter(({ spec }) => spec.project === project).map(usageOf)),
       );
     function count(vm: { spec: VmSpec } | undefined, sign: 1 | -1): void {

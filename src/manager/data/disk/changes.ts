@@ -3,7 +3,6 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../../../model/policy.ts';
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import { backingOf, namedStorageOf } from '../../../model/storage/backing.ts';
 import { withRemovedDisk } from '../../../model/storage/disk-list.ts';
 import { needsPurge } from '../../../model/storage/recycle-bin.ts';
@@ -287,8 +286,9 @@ function beginImport(
   user: string | null,
 ): Promise<Omit<VmImport, 'writtenBytes'>> {
   return new Promise((resolve, reject) => {
-    const { promise: finished, resolve: finish } = new Deferred();
-    const { promise: aborted, reject: abort } = new Deferred<never>();
+    const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
+    const { promise: aborted, reject: abort } = Promise.withResolvers<never>();
+    aborted.catch(() => undefined); // the task may be cancelled before the disk is filled
     const fill: FillDisk = (served, flush) => {
       resolve({ vm, disks: [served], done, finish, abort });
       return Promise.race([aborted, finished.then(flush)]);

@@ -3,7 +3,6 @@
 
 import { asHoldfastError, errorData, errorFrom, HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import { convertedDevicesText } from '../../../model/snapshots/guest-conversion-text.ts';
 import { plainMac } from '../../../model/vm/device-labels/cards.ts';
@@ -74,7 +73,9 @@ export class ImportTrials {
     const { tasks, storage } = this.#context;
     const trial = this.#plan(request, options, client);
     const { name, project } = trial.copy.request;
-    const [begun, ended] = [new Deferred<TrialImport>(), new Deferred()];
+    const [begun, ended] = [Promise.withResolvers<TrialImport>(), Promise.withResolvers<void>()];
+    // The client may have gone, or never have got as far as to wait for the end.
+    for (const { promise } of [begun, ended]) promise.catch(() => undefined);
     const title = `Try the import of VM ${trial.name}`;
     const spec = {
       kind: 'vm.importTrial',

@@ -4,7 +4,6 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { isTestBridge } from '../../../model/network/private-networks.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
 import type { BridgePort } from '../../../ports/private-bridges.ts';
@@ -59,7 +58,7 @@ export class PortChecks {
   async #checkHere(vm: VmId, wanted: Wanted): Promise<readonly CardFindings[]> {
     const { clock, views } = this.#context;
     const view = views.find(vm);
-    const watch = await getOrInsert(this.#watches, vm, () => this.#open(view));
+    const watch = await this.#watches.getOrInsertComputed(vm, () => this.#open(view));
     if (clock.now() >= watch.nextRoundMs) {
       watch.nextRoundMs = clock.now() + roundMs;
       for (const { neighbour, port } of watch.cards)

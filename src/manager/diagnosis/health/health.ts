@@ -1,7 +1,6 @@
 // The status as people get it: that of `status.ts`, with the forecast of failures, the outages of dead hosts, and the
 // problems.
 
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { preferredSiteOf } from '../../../model/settings/settings.ts';
 import { collect, flatMapOf, inSlices } from '../../../ports/slices.ts';
 import type { ClusterReply, HostReply, ProblemReply } from '../../../schema/cluster/cluster.ts';
@@ -116,7 +115,7 @@ export class ClusterHealth {
       ),
       displaced: new Set([...staleGuests(ha.hosts())].map(({ vm }) => vm)),
       damagedOn: ({ id }) =>
-        getOrInsert(damaged, id, () =>
+        damaged.getOrInsertComputed(id, () =>
           storage
             .storedObjects(id)
             .flatMap(({ components, votes }) => [...components, ...votes])

@@ -1,6 +1,6 @@
 // Whether the cluster is ready for the next failure: sums up what the loss of each host and device would cost the VMs.
 
-import { append, getOrInsert } from '../../../model/primitives/multimap.ts';
+import { append } from '../../../model/primitives/multimap.ts';
 import { type Exposure, type FailureCost, failureCosts } from '../../../model/redundancy.ts';
 import { counted } from '../../../model/text/counted.ts';
 import { namesText } from '../../../model/text/names-text.ts';
@@ -118,7 +118,7 @@ function* risksOf(
   const risks: Risk[] = [];
   yield* forEachOf(groups, (hits) => {
     const [{ host, store, cost }] = hits as [Hit];
-    const ofHost = getOrInsert(devices, host, () => []);
+    const ofHost = devices.getOrInsertComputed(host, () => []);
     // The loss of a host's only device costs what the loss of the host does.
     if (store !== null && (hidesDevices || ofHost.length < 2)) return;
     const device = store === null ? null : (ofHost.find((it) => it.store === store)?.name ?? store);

@@ -10,7 +10,6 @@ import {
   type SpaceUser,
 } from '../../../model/monitoring/device-space.ts';
 import { loadRanges } from '../../../model/monitoring/load-ranges.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import { inSlices } from '../../../ports/slices.ts';
 import type { DeviceView, MeasuredSpace, ReplicaSpace } from '../../../storage/api/storage.ts';
@@ -91,7 +90,7 @@ export class SpaceMeter {
 
   #outlookOf(device: DeviceView, space: MeasuredSpace, isMisused: boolean): SpaceOutlook {
     const byVm = new Map<string, ReplicaSpace[]>();
-    for (const one of space.replicas) getOrInsert(byVm, one.vm, () => []).push(one);
+    for (const one of space.replicas) byVm.getOrInsertComputed(one.vm, () => []).push(one);
     const estimate = estimateSpace({
       now: this.#context.clock.wallTime(),
       freeBytes: space.freeBytes,

@@ -3,7 +3,6 @@
 
 import type { VmId } from '../../../model/ids.ts';
 import { privateBridgesOf } from '../../../model/network/private-networks.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { inSlices, type Work } from '../../../ports/slices.ts';
 import type { HostContext } from '../../context/host.ts';
 
@@ -52,7 +51,7 @@ export class BridgeUsage {
       const bridges = privateBridgesOf({ nics });
       if (bridges.length === 0) this.#bridges.delete(vm);
       else this.#bridges.set(vm, bridges);
-      for (const bridge of bridges) getOrInsert(this.#vms, bridge, () => new Set()).add(vm);
+      for (const bridge of bridges) this.#vms.getOrInsertComputed(bridge, () => new Set()).add(vm);
       yield;
     }
   }

@@ -5,7 +5,6 @@
 
 import { aboutVm, asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import { deviceDisks } from '../../../model/snapshots/chain.ts';
 import { assertWritable } from '../../../model/vm/settings/removal-lock.ts';
 import { isPathDisk } from '../../../model/vm/vm.ts';
@@ -46,7 +45,7 @@ interface Export {
   /** Why the export ended before it was finished; null if it did not. */
   reason: HoldfastError | null;
   /** Resolves when there is a `reason`. */
-  readonly ended: Deferred;
+  readonly ended: PromiseWithResolvers<void>;
 }
 
 /** Says who exports a disk, for as long as the lock has this epoch. */
@@ -135,7 +134,7 @@ export class DiskServices {
       isServed: false,
       closing: null,
       reason: null,
-      ended: new Deferred(),
+      ended: Promise.withResolvers<void>(),
     };
     this.#exports.set(vm, one);
     try {

@@ -1,7 +1,6 @@
 // An index of who has which value of an identity. A lookup is a binary search at most, however many VMs there are.
 
 import type { AddressRange } from '../../../model/network/address-range.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { everywhere, readAddressValue } from './addresses.ts';
 
 interface Entry<Holder> {
@@ -79,7 +78,10 @@ export class ValueIndex<Holder> {
     if (address === null) this.#exact.set(value, [...(this.#exact.get(value) ?? []), holder]);
     else {
       const { range, network } = address;
-      const ranges = getOrInsert(this.#ranges, `${range.version} ${network}`, () => new Ranges());
+      const ranges = this.#ranges.getOrInsertComputed(
+        `${range.version} ${network}`,
+        () => new Ranges(),
+      );
       ranges.add(range, holder);
     }
   }

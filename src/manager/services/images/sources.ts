@@ -3,7 +3,6 @@
 import { HoldfastError, reworded } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { defaultMaxImageBytes, isUrl, publicSource } from '../../../model/images/image.ts';
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import { type LinkParent } from '../../../model/storage/links.ts';
 import { type DiskSpec, isRbdDisk } from '../../../model/vm/vm.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';
@@ -33,7 +32,7 @@ export class ImageSources {
 
   /** What `work` opens is closed when it ends. */
   async using<Result>(task: ImageTask, work: (open: Open) => Promise<Result>): Promise<Result> {
-    const { promise: cancelled, resolve: cancel } = new Deferred<HoldfastError>();
+    const { promise: cancelled, resolve: cancel } = Promise.withResolvers<HoldfastError>();
     task.control.onCancel(cancel);
     const { self, onStop, runner, storage, upgrade } = this.#context;
     const forget = onStop(() =>

@@ -6,7 +6,6 @@
 import { asHoldfastError, HoldfastError, reworded } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import { importProgress } from '../../../model/vm/import-mark.ts';
 import { unlessObstacle } from '../../../ports/clock.ts';
 import { knownValue } from '../../../storage/api/metadata.ts';
@@ -62,8 +61,8 @@ class Filling {
   /** What becomes of the VM after `abort`, as the last clause of an error. */
   readonly fate: string;
   io: OpenDisks['io'] = () => [];
-  readonly finished = new Deferred();
-  readonly aborted = new Deferred();
+  readonly finished = Promise.withResolvers<void>();
+  readonly aborted = Promise.withResolvers<void>();
 
   constructor(fate: string) {
     this.fate = fate;
@@ -132,7 +131,7 @@ export function createVmImports(context: HostContext): VmImports {
     const releaseSpace = storage.space.reserve({ objects }, (error) =>
       filling.fail(reworded(error, (why) => `The copy was stopped: ${why}`)),
     );
-    const ended = new Deferred();
+    const ended = Promise.withResolvers<void>();
     fillings.set(vm, filling);
     try {
       const opened = await context.exportDisks(vm, {

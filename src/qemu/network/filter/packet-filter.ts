@@ -1,7 +1,6 @@
 // Keeps the rules of this host's guests in force: loads them in batches, takes over an earlier daemon's table, and restores
 // the table when another program has changed it. See docs/internals/protocols/packet-filter.md.
 
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import { batched } from '../../../model/primitives/mutex.ts';
 import type { RuleCounts } from '../../../model/vm/port-rules.ts';
 import type { Log } from '../../../ports/log.ts';
@@ -33,7 +32,7 @@ interface Request {
   readonly ports: GuestPorts;
   readonly newTaps: readonly string[];
   /** Absent: it restores lost rules. */
-  readonly done?: Deferred;
+  readonly done?: PromiseWithResolvers<void>;
   /** What has been loaded ahead of it. */
   part?: TableContent | undefined;
   isSuspect?: boolean;
@@ -43,7 +42,7 @@ interface Request {
 interface Unwritten extends Pick<Request, 'guest' | 'newTaps'> {
   readonly ports: readonly Port[];
   readonly text: string;
-  readonly done: Deferred;
+  readonly done: PromiseWithResolvers<void>;
 }
 
 const turns = { now: (): number => performance.now(), defer: setImmediate };
@@ -180,7 +179,7 @@ export class PacketFilter {
     const isSame = text === (this.#guests.get(guest)?.text ?? '[]');
     if (ports.length === 0 && this.#loaded === 'earlier') this.#withoutRules.add(guest);
     if (isSame && !waiting && (ports.length === 0 || this.#isIntact())) return;
-    const done = new Deferred();
+    const done = Promise.withResolvers<void>();
     this.#unwritten.push({ guest, ports, text, newTaps, done });
     void this.#load();
     await done.promise;

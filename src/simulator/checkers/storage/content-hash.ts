@@ -1,14 +1,13 @@
 // A hash of a record's content that ignores the order of keys. Hosts exchange patches of records, so the same record
 // may have its keys in a different order on each host.
 
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import type { ObjectRecord } from '../../../model/record.ts';
 
 /** A record never changes, so each copy of it is hashed only once. */
 const hashes = new WeakMap<ObjectRecord, number>();
 
 export function contentHash(record: ObjectRecord): number {
-  return getOrInsert(hashes, record, () => hashOf(textOf(record)));
+  return hashes.getOrInsertComputed(record, () => hashOf(textOf(record)));
 }
 
 function textOf(value: unknown): string {

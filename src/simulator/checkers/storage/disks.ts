@@ -2,7 +2,6 @@
 // acknowledged to the guest. The newest committed record alone says which replicas are in sync.
 
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../../model/ids.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import {
   type Component,
   compareFences,
@@ -201,7 +200,7 @@ export class Disks {
 
   /** A change of the disk's record was answered to this host. */
   returned(host: HostId, record: DiskRecord): void {
-    getOrInsert(this.#answered, record.id, () => new Map()).set(host, record);
+    this.#answered.getOrInsertComputed(record.id, () => new Map()).set(host, record);
   }
 
   /** A host reports a new in-sync set. It must be the committed one, unless a later opening of the disk has gone on

@@ -20,7 +20,6 @@
 import type { Ballot } from '../../../model/ballot.ts';
 import { compareBallots, formatBallot } from '../../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../../model/ids.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import type { ObjectRecord } from '../../../model/record.ts';
 import type { Point } from '../../../ports/probe.ts';
 import type { Report } from '../violation.ts';
@@ -80,7 +79,7 @@ export class Registers {
     // never end.
     if (number <= (this.#lastCalls.get(host) ?? 0)) this.#open.delete(host);
     this.#lastCalls.set(host, number);
-    const calls = getOrInsert(this.#open, host, () => new Map());
+    const calls = this.#open.getOrInsertComputed(host, () => new Map());
     const floor = this.#register(object).seen;
     calls.set(object, { name: `call ${number} of ${host}`, number, floor, proposed: new Set() });
   }
@@ -234,7 +233,7 @@ export class Registers {
 
   #content(register: Register, record: ObjectRecord): Content {
     const { revision } = record;
-    const contents = getOrInsert(register.contents, revision, () => []);
+    const contents = register.contents.getOrInsertComputed(revision, () => []);
     const hash = contentHash(record);
     let content = contents.find((one) => one.hash === hash);
     if (content === undefined) {
@@ -245,7 +244,7 @@ export class Registers {
   }
 
   #register(object: ObjectId): Register {
-    return getOrInsert(this.#registers, object, () => ({
+    return this.#registers.getOrInsertComputed(object, () => ({
       seen: nothing,
       first: null,
       newest: null,

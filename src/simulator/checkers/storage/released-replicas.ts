@@ -1,7 +1,6 @@
 // Says which blocks may go with a retired replica, as docs/reference/failures.md has it under "Repair destroys no good data".
 
 import type { ComponentId, ObjectId } from '../../../model/ids.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import {
   componentsOfStripe,
   type DiskRecord,
@@ -44,7 +43,9 @@ export class ReleasedReplicas {
     this.#retired.set(record.id, record.retired ?? []);
     for (const { id, base } of record.partials ?? []) {
       const copies = () => currentCopies(this.#world, record);
-      getOrInsert(this.#onBase, id, () => copies().filter(({ file }) => file === fileOf(base)));
+      this.#onBase.getOrInsertComputed(id, () =>
+        copies().filter(({ file }) => file === fileOf(base)),
+      );
     }
     for (const one of before) {
       if (namedComponents(record).some(({ id }) => id === one.id)) continue;

@@ -3,7 +3,6 @@
 // a write, it reads the device itself.
 
 import type { ComponentId, HostId } from '../../../model/ids.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { type Component, components, type DiskRecord } from '../../../model/record.ts';
 import type { VirtualDisk } from '../../world/disk/disk.ts';
 import { blockBytes, type Stamp, sectorBytes, stampAt } from '../../world/guest/disk-truth.ts';
@@ -110,7 +109,7 @@ export class Replicas {
   }
 
   #give(component: ComponentId, offset: number, stamp: Stamp): Stamp | null {
-    const blocks = getOrInsert(this.#given, component, () => new Map());
+    const blocks = this.#given.getOrInsertComputed(component, () => new Map());
     const known = blocks.get(stamp.block);
     if (known === undefined) {
       blocks.set(stamp.block, { offset, last: stamp, highestSerial: stamp.serial });

@@ -1,7 +1,6 @@
 // Says where and when a corrupt block may pass for a torn write, as docs/reference/failures.md has it under "Repair destroys no good data".
 
 import { limits } from '../../../model/limits.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import type { VirtualDisk } from '../../world/disk/disk.ts';
 import type { Machine } from '../../world/machine.ts';
 
@@ -32,7 +31,7 @@ export class TornRegions {
   readonly #filledAtMs = new Map<VirtualDisk, number>();
 
   wrote(machine: Machine, file: string, offset: number, nowMs: number): void {
-    const known = getOrInsert(this.#files, file, () => ({
+    const known = this.#files.getOrInsertComputed(file, () => ({
       machine,
       writesMs: new Map(),
       doubts: [],

@@ -4,7 +4,6 @@
 
 import { type Ballot, compareBallots, formatBallot } from '../../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../../model/ids.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import {
   groupsOf,
   majority,
@@ -116,7 +115,7 @@ export class Votes {
       newest: null,
       former: new Set(),
     });
-    return getOrInsert(this.#objects, object, empty);
+    return this.#objects.getOrInsertComputed(object, empty);
   }
 
   #say(object: ObjectId, text: string): void {

@@ -6,7 +6,6 @@ import type { VmRequest } from '../../../manager/api.ts';
 import { importCancelled, type VmImport } from '../../../manager/services/vm/import.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { blockBytes } from '../guest/disk-truth.ts';
 import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
@@ -84,7 +83,7 @@ export class Imports {
     storage: string | null,
     livesMs = Infinity,
   ): Promise<string> {
-    const old = getOrInsert(this.#oldVms, name, () => {
+    const old = this.#oldVms.getOrInsertComputed(name, () => {
       this.#world.addVm(name, [diskBytes]);
       const [id, digest] = [digestOf(this.#oldVms.size), digestOf(0)];
       const source = { id, digest, location: name, traits: { family: id, names: [], options: {} } };

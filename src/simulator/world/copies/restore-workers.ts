@@ -2,7 +2,6 @@
 
 import type { Gap, RestoreProgress } from '../../../model/backup/live-restore.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { Deferred } from '../../../model/primitives/deferred.ts';
 import type { NbdDisk, RepositoryJob, UnfilledDisk } from '../../../ports/backup-repositories.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
@@ -90,7 +89,8 @@ export class RestoreWorkers {
   ): RepositoryJob<never> {
     return this.#job(async (step) => {
       const content = await step(this.open(backup));
-      const failed = new Deferred<never>();
+      const failed = Promise.withResolvers<never>();
+      failed.promise.catch(() => undefined); // it may fail before it is awaited
       const streams = this.#streams.attach(this.#daemon);
       const servers = await Promise.all(
         disks.map(({ name, sizeBytes, socketPath: path, exportName }) => {
@@ -114,7 +114,8 @@ export class RestoreWorkers {
   }
 
   #job<Result>(work: (step: UnlessCancelled) => Promise<Result>): RepositoryJob<Result> {
-    const cancelled = new Deferred<never>();
+    const cancelled = Promise.withResolvers<never>();
+    cancelled.promise.catch(() => undefined); // it may be cancelled before its first step
     const done = work((step) => Promise.race([cancelled.promise, step]));
     return {
       done: deliveredTo(this.#daemon, done),

@@ -4,7 +4,6 @@
 //
 // Each sector carries the serial number of its write, which tells whose data a read returned.
 
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { isAllZero } from '../../../storage/block/zero-runs.ts';
 import { allocateFromSlab } from '../slab.ts';
 
@@ -396,7 +395,7 @@ export class DiskTruth {
   }
 
   #block(disk: number, block: number): Block {
-    return getOrInsert(this.#blocks, `${disk}/${block}`, () => ({
+    return this.#blocks.getOrInsertComputed(`${disk}/${block}`, () => ({
       versions: [{ serial: 0, boot: 0, isAcknowledged: true, isFlushed: true }],
     }));
   }

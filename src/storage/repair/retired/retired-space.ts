@@ -5,7 +5,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { EventType } from '../../../model/events.ts';
 import type { ComponentId, StoreId, VmId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
-import { append, getOrInsert } from '../../../model/primitives/multimap.ts';
+import { append } from '../../../model/primitives/multimap.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import { type Component, type DiskRecord, type RetiredReplica } from '../../../model/record.ts';
@@ -77,7 +77,7 @@ export class RetiredSpace {
 
   /** Returns the space that each replica takes, and reports the sum. They get no writes, so each is measured once. */
   async #measure(store: StoreId, { disk }: Device, held: readonly Held[]): Promise<Sizes> {
-    const sizes = getOrInsert(this.#sizes, store, (): Sizes => new Map());
+    const sizes = this.#sizes.getOrInsertComputed(store, (): Sizes => new Map());
     const ids = held.map(({ replica }) => replica.id);
     if (!ids.every((id) => sizes.has(id))) {
       const { files } = await disk.allocation('components');

@@ -3,7 +3,6 @@
 
 import type { HostId } from '../../../model/ids.ts';
 import { crc32 } from '../../../model/primitives/crc32.ts';
-import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import {
   type DiskRecord,
   homeVoters,
@@ -128,7 +127,7 @@ const sharing = new WeakMap<NamespaceRecord['files'], boolean>();
 
 /** With all votes on its side, a guest that is cut off would go on writing to such a disk after its host is given up. */
 function sharesStorage(vm: NamespaceRecord): boolean {
-  return getOrInsert(sharing, vm.files, () => !(specOf(vm).disks ?? []).every(isObjectDisk));
+  return sharing.getOrInsertComputed(vm.files, () => !(specOf(vm).disks ?? []).every(isObjectDisk));
 }
 
 function hasStripeOnlyOn(disk: DiskRecord, hosts: readonly HostId[]): boolean {

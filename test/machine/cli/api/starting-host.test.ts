@@ -1,12 +1,11 @@
 // Which requests wait for a daemon that has just started. What it waits for is in test/virtual/cluster/size/.
 
 import { expect, it } from 'vitest';
-import { Deferred } from '../../../../src/model/primitives/deferred.ts';
 import { served } from '../served-cluster.ts';
 
 it('holds back the requests about VMs, and tells of its hosts at once', async () => {
   const { manager, send } = await served();
-  const { promise, resolve } = new Deferred<void>();
+  const { promise, resolve } = Promise.withResolvers<void>();
   manager.isStarting = () => true;
   manager.hasLearnedVms = () => promise;
   const answered: string[] = [];

@@ -3,7 +3,6 @@
 import { expect, it } from 'vitest';
 import { importCancelled } from '../../../../src/manager/services/vm/import.ts';
 import { privateBridgesOf } from '../../../../src/model/network/private-networks.ts';
-import { Deferred } from '../../../../src/model/primitives/deferred.ts';
 import type { TrialOptions, TrialOutcome } from '../../../../src/schema/import/trial.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 import { inLongRun } from '../../../support/effort.ts';
@@ -31,7 +30,7 @@ async function started() {
   await cluster.start();
   const { manager } = cluster.machine('host-1');
   async function begin(vm: object = {}, options: TrialOptions = {}) {
-    const outcome = new Deferred<TrialOutcome>();
+    const outcome = Promise.withResolvers<TrialOutcome>();
     const client = { user: null, onProgress() {}, onOutcome: outcome.resolve };
     const { id, begun } = manager.importTrials.start({ ...web, ...vm }, options, client);
     const work = await cluster.wait(begun);

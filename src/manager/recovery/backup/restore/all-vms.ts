@@ -7,7 +7,6 @@ import { lossText } from '../../../../model/backup/losses.ts';
 import { collectJobs, type SavedJob } from '../../../../model/backup/saved-jobs.ts';
 import { asHoldfastError, isError } from '../../../../model/errors.ts';
 import type { VmId } from '../../../../model/ids.ts';
-import { Deferred } from '../../../../model/primitives/deferred.ts';
 import { originOf } from '../../../../model/standby/standby.ts';
 import { uuidOf } from '../../../../model/vm/machine-settings.ts';
 import type {
@@ -135,7 +134,7 @@ async function restoreEach(
   const unfinished = new Map<Choice, Promise<VmOutcome>>();
   for (const [rank, choice] of choices.entries()) {
     if (run.control.cancellation !== null) break;
-    const turn = new Deferred();
+    const turn = Promise.withResolvers<void>();
     const outcome = outcomeOf(run, choice, {
       rank,
       passTurn: turn.resolve,

@@ -3,7 +3,6 @@
 import { HoldfastError } from '../../../../model/errors.ts';
 import { drainText } from '../../../../model/ha/drain.ts';
 import type { HostId } from '../../../../model/ids.ts';
-import { Deferred } from '../../../../model/primitives/deferred.ts';
 import type { HostContext } from '../../../context/host.ts';
 import { isOnline } from '../../../services/vm/views.ts';
 
@@ -44,7 +43,7 @@ export class HostSlots {
   readonly #taken = new Set<Slot>();
   readonly #used = new Set<HostId>();
   /** By rank. */
-  readonly #waiting: { readonly wish: Wish; readonly slot: Deferred<Slot> }[] = [];
+  readonly #waiting: { readonly wish: Wish; readonly slot: PromiseWithResolvers<Slot> }[] = [];
   #firstWishAtMs: number | null = null;
   #usableAtMs = Number.NEGATIVE_INFINITY;
   #closed: HoldfastError | null = null;
@@ -61,7 +60,8 @@ export class HostSlots {
 
   /** `former` is released only once the wish has its place, so that a later VM does not overtake a repeated one. */
   take(wish: Wish, former: Slot | null): Promise<Slot> {
-    const slot = new Deferred<Slot>();
+    const slot = Promise.withResolvers<Slot>();
+    slot.promise.catch(() => undefined); // its restore may have ended meanwhile
     const at = this.#waiting.findLastIndex((one) => one.wish.rank <= wish.rank) + 1;
     this.#waiting.splice(at, 0, { wish, slot });
     this.#firstWishAtMs ??= this.#context.clock.now();

@@ -5,7 +5,6 @@ import type { Job } from '../../../../model/backup/job.ts';
 import { hasEndedRun } from '../../../../model/backup/job-run.ts';
 import type { Schedule } from '../../../../model/backup/schedule.ts';
 import type { VmId } from '../../../../model/ids.ts';
-import { getOrInsert } from '../../../../model/primitives/multimap.ts';
 import { forEachOf, type Work } from '../../../../ports/slices.ts';
 import { type CoveredVms, findCovered, readJobs } from '../../../services/records/backup-jobs.ts';
 import {
@@ -86,10 +85,10 @@ export class Agenda {
     yield* forEachOf(all, ({ vm, schedule }) => {
       const view = storage.vm(vm);
       if (view !== null && roster.hostFor(view) === self)
-        getOrInsert(this.#own, vm, () => []).push(schedule);
+        this.#own.getOrInsertComputed(vm, () => []).push(schedule);
     });
     for (const { job, members } of jobs) {
-      const awaited = getOrInsert(this.#awaited, job.name, () => new Set<VmId>());
+      const awaited = this.#awaited.getOrInsertComputed(job.name, () => new Set<VmId>());
       yield* forEachOf(members, (one) => hasEndedRun(job, one) || awaited.add(one.vm));
     }
     return { jobs, isEmpty: all.length === 0 && jobs.length === 0 };
