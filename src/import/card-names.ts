@@ -1,8 +1,6 @@
 // Decides which network cards of an imported VM keep the names that its guest knows them by.
 
-import { hasFeature } from '../model/older-releases.ts';
 import { guestNameProblem } from '../model/vm/guest-names.ts';
-import type { Destination } from './cpu.ts';
 import type { ForeignNic, ForeignVm, Omissions } from './foreign-vm.ts';
 
 /** VMware's `pciSlotNumber` has the bits FFF.BBBBB.DDDDD: the function of a bridge, the bridge, and the device. The guest's
@@ -24,15 +22,12 @@ export function nameInQemu(isQ35: boolean, bus: number, device: number): string 
 export function keptNames(
   { os }: ForeignVm,
   nics: readonly ForeignNic[],
-  destination: Destination | undefined,
   omissions: Omissions,
 ): (string | undefined)[] {
   const kept: string[] = [];
-  const isTooOld = destination !== undefined && !hasFeature(destination.level, 'guestName');
   function problemOf(name: string | undefined): string | null {
     if (name === undefined) return 'the definition does not tell it';
-    const unfinished = isTooOld ? 'keeping it needs `holdfast cluster upgrade finish`' : null;
-    return guestNameProblem(name, kept) ?? unfinished;
+    return guestNameProblem(name, kept);
   }
   return nics.map(({ label, guestName }, index) => {
     if (os === 'windows') {

@@ -123,7 +123,6 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
   const guestNames = keptNames(
     foreign,
     cards.map(({ nic }) => nic),
-    options.destination,
     omissions,
   );
   const { uefi, secureBoot, tpm } = foreign;
@@ -143,7 +142,7 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     ...(foreign.removalLock === true && { removalLock: true }),
     ...machineOf(foreign, omissions),
     ...cpuOf(foreign, options.destination, omissions),
-    ...sectorsOf(disks, options.destination, omissions),
+    ...sectorsOf(disks, omissions),
     ...passed.settings,
     ...firmwareSettingsOf({ firmware: uefi ? 'uefi' : 'bios', secureBoot, tpm }),
     boot: 'disk',

@@ -8,13 +8,10 @@ import {
   unmetCpu,
 } from '../model/cpu/cpu.ts';
 import { canonicalFlags, cpuFlagPattern } from '../model/cpu/flags.ts';
-import { hasFeature } from '../model/older-releases.ts';
 import type { ForeignVm, Omissions } from './foreign-vm.ts';
 import type { KnownPool } from './passed-devices.ts';
 
 export interface Destination {
-  /** The cluster's feature level. */
-  readonly level: number;
   readonly hosts: readonly { readonly capabilities: CpuOffer | null }[];
   /** The device pools that the user may name. */
   readonly pools?: readonly KnownPool[];
@@ -30,9 +27,8 @@ export function cpuOf(
   destination: Destination | undefined,
   omissions: Omissions,
 ): Partial<GuestCpu> {
-  const { level = 3, hosts = [] } = destination ?? {};
+  const { hosts = [] } = destination ?? {};
   const isOffered = (cpu: Partial<GuestCpu>): boolean =>
-    hasFeature(level, 'hostCpuModels') &&
     hosts.every(({ capabilities }) => !capabilities || unmetCpu(cpu, capabilities) === null);
   const isKept = (model: string): boolean =>
     basicCpuModels.includes(model) ||

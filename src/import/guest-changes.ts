@@ -1,23 +1,17 @@
 // What a guest would notice after its import, whatever product it comes from: each is kept, or reported.
 
-import { hasFeature } from '../model/older-releases.ts';
 import type { StoredSettings } from '../model/vm/settings/values.ts';
-import type { Destination } from './cpu.ts';
 import type { ForeignDisk, ForeignVm, Omissions } from './foreign-vm.ts';
 
 /** Exchange's database copies and SQL Server's logs depend on the physical sector size. One size holds for all disks of a
  * VM, and the smaller one is the safer: a guest refuses data that was written for sectors smaller than it now has. */
 export function sectorsOf(
   disks: readonly ForeignDisk[],
-  destination: Destination | undefined,
   omissions: Omissions,
 ): Pick<StoredSettings, 'smallSectors'> {
   const sizeOf = ({ physicalSectorBytes = 512 }: ForeignDisk): number => physicalSectorBytes;
-  const isTooOld = destination !== undefined && !hasFeature(destination.level, 'smallSectors');
-  const bytes = isTooOld || disks.every((disk) => sizeOf(disk) >= 4096) ? 4096 : 512;
-  const why = isTooOld
-    ? 'keeping 512 needs `holdfast cluster upgrade finish`'
-    : 'all disks of a VM have one size';
+  const bytes = disks.every((disk) => sizeOf(disk) >= 4096) ? 4096 : 512;
+  const why = 'all disks of a VM have one size';
   const changed = disks.filter((disk) => sizeOf(disk) !== bytes).map(({ label }) => label);
   omissions.addNames('physical sector size of', changed, `it becomes ${bytes} bytes; ${why}`, true);
   return bytes === 512 ? { smallSectors: true } : {};

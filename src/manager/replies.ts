@@ -18,21 +18,12 @@ export interface VmDetail extends VmInfo {
   readonly objects: readonly ObjectView[];
 }
 
-/** What is optional in the schema is only missing from the replies of older releases. */
+/** The members of projects get a host without these fields. */
+type ForCluster = 'problem' | 'diskTotalBytes' | 'diskFreeBytes' | 'devices';
+
 export interface HostInfo
-  extends Required<
-    Omit<
-      HostReply,
-      | 'load'
-      | 'outage'
-      | 'addresses'
-      | 'system'
-      | 'isBeyondLostLink'
-      | 'isRemoved'
-      | 'isWitness'
-      | 'grace'
-    >
-  > {
+  extends Omit<HostReply, ForCluster | 'load' | 'outage' | 'addresses' | 'system'>,
+    Required<Pick<HostReply, ForCluster>> {
   readonly name: HostId;
   readonly isBeyondLostLink?: true;
   readonly isRemoved?: true;

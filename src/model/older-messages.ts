@@ -11,13 +11,6 @@ export function olderReason(message: string): string {
   );
 }
 
-/** The details of an error of the API. */
-export function olderDetails(message: string) {
-  if (message.endsWith('The import was cancelled')) return { kind: 'import-cancelled' } as const;
-  const isRoute = /^There is no [A-Z]+ \/\S* in this API/.test(message);
-  return isRoute ? ({ kind: 'unknown-route' } as const) : undefined;
-}
-
 /** Whether an issuer that allows only DNS labels has refused the name: it quotes the whole member entry. */
 export const refusesHostName = (message: string, name: string): boolean =>
   message.includes(`"name":"${name}"`);

@@ -26,7 +26,7 @@ export const BinItemSchema = closed({
   ),
 });
 
-/** In the result of a task that removes or replaces disks. A host of an older release leaves them out. */
+/** In the result of a task that removes or replaces disks. Stored tasks from before the recycle bin lack them. */
 export const removalKeys = {
   binItem: optional(
     nullable(BinItemSchema),

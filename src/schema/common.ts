@@ -161,7 +161,7 @@ export const SubjectSchema = closed({
   id: optional(Type.String(), 'The id of a VM.'),
 });
 
-/** For an object with sentences, some of which may come from a host of an older release. */
+/** For an object with sentences. */
 export const subjects = optional(
   Type.Array(SubjectSchema),
   'What its sentences name. Absent if that is not known; the member of a project then does not get them.',

@@ -1,6 +1,5 @@
 // Asks the cluster whether a plan can be applied, so that what would fail does so before anything is changed.
 
-import { lacksRoute } from '../api/client/errors.ts';
 import { codeOf } from './diagnostics.ts';
 import { assertFree, requestedChange, subject, uniqueNameOf } from './life-cycle.ts';
 import { type Change, type Context, changedKeys, type Resource } from './resources/resource.ts';
@@ -55,7 +54,7 @@ export async function checkPlan(
   } catch (error) {
     // A change that has begun meanwhile would count twice: as planned, and as done.
     if (run.isApplying) return;
-    if (!lacksRoute(error) && !noVerdicts.includes(codeOf(error) ?? '')) {
+    if (!noVerdicts.includes(codeOf(error) ?? '')) {
       return diagnostics.failure(summary, error);
     }
     const detail = `${(error as Error).message}\n\nA mistake in it shows only at the apply.`;

@@ -19,7 +19,7 @@ import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { type ApiRequest, type CallArguments, type ReplyOf, requestOf } from '../routes/call.ts';
 import type { RouteKey } from '../routes/table.ts';
-import { ApiError, explainOldDaemon } from './errors.ts';
+import { ApiError } from './errors.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
 import { exchange, NoAnswer, type OnRemoved, type Precondition, probe } from './exchange.ts';
 import { isRemote } from './remote/transport.ts';
@@ -75,14 +75,10 @@ export class ApiClient {
     const sent = requestOf(route, ...rest);
     // A GET with a condition fills it in.
     const isQuestion = sent.method === 'GET' && !slowQuestions.includes(route) && !rest[1];
-    try {
-      const reply = isQuestion
-        ? (await this.#askAny(sent)).reply
-        : await this.#command(sent, rest[1], shutdowns.includes(route) ? maxShutdownGraceMs : 0);
-      return reply as ReplyOf<Key>;
-    } catch (error) {
-      throw explainOldDaemon(route, error);
-    }
+    const reply = isQuestion
+      ? (await this.#askAny(sent)).reply
+      : await this.#command(sent, rest[1], shutdowns.includes(route) ? maxShutdownGraceMs : 0);
+    return reply as ReplyOf<Key>;
   }
 
   cluster(): Promise<ClusterReply> {

@@ -96,7 +96,7 @@ export class ConsoleClient {
       if (this.#socketPath === socketPath) this.#socketPath = null;
       throw new HostLost(socketPath, cause);
     });
-    if (answer.status >= 400) throw refusal(socketPath, answer);
+    if (answer.status >= 400) throw refusal(answer);
     return answer;
   }
 }
@@ -133,15 +133,8 @@ function exchange(socketPath: string, call: Call, signal: AbortSignal): Promise<
   });
 }
 
-function refusal(socketPath: string, { status, body }: Answer): ApiError {
+function refusal({ status, body }: Answer): ApiError {
   const reply = JSON.parse(body.toString()) as Partial<ErrorReply>;
-  if (status === 404 && reply.code === 'bad-request') {
-    return new ApiError({
-      code: 'upgrade-required',
-      message: `The host at ${socketPath} runs an older release of Holdfast that has no consoles`,
-      todo: 'Upgrade it, or name another host with --socket.',
-    });
-  }
   // A server that is closing refuses without `code` and `todo`.
   const { code = 'stopped', message = `HTTP status ${status}`, todo: hint = 'Try again.' } = reply;
   return new ApiError({ code, message, todo: hint });

@@ -2,7 +2,6 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { lacksRoute } from '../../api/client/errors.ts';
 import { jobLimits } from '../../model/backup/job.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
 import { plainName, vmNames, wholeNumber } from '../shell/arguments.ts';
@@ -181,10 +180,5 @@ async function presentJob(
   const old = (await session.call('GET /v1/backup-jobs')).find(({ name }) => name === job);
   if (old === undefined) return { old };
   const condition = { etag: '' };
-  try {
-    return { old: await session.call('GET /v1/backup-jobs/:job', { job }, condition), condition };
-  } catch (error) {
-    if (lacksRoute(error)) return { old };
-    throw error;
-  }
+  return { old: await session.call('GET /v1/backup-jobs/:job', { job }, condition), condition };
 }

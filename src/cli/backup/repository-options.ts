@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { type Command, Option } from '@commander-js/extra-typings';
 import { labelRule } from '../../model/names.ts';
-import { describeError, UsageError } from '../shell/failure.ts';
+import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 
 export const repositoryHelp = 'name of the repository, or its directory on the hosts';
@@ -48,10 +48,6 @@ export async function repositoryKeys(
 
 /** A word may also be a relative path. Where names are in use, a mistyped one must not become a new directory. */
 async function meansName(session: Session, word: string): Promise<boolean> {
-  const named = await session.call('GET /v1/backup-repositories').catch((error: unknown) => {
-    // An older release does not have the route.
-    if (describeError(error).code === 'bad-request') return [];
-    throw error;
-  });
+  const named = await session.call('GET /v1/backup-repositories');
   return named.some(({ name }) => name === word) || (named.length > 0 && !existsSync(word));
 }

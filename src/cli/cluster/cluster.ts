@@ -1,7 +1,6 @@
 // `holdfast cluster ...`: the group, and its status.
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import { HoldfastError } from '../../model/errors.ts';
 import { warningCodes } from '../../model/monitoring/warning-kinds.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
@@ -78,10 +77,6 @@ function knownCodes(text: string): string[] {
   throw new InvalidArgumentError(`"${unknown}" is not one of ${warningCodes.join(', ')}.`);
 }
 
-function assertHealthy({ warnings, answeredBy }: ClusterReply, ignored: readonly string[]): void {
-  if (warnings === undefined) {
-    const text = `The daemon of ${answeredBy} runs a release that reports no warnings`;
-    throw new HoldfastError('upgrade-required', text, { hint: `Upgrade ${answeredBy}.` });
-  }
+function assertHealthy({ warnings }: ClusterReply, ignored: readonly string[]): void {
   if (warnings.some(({ code }) => !ignored.includes(code))) throw new AlreadyReported();
 }

@@ -146,11 +146,6 @@ function utcText(wallTimeMs: number): string {
   return `${timeText(wallTimeMs)} UTC`;
 }
 
-/** An older daemon reports none. */
-function graceText({ graceMs = 0 }: Partial<HaStatusReply>): string {
-  return graceMs === 0 ? 'off' : formatDuration(graceMs);
-}
-
 function statusText(io: Io, status: HaStatusReply): string {
   const { armed, disarmedSince, disarmedUntil, master, waiting } = status;
   const until = disarmedUntil === null ? '`holdfast ha arm`' : utcText(disarmedUntil);
@@ -159,7 +154,7 @@ function statusText(io: Io, status: HaStatusReply): string {
     ['Since', disarmedSince === null ? null : utcText(disarmedSince)],
     ['Until', disarmedSince === null ? null : until],
     ['Timing', status.timingProfile],
-    ['Grace', graceText(status)],
+    ['Grace', status.graceMs === 0 ? 'off' : formatDuration(status.graceMs)],
     ['Second path', status.secondPath ? 'on' : 'off'],
     ['Vote retreat', status.voteRetreat ? 'on' : 'off'],
     ['Preferred site', status.preferredSite ?? null],

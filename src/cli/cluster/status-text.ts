@@ -19,18 +19,16 @@ const maxListedHosts = 12;
 const maxListedRisks = 3;
 
 export function clusterText(io: Io, cluster: ClusterReply, hasDetails = false): string {
-  // An older daemon sends none of these.
-  const { problems, warnings = [], migrations = [] } = cluster as Partial<ClusterReply>;
+  const { problems, migrations } = cluster;
   // All else that a removed host knows of the cluster is out of date.
-  const removal = problems?.find(({ code }) => code === 'host-removed');
+  const removal = problems.find(({ code }) => code === 'host-removed');
   if (removal !== undefined) return problemText(io, removal, false);
-  const isWhole = hasDetails || problems === undefined;
   return [
-    ...(problems?.map((one) => problemText(io, one, hasDetails)) ?? [warningsText(io, warnings)]),
-    problems?.length === 0 ? `${io.style('green', 'Nothing needs attention.')}\n` : '',
-    summary(io, { ...cluster, warnings }, hasDetails),
-    hostsText(io, cluster.hosts, isWhole ? null : problems) +
-      (isWhole ? waitingTable(io, cluster.waiting) : ''),
+    ...problems.map((one) => problemText(io, one, hasDetails)),
+    problems.length === 0 ? `${io.style('green', 'Nothing needs attention.')}\n` : '',
+    summary(io, cluster, hasDetails),
+    hostsText(io, cluster.hosts, hasDetails ? null : problems) +
+      (hasDetails ? waitingTable(io, cluster.waiting) : ''),
     migrations.length === 0 ? '' : migrationTable(io, migrations, 'MIGRATING'),
   ]
     .filter((part) => part !== '')

@@ -1,8 +1,6 @@
 // `holdfast cluster upgrade status|finish`.
 
 import type { Command } from '@commander-js/extra-typings';
-import { hasFeature } from '../../model/older-releases.ts';
-import { binNewsText } from '../../model/storage/bin-text.ts';
 import { conversionText } from '../../model/text/conversion-text.ts';
 import { counted } from '../../model/text/counted.ts';
 import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
@@ -39,12 +37,9 @@ export function addUpgrade(cluster: Command, session: Session): void {
     .action(async ({ yes }) => {
       if (!yes)
         await confirmLoss(session.io, 'cluster upgrade finish', () => finishingText(session));
-      const before = await session.call('GET /v1/cluster/upgrade');
       const finishing = (await session.client()).call('POST /v1/cluster/upgrade/finish');
       const status = await session.during('finishing the upgrade', finishing);
       session.print(status, finishedText);
-      if (!hasFeature(before.level, 'recycleBin') && hasFeature(status.level, 'recycleBin'))
-        session.tell(`${binNewsText}.`);
     });
 }
 

@@ -8,7 +8,7 @@ import type { LogReply } from '../../schema/vm/console.ts';
 
 const retryMs = 500;
 /** Errors that end when a host is back or upgraded. */
-const transient = ['unreachable', 'timeout', 'stopped', 'upgrade-required'];
+const transient = ['unreachable', 'timeout', 'stopped'];
 
 export interface Status {
   readonly isRunning: boolean;

@@ -1,7 +1,6 @@
 // `holdfast disk add` and `holdfast disk remove`.
 
 import type { Command } from '@commander-js/extra-typings';
-import { purgeQuery } from '../../api/client/purge.ts';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { sameIdsNote } from '../../model/text/disk-copy-text.ts';
@@ -62,8 +61,10 @@ export function addDiskChanges(disk: Command, session: Session): void {
     .action(async (name, { yes, purge }) => {
       const place = parseDiskName(name);
       if (yes !== true && isInteractive(session.io)) await confirmRemoval(session, place, purge);
-      const query = purge ? await purgeQuery(await session.client()) : {};
-      const begun = await session.call('DELETE /v1/vms/:vm/disks/:disk', { ...place, query });
+      const begun = await session.call('DELETE /v1/vms/:vm/disks/:disk', {
+        ...place,
+        query: { purge },
+      });
       const result = await resultOf(session, begun);
       const text = `Removed ${place.disk} from VM ${place.vm}.\n`;
       session.print({ ...place, ...binItemId(result) }, () => text);

@@ -14,7 +14,7 @@ const rememberedEvents = 50_000;
 /** How far the clocks of the hosts may differ without an event being missed after a reconnect. */
 const skewMs = 60_000;
 
-export function eventText({ io, json, format }: Session, event: EventReply): string {
+function eventText({ io, json, format }: Session, event: EventReply): string {
   if (json) return recordText(format, event);
   const type = io.style('cyan', event.type.padEnd(20));
   return `${timeText(event.at)}  ${event.host.padEnd(10)}  ${type}  ${inline(event.text)}\n`;

@@ -3,7 +3,6 @@
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { lacksRoute } from '../../api/client/errors.ts';
 import type { FollowOptions } from '../../api/client/event-reader.ts';
 import { followHistory } from '../../api/client/history.ts';
 import { defaultPageEvents, type EventFilter } from '../../model/monitoring/history.ts';
@@ -11,7 +10,7 @@ import { wholeNumber } from '../shell/arguments.ts';
 import { findContext } from '../shell/context.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
-import { EventPrinter, eventText } from './event-printer.ts';
+import { EventPrinter } from './event-printer.ts';
 import { pointInTime, timesOf } from './time-argument.ts';
 
 const maxLimit = 1_000_000;
@@ -51,13 +50,8 @@ export function eventCommand(session: Session): Command {
       const isPlain = [limit, ...Object.values(filter)].every((value) => value === undefined);
       const follows = follow ?? isPlain;
       const printer = new EventPrinter(session, await session.client(), filter);
-      try {
-        if (since !== undefined && limit === undefined) await printer.printRest();
-        else await printer.printLast(limit ?? defaultPageEvents);
-      } catch (error) {
-        if (isPlain && follows && lacksRoute(error)) return followOneHost(session);
-        throw error;
-      }
+      if (since !== undefined && limit === undefined) await printer.printRest();
+      else await printer.printLast(limit ?? defaultPageEvents);
       if (follows) await followCluster(session, printer, filter);
     });
 }
@@ -91,13 +85,5 @@ async function followCluster(
         session.io.err(`Events may be missing: ${error.message}\n`);
       });
     }
-  }
-}
-
-async function followOneHost(session: Session): Promise<void> {
-  const { io } = session;
-  session.tell('The daemon is of an older release, and shows only its own events.');
-  for await (const event of (await session.client()).events(followOptions(session))) {
-    io.out(eventText(session, event));
   }
 }

@@ -14,13 +14,10 @@ export function addRotateCertificate(group: Command, session: Session): void {
     .examples('holdfast host rotate-certificate h2')
     .action(async (host) => {
       const rotated = await session.call('POST /v1/hosts/:host/certificate/rotate', { host });
-      const old = rotated.oldRevoked
-        ? 'Its earlier certificates are revoked.'
-        : 'Its earlier certificates stay valid. Rotate again when the cluster is at feature level 3.';
       session.print(
         rotated,
         () =>
-          `${rotated.host} has a new key and certificate, with the SHA-256 fingerprint\n  ${rotated.certificateFingerprint}\n${old}\n`,
+          `${rotated.host} has a new key and certificate, with the SHA-256 fingerprint\n  ${rotated.certificateFingerprint}\nIts earlier certificates are revoked.\n`,
       );
     });
 }

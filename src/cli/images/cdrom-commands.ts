@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { imagePrefix, isHostSource, uploadName } from '../../model/images/image.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import type { Inserted } from '../../schema/storage/images.ts';
 import type { Session } from '../shell/session.ts';
@@ -65,12 +64,10 @@ async function eject(
   const { drive = 'cdrom', keep, discard } = options;
   const client = await session.client();
   const iso = (await client.vm(vm)).spec.disks.find(({ name }) => name === drive);
-  const { level } = await client.call('GET /v1/cluster/upgrade');
-  const canDelete = hasFeature(level, 'isoReplacement');
   const isOwnFile = iso !== undefined && !('source' in iso);
-  if (!discard && (keep || isOwnFile || !canDelete)) {
+  if (!discard && (keep || isOwnFile)) {
     await setEjected(session, vm, { ejected: true, drive: options.drive });
-    if (canDelete && !keep)
+    if (!keep)
       session.tell('note: The VM keeps its copy. To free that space, eject it with --discard.');
     return;
   }

@@ -2,7 +2,6 @@
 
 import { mkdtemp, rm, statfs } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { lacksRoute } from '../../api/client/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { isEncryptedOrInMemory } from '../../platform/encryption/folders.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -77,7 +76,7 @@ async function requiresEncryptionHere({ session, isDryRun }: Asking): Promise<bo
       !(await session.isRemote()) && (await session.call('GET /v1/cluster/encryption')).required
     );
   } catch (error) {
-    if (isDryRun === true || lacksRoute(error)) return false;
+    if (isDryRun === true) return false;
     throw error;
   }
 }

@@ -2,10 +2,8 @@
 
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
-import { ApiError } from '../../api/client/client.ts';
 import { isSpecialTarget, type Mapping } from '../../import/mappings.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
-import { type Feature, features, hasFeature } from '../../model/older-releases.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
 import { nicModels } from '../../model/vm/nic.ts';
 import { fingerprintDigits } from '../access/login-commands.ts';
@@ -185,9 +183,6 @@ async function importAll(
   if (converts && !isDryRun && move === null) await session.call('GET /v1/guest-converter');
   const destination = isDryRun ? undefined : await destinationOf(session);
   const isRemote = !isDryRun && (await session.isRemote());
-  if (move !== null && destination !== undefined && !flags.try)
-    assertLevel(destination.level, 'resumableImport');
-  if (flags.staticIp && destination !== undefined) assertLevel(destination.level, 'staticIp');
   if (isRemote && !flags.try) await tellEndOfLogin(session, move !== null);
   const only = files.length === 1 ? files[0] : undefined;
   const stop = interruption(
@@ -245,17 +240,6 @@ async function moveOf(
   const { chooseWaves, moveWave } = await import('./move/wave.ts');
   const chosen = chooseWaves(await readMoveFile(file), { ...flags, file });
   return (context) => moveWave(chosen, { ...flags, file }, context);
-}
-
-/** A host of an older release would not say what is missing. */
-function assertLevel(level: number, feature: Feature): void {
-  if (hasFeature(level, feature)) return;
-  const { subject, level: needed } = features[feature];
-  throw new ApiError({
-    code: 'upgrade-required',
-    message: `${subject} needs feature level ${needed}, and the cluster has ${level}.`,
-    todo: 'Upgrade all hosts, and run `holdfast cluster upgrade finish`.',
-  });
 }
 
 /** A copy or a wait for a shutdown may take longer than a login lasts. */

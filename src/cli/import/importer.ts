@@ -3,7 +3,6 @@
 import type { Destination } from '../../import/cpu.ts';
 import { OfflineCheck } from '../../manager/vms/definition/offline-check.ts';
 import { diskBytesFor } from '../../model/limits.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
 import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
 import { conversionLines, type StaticIpFlag } from '../convert/convert-command.ts';
@@ -57,12 +56,8 @@ export interface Imported {
 
 export async function destinationOf(session: Session): Promise<Destination> {
   const client = await session.client();
-  const [{ level }, hosts] = await Promise.all([
-    client.call('GET /v1/cluster/upgrade'),
-    client.hosts(),
-  ]);
-  const pools = hasFeature(level, 'passthrough') ? await client.call('GET /v1/device-pools') : [];
-  return { level, hosts, pools };
+  const [hosts, pools] = await Promise.all([client.hosts(), client.call('GET /v1/device-pools')]);
+  return { hosts, pools };
 }
 
 export async function examine(

@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from '@commander-js/extra-typings';
-import { ApiError } from '../../api/client/errors.ts';
 import { shutdownMigrateMs } from '../../model/ha/evacuation.ts';
 import {
   type ClusterShutdownReply,
@@ -47,14 +46,8 @@ export function addHostShutdown(host: Command, session: Session): void {
         name,
         Math.max(timeout ?? shutdownMigrateMs, maxTimeout ?? 0),
       );
-      const begin = (maxTimeoutMs?: number) =>
-        client.call('POST /v1/host/shutdown', { body: { timeoutMs: timeout, maxTimeoutMs } });
-      // A daemon of an older release refuses the field, and the machine goes down whether it is empty or not.
-      const work = begin(maxTimeout).catch((error: unknown) => {
-        const isRefused = error instanceof ApiError && error.code === 'bad-request';
-        if (maxTimeout === undefined || !isRefused) throw error;
-        return begin();
-      });
+      const body = { timeoutMs: timeout, maxTimeoutMs: maxTimeout };
+      const work = client.call('POST /v1/host/shutdown', { body });
       const status = await withProgress(session, work, async () =>
         hostProgress(session, await client.call('GET /v1/host/shutdown')),
       );

@@ -39,10 +39,9 @@ export function projectText(project: ProjectReply): string {
   return lines.join('') + excessText(project);
 }
 
-/** What its VMs have beyond its present settings. An older daemon sends no `violations`. */
+/** What its VMs have beyond its present settings. */
 export function excessText(project: ProjectReply): string {
-  const { used, quota } = project;
-  const violations = (project as Partial<ProjectReply>).violations ?? [];
+  const { used, quota, violations } = project;
   const cards = violations.map(({ vm, nic, problem }) => `VM ${vm}: ${nic} ${problem}.\n`);
   return (
     cards.join('') +

@@ -38,7 +38,7 @@ const onPort = (host: string, network: NetworkName): string =>
 
 export const hostOf = (address: string): string => (parseAddress(address) as Address).host;
 
-/** Returns the machine's short name as a DNS label, which every release and feature level accepts. */
+/** Returns the machine's short name as a DNS label. */
 export function defaultHostName(flag: string, machineName = hostname()): string {
   const [short = ''] = machineName.toLowerCase().replaceAll('_', '-').split('.');
   if (labelRule.allows(short) && short !== 'localhost' && !/^[\d.]+$/.test(machineName))

@@ -76,7 +76,7 @@ export async function findSubject(
   const images = config?.hypervisor.images ?? builtInGuestSettings().hypervisor?.images ?? {};
   const kernel = Object.values(images)[0]?.kernel ?? null;
   const isUnknown = config === null && (status !== null || host.kind !== 'none');
-  // A daemon of an older release has no storages.
+  // The other checks go on if the daemon refuses these questions, or has just stopped.
   const storages = status === null ? [] : await client.call('GET /v1/storages').catch(() => []);
   const ofPools = status === null ? {} : await askForPools(client, status).catch(() => ({}));
   return {
@@ -94,7 +94,6 @@ export async function findSubject(
   };
 }
 
-/** Rejects if the daemon is of an older release. */
 async function askForPools(
   client: ApiClient,
   { answeredBy: host }: ClusterReply,
@@ -128,9 +127,7 @@ export async function searchHost(place: Place, sockets: readonly string[]): Prom
 }
 
 function judgeDaemon(status: ClusterReply): Finding {
-  const { answeredBy, cluster, hosts } = status;
-  // A daemon of an older release sends none.
-  const warnings = (status as Partial<ClusterReply>).warnings ?? [];
+  const { answeredBy, cluster, hosts, warnings } = status;
   const own = hosts.find(({ name }) => name === answeredBy);
   const text = `${answeredBy} of cluster ${cluster} answers`;
   const fix = 'Run `holdfast cluster status`.';

@@ -5,7 +5,6 @@ import type { Removal } from '../../schema/vm/recycle-bin.ts';
 import type { Session } from './session.ts';
 import { timeText } from './texts.ts';
 
-/** The daemon of an older release sends neither field. */
 export function tellUndo(session: Session, { binItem, whyNotKept }: Partial<Removal>): void {
   if (binItem)
     session.tell(
@@ -20,7 +19,7 @@ export const binItemId = ({ binItem }: Partial<Removal>) => binItem && { binItem
 /** Such as "stays in the recycle bin for 7 days"; null if nothing would be kept. */
 export async function stayText(session: Session, purge: boolean | undefined) {
   if (purge) return null;
-  // The daemon of an older release has no such route.
+  // Without an answer, the question promises nothing.
   const setting = await session.call('GET /v1/cluster/recycle-bin').catch(() => null);
   if (setting?.isOn !== true) return null;
   return `stays in the recycle bin for ${keepTimeText(setting.keepMs)}, while there is room`;

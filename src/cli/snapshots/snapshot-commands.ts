@@ -2,7 +2,6 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { purgeQuery } from '../../api/client/purge.ts';
 import { maxSnapshots } from '../../model/vm/snapshot.ts';
 import { assertConfirmed, confirmLoss, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
@@ -92,7 +91,7 @@ function addRevertAndRemove(group: Command, session: Session): void {
       const begun = await session.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
         vm,
         snapshot,
-        body: { removeLater, ...(purge && (await purgeQuery(client))) },
+        body: { removeLater, ...(purge && { purge }) },
       });
       const { notes = [], ...result } = await resultOf(session, begun);
       session.print(

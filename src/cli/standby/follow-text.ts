@@ -22,9 +22,6 @@ function stateText(io: Io, { isLate, problem, points }: StandbyReply): string {
   return points.at(-1)?.lacks ? io.style('yellow', 'incomplete') : io.style('green', 'ok');
 }
 
-/** A host of release 0.4.0 sends no such list. */
-export const orNone = <One>(list: readonly One[] | undefined): readonly One[] => list ?? [];
-
 function tagText({ tag, repository, more, problem }: StandbyTagReply): string {
   if (problem) return `VMs with the tag ${tag} cannot be added from ${repository}: ${problem}`;
   const unlisted = more > 0 ? ` ${more} more have no standby VM.` : '';
@@ -46,7 +43,7 @@ export function standbyTable(
     one.repository,
   ]);
   const missing = tags.flatMap(({ repository, missing: some }) =>
-    orNone(some).map((one) => ({ ...one, repository })),
+    some.map((one) => ({ ...one, repository })),
   );
   for (const { name, repository } of missing)
     rows.push([name, io.style('red', 'missing'), '-', '-', 0, '-', repository]);
@@ -81,7 +78,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
     'Device pools': mappingText(one.pools),
     Policies: mappingText(one.policies, one.policy),
     Storage: one.storage ?? '',
-    Differences: orNone(one.notes).join('. '),
+    Differences: one.notes.join('. '),
   }).filter(([, value]) => value !== '');
   const isAnyIncomplete = one.points.some(({ lacks }) => lacks !== undefined);
   const headers = [

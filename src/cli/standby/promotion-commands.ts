@@ -21,7 +21,6 @@ import { inline } from '../shell/terminal.ts';
 import { holdOption, pointText, printOutcomes } from '../tasks/outcomes.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { orNone } from './follow-text.ts';
 import { changeOf, repositoryName, withSettingsOptions } from './settings-options.ts';
 
 const salvageHelp = 'accept zeros for the blocks that a recovery point lacks';
@@ -124,12 +123,12 @@ function addPromote(group: Command, session: Session): void {
       });
       if (dryRun) return session.print(plan, () => planText(io, plan));
       if (!session.json || isInteractive(io)) io.err(`${planText(io, plan)}\n`);
-      else for (const one of orNone(plan.missing)) io.err(`${inline(missingText(one))}\n`);
+      else for (const one of plan.missing) io.err(`${inline(missingText(one))}\n`);
       assertPossible(plan.vms, force === true);
       const isForced = plan.vms.some(({ mode }) => mode === 'forced');
       if (!yes && plan.vms.some(({ lossMs }) => lossMs !== 0))
         await ask(io, `${isForced ? `${forcedWarning}\n` : ''}Promote, and lose these writes?`);
-      else if (!yes && orNone(plan.missing).length > 0) await ask(io, 'Promote the others?');
+      else if (!yes && plan.missing.length > 0) await ask(io, 'Promote the others?');
       const vms = plan.vms.map(({ vm, mode, backup }) => ({
         vm,
         force: mode === 'forced',
@@ -198,8 +197,8 @@ function planText(io: Io, { vms: plans, missing }: PromotionPlans): string {
     inline(`${mode}: ${text}`),
   ]);
   const remarks = [
-    ...plans.flatMap(({ name, notes }) => orNone(notes).map((note) => `${name}: ${note}.`)),
-    ...orNone(missing).map(missingText),
+    ...plans.flatMap(({ name, notes }) => notes.map((note) => `${name}: ${note}.`)),
+    ...missing.map(missingText),
   ];
   const table = columns(io, ['NAME', 'DATA AS OF (UTC)', 'LOSES', 'PROMOTION'], rows);
   return withNotes(table, remarks);

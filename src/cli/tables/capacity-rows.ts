@@ -1,4 +1,4 @@
-// The cluster's capacity, as rows of its status. The member of a project gets none, and an older daemon sends none.
+// The cluster's capacity, as rows of its status. The member of a project gets none.
 
 import { trendOf } from '../../model/monitoring/forecast-text.ts';
 import { roundSize } from '../../model/quantities.ts';

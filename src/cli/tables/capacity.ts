@@ -1,4 +1,4 @@
-// The load of a host and the cluster's tolerance, as parts of other views. An older daemon sends neither.
+// The load of a host and the cluster's tolerance, as parts of other views.
 
 import { reserveText } from '../../model/ha/capacity.ts';
 import { loadLevel } from '../../model/monitoring/load-level.ts';

@@ -24,7 +24,7 @@ export function devicesText(io: Io, host: HostReply, devices: readonly Device[])
     FREE: device.problem === null ? freeText(io, device.freeBytes, device.fill) : '-',
     TOTAL: device.problem === null ? roundSize(device.totalBytes) : '-',
     COMPONENTS: device.components,
-    ENCRYPTION: device.encryption ?? 'unknown',
+    ENCRYPTION: device.encryption,
     LATENCY: device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
     SCRUB: scrubCell(device, scrubProgressText),
     SCRUBBED: scrubCell(device, lastScrubText),
@@ -66,7 +66,7 @@ function repairLines(io: Io, { repair }: Device): string[] {
 
 function healthText(
   io: Io,
-  { problem, slow, losesWrites, drain = null }: Device,
+  { problem, slow, losesWrites, drain }: Device,
   isHeard: boolean,
 ): string {
   const suffix = drain === null ? '' : `, ${io.style('yellow', drain)}`;
@@ -76,14 +76,13 @@ function healthText(
   return (slow ? io.style('yellow', 'slow') : io.style('green', 'ok')) + suffix;
 }
 
-/** An older daemon reports no scrub. */
 function scrubCell({ scrub, components }: Device, text: typeof lastScrubText): string {
-  return scrub == null || components === 0 ? '-' : text(scrub);
+  return scrub === null || components === 0 ? '-' : text(scrub);
 }
 
 function deviceWarnings(io: Io, { slow, probeMs, fill, scrub, excluded }: Device): string {
   const text = `slower than its peers: a test write takes ${Math.round(probeMs ?? 0)} ms`;
-  const ofScrub = (scrub == null ? [] : scrubProblems(scrub)).map((one) =>
+  const ofScrub = (scrub === null ? [] : scrubProblems(scrub)).map((one) =>
     io.style('yellow', `the scrub ${one}`),
   );
   const exclusion = excluded ? io.style('yellow', 'excluded: the cluster requires encryption') : '';
@@ -92,8 +91,7 @@ function deviceWarnings(io: Io, { slow, probeMs, fill, scrub, excluded }: Device
     .join('; ');
 }
 
-/** A line for each device, such as `main: 150 GiB provisioned, 1.50x its capacity`. A daemon of an older
- * release reports none. */
+/** A line for each device, such as `main: 150 GiB provisioned, 1.50x its capacity`. */
 function provisionedText(io: Io, devices: readonly Device[]): string {
   const lines = devices
     .filter(({ provisionedBytes, totalBytes }) => provisionedBytes > 0 && totalBytes > 0)

@@ -126,9 +126,8 @@ function linkRows(io: Io, host: HostReply): Pair[] {
   ];
 }
 
-/** An older daemon sends none of these fields. */
 function linkProblem(host: HostReply): string | null {
-  const { quarantine = null, blackHoles = [] } = host;
+  const { quarantine, blackHoles } = host;
   if (quarantine !== null) return `quarantined: ${quarantine.reason}`;
   return blackHoles.length === 0 ? detourText(host) : blackHoleText(blackHoles);
 }
@@ -182,7 +181,7 @@ function problemText(io: Io, { devices = [], ...host }: HostReply, lacksMajority
   const slowDevices = devices.flatMap(({ name, slow }) =>
     slow ? io.style('yellow', `device ${name} is slow`) : [],
   );
-  const drained = devices.flatMap(({ name, drain = null }) =>
+  const drained = devices.flatMap(({ name, drain }) =>
     drain === null ? [] : io.style('yellow', `device ${name} is ${drain}`),
   );
   const emulates = host.capabilities?.fallbackReason !== undefined;
@@ -209,8 +208,7 @@ function stateText(io: Io, host: HostReply, lacksMajority: boolean): string {
   return io.style(host.state === 'master' ? 'green' : 'yellow', text) + suffix;
 }
 
-/** An older daemon sends neither field. */
-function downtimeText({ maintenance = false, drain = null }: HostReply): string | null {
+function downtimeText({ maintenance, drain }: HostReply): string | null {
   if (drain === 'shutdown') return 'shutting down';
   if (drain === 'clusterShutdown' || drain === 'clusterStart') return 'cluster shutdown';
   return maintenance || drain === 'maintenance' ? 'maintenance' : null;

@@ -12,8 +12,6 @@ import { counted } from '../shell/texts.ts';
 import { machineRows, machineStartSettings, settingRows } from './machine.ts';
 
 type Spec = VmReply['spec'];
-/** A daemon of release 0.1.0 sends neither of the two. */
-type AnyVm = Pick<VmReply, 'spec'> & Partial<Pick<VmReply, 'id' | 'pending'>>;
 type Nic = NonNullable<Spec['nics']>[number];
 
 /** In the syntax of `--nic`, so that it can be copied into `vm set`. */
@@ -68,7 +66,7 @@ function cloudInitText({
   return [keys, ...addresses, ...(userData === undefined ? [] : ['user data'])].join(', ');
 }
 
-export function deviceRows(vm: AnyVm): Pair[] {
+export function deviceRows(vm: VmReply): Pair[] {
   const { spec } = vm;
   const { hardware, bootOrder, nics = [], cloudInit } = spec;
   const drive = (name: string): string | undefined => {
@@ -104,7 +102,7 @@ function startSettings(spec: Spec): Map<string, string | undefined> {
 }
 
 /** One line for each setting that the running guest does not have yet, such as `memory: 1GiB -> 2GiB`. */
-export function pendingLines({ spec, pending = [] }: AnyVm): string[] {
+export function pendingLines({ spec, pending = [] }: VmReply): string[] {
   const values = pending.map(({ field, active }) => [field, active ?? undefined]);
   const now = startSettings({ ...spec, ...(Object.fromEntries(values) as Partial<Spec>) });
   const next = startSettings(spec);

@@ -207,7 +207,6 @@ function withUnset(change: VmChangeBody, unset: readonly string[]): VmChangeBody
 
 async function apply(session: Session, name: string, change: VmChangeBody): Promise<void> {
   const { boot, ...others } = change;
-  // Unlike `changeVm`, this works at every feature level.
   if (boot !== undefined && Object.keys(others).length === 0) {
     const info = await session.call('POST /v1/vms/:vm/boot', { vm: name, body: { boot } });
     return session.print(info, () => `VM ${info.name} will boot ${boot} at its next start.\n`);

@@ -2,11 +2,8 @@
 
 import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
-import { purgeQuery } from '../../api/client/purge.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { matcherOf, vmTerms } from '../../model/search.ts';
 import { goesToBin, keepTimeText } from '../../model/storage/bin-text.ts';
-import { type Removal } from '../../schema/vm/recycle-bin.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
@@ -68,13 +65,7 @@ function addInspection(vm: Command, session: Session): void {
     .action(async ({ watch, tags, project, search }) => {
       await showView(session, {
         watch,
-        async load(client) {
-          const vms = await client.call('GET /v1/vms', { query: { tags, project, search } });
-          if (search === undefined) return vms;
-          // A daemon of an older release ignores the search.
-          const match = matcherOf(search);
-          return vms.filter((one) => match(vmTerms(one)) !== null);
-        },
+        load: (client) => client.call('GET /v1/vms', { query: { tags, project, search } }),
         text(vms) {
           if (vms.length > 0 || (tags ?? search) === undefined) return vmTable(session.io, vms);
           if (search === undefined) return 'No VM has these tags.\n';
@@ -116,10 +107,9 @@ function addRemove(vm: Command, session: Session): void {
       const client = await session.client();
       const info = await client.vm(name);
       if (!yes) await confirmRemoval(session, info, purge === true);
-      const query = { lost, ...(purge && (await purgeQuery(client))) };
+      const query = { lost, purge };
       // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
-      // The daemon of an older release replies with an empty object.
-      const removal: Partial<Removal> = await session.during(
+      const removal = await session.during(
         `removing ${name}`,
         client.call('DELETE /v1/vms/:vm', { vm: info.id, query }),
       );

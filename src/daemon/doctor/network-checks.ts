@@ -179,21 +179,17 @@ export async function checkMtu(
     const headerBytes = target.family === 6 ? 48 : 28;
     const ping = `\`ping -M do -s ${route.mtu - headerBytes} ${target.address}\``;
     const own = status === null ? undefined : info(status.answeredBy);
-    if (own?.blackHoles === undefined) {
+    if (own === undefined) {
       return skipped(`${path}; no daemon probes the path`, `Test it with ${ping}.`);
     }
     const ofCa = otherCaWarning(status, peer.name);
     if (ofCa !== undefined) return findingsOf('daemon').failed(ofCa.text, ofCa.fix, 'other-ca');
     const other = info(peer.name);
     const fix = `Give both hosts and the switches between them the same MTU, and test it with ${ping}.`;
-    if (own.blackHoles.includes(peer.name) || other?.blackHoles?.includes(own.name) === true) {
+    if (own.blackHoles.includes(peer.name) || other?.blackHoles.includes(own.name) === true) {
       return failed(`${path}, but large frames are dropped`, fix, 'large-frames-lost');
     }
-    if (
-      other === undefined ||
-      other.storage === 'unreachable' ||
-      own.detours?.includes(peer.name)
-    ) {
+    if (other === undefined || other.storage === 'unreachable' || own.detours.includes(peer.name)) {
       // A TLS handshake can be too large for the path already, and then no probe is ever sent.
       const { outcome } = await probeTcp(addressOf(peer, 'storage'));
       if (outcome !== 'accepted') return skipped(`${path}; the daemon has no session to probe`);

@@ -21,7 +21,7 @@ import {
 export const RotatedCertificateSchema = closed({
   host: text('Name of the host.'),
   certificateFingerprint: text('SHA-256 of its new certificate.'),
-  oldRevoked: boolean('Whether its earlier certificates are revoked. That needs feature level 3.'),
+  oldRevoked: boolean('Always true: its earlier certificates are revoked.'),
 });
 
 export type RotatedCertificateReply = Infer<typeof RotatedCertificateSchema>;

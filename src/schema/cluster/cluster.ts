@@ -77,34 +77,30 @@ const Device = closed({
   totalBytes: number('Capacity.'),
   freeBytes: number('Free space.'),
   fill: field(Fullness, 'A `full` device takes no new objects.'),
-  forecast: optional(
+  forecast: field(
     nullable(SpaceForecastSchema),
-    'When it will be full; null if there is too little history, or its host runs an older release.',
+    'When it will be full; null if there is too little history.',
   ),
-  usage: optional(
+  usage: field(
     nullable(SpaceUsageSchema),
     'What takes its space; null unless it is nearly full, or will be full within a week.',
   ),
-  scrub: field(
-    nullable(Scrub),
-    'The scrub; null if the device is not used, or its host runs an older release.',
-  ),
+  scrub: field(nullable(Scrub), 'The scrub; null if the device is not used.'),
   latencyMs: numberOrNull('Duration of a small write.'),
   probeMs: numberOrNull('Duration of a test write, corrected for load.'),
   slow: boolean('It is much slower than the other devices of its class.'),
-  drain: optional(
+  drain: field(
     nullable(Type.Enum(['draining', 'drained'])),
-    'Unless it is null, the device takes no new replicas. Older releases do not say.',
+    'Unless it is null, the device takes no new replicas.',
   ),
-  encryption: optional(
+  encryption: field(
     Type.Enum([...encryptions]),
-    '`encrypted` if every path to a drive passes dm-crypt. Older releases do not say.',
+    '`encrypted` if every path to a drive passes dm-crypt.',
   ),
-  excluded: optional(
-    Type.Boolean(),
+  excluded: boolean(
     "It takes no replicas or votes: the cluster requires encryption, and it or its host's main device lacks that.",
   ),
-  votes: optional(Type.Integer(), 'Number of objects that it votes on.'),
+  votes: integer('Number of objects that it votes on.'),
   components: integer('Number of components on it.'),
   provisionedBytes: number('What its components may grow to.'),
   retiredBytes: Type.Optional(number('What its retired replicas take, if it has any.')),
@@ -156,26 +152,19 @@ export const HostInfoSchema = closed({
     GraceSchema,
     'Present while its daemon is silent, although the host is up and its guests are intact. `state` is `hostDown` then.',
   ),
-  maintenance: optional(Type.Boolean(), 'It was put in maintenance.'),
-  drain: optional(
+  maintenance: boolean('It was put in maintenance.'),
+  drain: field(
     nullable(Type.Enum(['maintenance', 'shutdown', 'clusterShutdown', 'clusterStart'])),
     'Why it takes no VMs, by its own report; null if it takes them, or is down.',
   ),
-  quarantine: optional(nullable(Quarantine), 'Why VMs avoid it; null if they do not.'),
-  clockOffsetMs: optional(
+  quarantine: field(nullable(Quarantine), 'Why VMs avoid it; null if they do not.'),
+  clockOffsetMs: field(
     nullable(Type.Number()),
     "How far its clock is ahead of the cluster's time; negative: behind. Null if that is not known.",
   ),
-  blackHoles: optional(
-    Type.Array(Type.String()),
-    'Hosts to or from which the storage network drops its large frames.',
-  ),
-  detours: optional(
-    Type.Array(Type.String()),
-    'Hosts that its storage traffic reaches over the HA network.',
-  ),
-  hasLostStorageLink: optional(
-    Type.Boolean(),
+  blackHoles: texts('Hosts to or from which the storage network drops its large frames.'),
+  detours: texts('Hosts that its storage traffic reaches over the HA network.'),
+  hasLostStorageLink: boolean(
     'Its storage link is down while those of other hosts work, so its VMs are migrated away.',
   ),
   isRemoved: optional(
@@ -186,16 +175,13 @@ export const HostInfoSchema = closed({
     Type.Boolean(),
     "It is up, at a site to which the link from the answering host's site is lost.",
   ),
-  isWitness: optional(
-    Type.Boolean(),
-    'Present if it only votes. Releases before 0.8.0 do not send it.',
-  ),
+  isWitness: optional(Type.Boolean(), 'Present if it only votes.'),
   site: textOrNull('Its failure domain.'),
   addresses: forCluster(field(HostAddressesSchema, 'Its addresses. Not in the cluster status.')),
   system: forCluster(
     field(
       nullable(HostSystemSchema),
-      'Its machine, as it last reported; null if it runs an older release. Not in the cluster status.',
+      'Its machine, as it last reported; null if it has not reported yet. Not in the cluster status.',
     ),
   ),
   capabilities: field(nullable(CapabilitiesReply), 'What it offers to guests.'),
@@ -321,15 +307,15 @@ export const ClusterStatusSchema = closed({
   ),
   readiness: optional(
     ReadinessSchema,
-    'What the next failure would cost; for the member of a project, what it would cost their VMs. Releases before 0.7.0 do not send it.',
+    'What the next failure would cost; for the member of a project, what it would cost their VMs.',
   ),
   tolerance: optional(
     ToleranceSchema,
     'How many simultaneous host failures the cluster tolerates now.',
   ),
-  problems: optional(
+  problems: field(
     Type.Array(Problem),
-    'The warnings, grouped by their causes; the critical ones first. Releases before 0.5.0 do not send it.',
+    'The warnings, grouped by their causes; the critical ones first.',
   ),
   warnings: field(
     Type.Array(Warning),

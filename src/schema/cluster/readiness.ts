@@ -67,10 +67,7 @@ export const ReadinessSchema = closed({
     device: textOrNull('The device. The members of projects get no risks of devices.'),
     cost: field(Type.Enum([...failureCosts]), 'What it would do to the VMs, as in `vms`.'),
     vms: integer('Their number.'),
-    off: optional(
-      Type.Integer(),
-      'How many of them are off, which what-if leaves out. Releases before 0.8.0 do not send it.',
-    ),
+    off: integer('How many of them are off, which what-if leaves out.'),
     names: texts('The first 20 of them.'),
     awaited: texts('For `unavailable`: the hosts that would have to return.'),
     text: text('The same as a clause.'),

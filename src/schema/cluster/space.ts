@@ -74,7 +74,7 @@ export const ClusterCapacitySchema = closed({
             nullable(closed({ ...place, ...forecast })),
             'The device that will be full first; null unless the state is `filling`.',
           ),
-          unknownDevices: integer('Devices with too little history, or on an older release.'),
+          unknownDevices: integer('Devices with too little history.'),
         }),
         'When the first of these devices will be full.',
       ),

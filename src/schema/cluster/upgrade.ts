@@ -51,9 +51,7 @@ export const UpgradeStatusSchema = closed({
     blocker: textOrNull('Why it holds up the upgrade.'),
   }),
   nextStep: textOrNull('What the operator should do next.'),
-  conversion: forCluster(
-    field(ConversionSchema, 'From feature level 5: the conversion of disks to format 2.'),
-  ),
+  conversion: forCluster(field(ConversionSchema, 'The conversion of disks to format 2.')),
 });
 
 export type UpgradeReply = Infer<typeof UpgradeStatusSchema>;

@@ -43,7 +43,7 @@ export const RepairOutlookSchema = closed({
         ...copied,
       }),
     }),
-    'The running repairs; absent if there are none. Releases before 0.8.0 do not send it.',
+    'The running repairs; absent if there are none.',
   ),
   waits: objects('The repairs that wait, by reason.', {
     reason: field(Type.Enum([...repairWaitReasons]), 'What they wait for.'),

@@ -54,7 +54,7 @@ export const BinSettingRequestSchema = closed({ keepMs });
 
 export const BinSettingSchema = closed({
   keepMs,
-  isOn: boolean('False if `keepMs` is 0, or the cluster is below feature level 7.'),
+  isOn: boolean('False if `keepMs` is 0.'),
 });
 export type BinSetting = Infer<typeof BinSettingSchema>;
 

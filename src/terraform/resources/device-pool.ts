@@ -2,7 +2,6 @@
 
 import { admittedDevice } from '../../manager/cluster/pools/admission.ts';
 import { errorData, HoldfastError } from '../../model/errors.ts';
-import { features, hasFeature } from '../../model/older-releases.ts';
 import type { DeviceBus, HostDevice } from '../../model/passthrough/host-device.ts';
 import { canonicalAddress, removalKey } from '../../model/passthrough/pool.ts';
 import { namesText } from '../../model/text/names-text.ts';
@@ -27,7 +26,6 @@ import {
   requestCheck,
   type Work,
 } from './resource.ts';
-import { levelOf } from './vm/definition.ts';
 import { patiently } from './vm/power.ts';
 
 type Member = DevicePoolReply['devices'][number];
@@ -117,10 +115,6 @@ async function check(
   { config, prior }: Change,
   replaced: Values | null,
 ): Promise<unknown[]> {
-  if (!hasFeature(await levelOf(context), 'passthrough')) {
-    const text = `Device pools need feature level ${features.passthrough.level}`;
-    throw new HoldfastError('upgrade-required', text);
-  }
   const hint = 'Take the pool from its VMs first, in an apply of its own.';
   if (replaced !== null) await assertUnused(context, replaced, hint);
   const { name, bus } = config;

@@ -3,7 +3,6 @@
 import { checkedRule, checkedRules } from '../../manager/network/firewall/rules.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { FirewallRule } from '../../model/network/firewall.ts';
-import { features, hasFeature } from '../../model/older-releases.ts';
 import {
   type FirewallGroupReply,
   type FirewallGroupRequest,
@@ -21,7 +20,6 @@ import {
   requestCheck,
   type Work,
 } from './resource.ts';
-import { levelOf } from './vm/definition.ts';
 
 const type = 'holdfast_firewall_group';
 const schemaProblems = requestCheck(FirewallGroupRequestSchema);
@@ -66,10 +64,6 @@ async function check(
 ): Promise<unknown[]> {
   const { client, run } = context;
   const { name, project } = config;
-  if (!hasFeature(await levelOf(context), 'firewall')) {
-    const text = `Firewall groups need feature level ${features.firewall.level}`;
-    throw new HoldfastError('upgrade-required', text);
-  }
   if (prior === null && typeof project === 'string' && !run.pending('holdfast_project', project)) {
     await client.call('GET /v1/projects/:project', { project });
   }

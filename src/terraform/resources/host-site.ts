@@ -1,13 +1,11 @@
 // `holdfast_host_site`: the site of one host.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { features, hasFeature } from '../../model/older-releases.ts';
 import { closed, HostName, Name } from '../../schema/common.ts';
 import { nullFor } from '../diagnostics.ts';
 import { textAttribute } from '../schema/attributes.ts';
 import type { Values } from '../schema/values.ts';
 import { type Context, changedKeys, type Resource, requestCheck, type Work } from './resource.ts';
-import { levelOf } from './vm/definition.ts';
 
 const route = 'PUT /v1/hosts/:host/site';
 
@@ -38,10 +36,6 @@ export const hostSiteResource: Resource = {
   problems: requestCheck(closed({ host: HostName, site: Name })),
   replacedBy: (prior, planned) => changedKeys(prior, planned, ['host']),
   async check(context, { config: { host } }) {
-    if (!hasFeature(await levelOf(context), 'siteChange')) {
-      const { subject, level } = features.siteChange;
-      throw new HoldfastError('upgrade-required', `${subject} needs feature level ${level}`);
-    }
     const hosts = await context.client.hosts();
     if (typeof host === 'string' && hosts.every(({ name }) => name !== host))
       throw new HoldfastError('unknown-host', `There is no host ${host}`);

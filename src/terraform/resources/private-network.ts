@@ -1,7 +1,6 @@
 // `holdfast_private_network`: a network that joins VMs across hosts. Their cards refer to its `bridge`.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { features, hasFeature } from '../../model/older-releases.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import {
   type PrivateNetworkReply,
@@ -11,7 +10,6 @@ import {
 import { adjusted, routeAttributes, textAttribute } from '../schema/attributes.ts';
 import type { Values } from '../schema/values.ts';
 import { type Change, type Context, changedKeys, type Resource, requestCheck } from './resource.ts';
-import { levelOf } from './vm/definition.ts';
 
 /** An orphan counts as gone: it would not outlive its VMs. */
 async function find({ client }: Context, wanted: unknown): Promise<PrivateNetworkReply | null> {
@@ -30,10 +28,6 @@ async function check(
   replaced: Values | null,
 ): Promise<unknown[]> {
   const { client, run } = context;
-  if (!hasFeature(await levelOf(context), 'privateNetwork')) {
-    const text = `Private networks need feature level ${features.privateNetwork.level}`;
-    throw new HoldfastError('upgrade-required', text);
-  }
   if (prior === null && typeof project === 'string' && !run.pending('holdfast_project', project))
     await client.call('GET /v1/projects/:project', { project });
   const hint =

@@ -13,7 +13,7 @@ import { formatTime } from '../format.ts';
 import { isOpenPage } from './routes.ts';
 
 /** What the answering host does not see of a split cluster, as sentences, and the hosts that are known to be up beyond it. */
-function splitOf({ answeredBy, hosts, problems = [] }: ClusterReply): {
+function splitOf({ answeredBy, hosts, problems }: ClusterReply): {
   sentences: string[];
   beyond: string[];
 } {
@@ -80,7 +80,7 @@ function Message() {
   const status = cluster.value;
   if (status === undefined) return null;
   const { sentences, beyond } = splitOf(status);
-  const isRemoved = status.problems?.some(({ code }) => code === 'host-removed');
+  const isRemoved = status.problems.some(({ code }) => code === 'host-removed');
   if (sentences.length > 0 && !isRemoved) {
     const title = `You ${beyond.length > 0 ? 'see' : 'may see'} only part of the cluster.`;
     return (
@@ -89,7 +89,7 @@ function Message() {
       </Notice>
     );
   }
-  const worst = status.problems?.find(
+  const worst = status.problems.find(
     (it) => it.severity === 'critical' || it.code === 'host-down' || it.code === lostLinkCode,
   );
   // The overview has the whole story.

@@ -70,7 +70,7 @@ export const ActionButtons = createContext<ComponentType<{ actions: readonly Act
   () => null,
 );
 
-/** A `Sentence` that says what to do now, with a button for each action that the UI offers. An older host sends none. */
+/** A `Sentence` that says what to do now, with a button for each action that the UI offers. */
 export function Advice({
   text,
   actions = [],

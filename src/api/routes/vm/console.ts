@@ -30,7 +30,7 @@ export const consoleRoutes = {
     members: 'checked',
     summary: 'Check that the serial console or the display can be used now.',
     details:
-      'The console routes fail with `not-running` (the VM is off, paused or starting, or has no log), `unreachable` (its host is down), `upgrade-required` (its host has no consoles), `conflict` (the guest has no such device), `timeout` (the guest does not read its input) or `no-capacity` (too many open consoles).',
+      'The console routes fail with `not-running` (the VM is off, paused or starting, or has no log), `unreachable` (its host is down), `conflict` (the guest has no such device), `timeout` (the guest does not read its input) or `no-capacity` (too many open consoles).',
     query: ConsoleQuerySchema,
     reply: ConsoleReplySchema,
   },

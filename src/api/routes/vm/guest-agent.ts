@@ -19,7 +19,7 @@ export const guestAgentRoutes = {
     checks: { temporary: 'skip' },
     summary: 'Check that the guest agent answers.',
     details:
-      'The agent routes fail with `not-running`, `conflict` (the guest runs no agent, or it reports an error), `timeout`, `outcome-unknown` or `upgrade-required`.',
+      'The agent routes fail with `not-running`, `conflict` (the guest runs no agent, or it reports an error), `timeout` or `outcome-unknown`.',
     body: AgentPingSchema,
     reply: AgentInfoSchema,
     auditAs: 'ping the guest agent of a VM',

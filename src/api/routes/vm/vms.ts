@@ -64,7 +64,7 @@ export const vmRoutes = {
   'POST /v1/vms/:vm/boot': {
     role: 'operator',
     members: 'checked',
-    summary: 'Set what a VM boots. This works at every feature level.',
+    summary: 'Set what a VM boots.',
     operationId: 'setVmBoot',
     body: BootRequestSchema,
     reply: VmInfoSchema,

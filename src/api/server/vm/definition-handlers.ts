@@ -41,7 +41,7 @@ export function definitionHandlers(manager: Manager): Handlers<typeof definition
         .filter(({ name }) => scope?.allows('pools', name) !== false);
       return converted(definition, {
         ...options,
-        destination: { level: manager.upgrade.level, hosts: manager.hosts(), pools },
+        destination: { hosts: manager.hosts(), pools },
       });
     },
     'POST /v1/plans': ({ body: { vms, imports = [], firewallGroups } }) =>

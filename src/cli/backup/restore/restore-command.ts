@@ -2,7 +2,6 @@
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../../api/client/client.ts';
-import { purgeQuery } from '../../../api/client/purge.ts';
 import { restoresPerHost } from '../../../model/backup/backup.ts';
 import { lackText } from '../../../model/backup/losses.ts';
 import { HoldfastError } from '../../../model/errors.ts';
@@ -78,7 +77,7 @@ export function addRestoreCommand(group: Command, session: Session): void {
         : await beginReplacement(
             session,
             replace,
-            { ...body, backup, ...(purge && (await purgeQuery(await session.client()))) },
+            { ...body, backup, ...(purge && { purge }) },
             yes === true,
           );
     const where = replace === undefined ? 'as' : 'over the disks of';

@@ -9,7 +9,6 @@ import { imagePrefix } from '../../../model/images/image.ts';
 import { limits } from '../../../model/limits.ts';
 import { isWithin } from '../../../model/network/address-range.ts';
 import { isPrivateBridge } from '../../../model/network/private-networks.ts';
-import { hasFeature } from '../../../model/older-releases.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import {
   allowsNetwork,
@@ -28,7 +27,7 @@ import type { Change, Context, Update } from '../resource.ts';
 import { atCard, mapGroups, warnOfUnshownChanges, withUnmanagedSecurity } from './card-security.ts';
 import { clonedCards, clonedDisks, sourceOf } from './clone.ts';
 import { exists, isUnfinished } from './create.ts';
-import { cardsOf, creationOf, levelOf } from './definition.ts';
+import { cardsOf, creationOf } from './definition.ts';
 import { isBus, poolRefusals, withKnownPools, withoutNewPools } from './device-pools.ts';
 import { differenceOf } from './difference.ts';
 import { disksOf } from './disks.ts';
@@ -43,7 +42,6 @@ const without = (values: Values, keys: readonly string[]): Values =>
   mapItems(values, (value, key) => (keys.includes(key) ? undefined : value)) as Values;
 
 interface Checking extends Context {
-  readonly level: number;
   readonly cardDefaults: Values;
 }
 
@@ -59,8 +57,7 @@ export async function checkVm(
   if (hasUnknown(config)) return [];
   const prior = change.prior && without(change.prior, open);
   const { run } = context;
-  const level = await levelOf(context);
-  const cluster = { level, cardDefaults: cardDefaults(run, change.planned, level) };
+  const cluster = { cardDefaults: cardDefaults(run, change.planned) };
   const reply = await (prior === null
     ? checkCreation({ ...context, ...cluster }, config, replaced)
     : checkUpdate({ ...context, ...cluster }, { prior, planned, config }));
@@ -118,10 +115,7 @@ async function checkCreation(
   }
   const complete = config['clone'] === undefined ? config : await withClonedDisks(context, config);
   if (complete === null) return undefined;
-  const request = existing(
-    run,
-    withCardDefaults(creationOf(complete, context.level), context.cardDefaults),
-  );
+  const request = existing(run, withCardDefaults(creationOf(complete), context.cardDefaults));
   if (replaced === null)
     return (await client.call('POST /v1/plans', { body: { vms: [request] } }))[0];
   const body = { replacement: request };
@@ -129,9 +123,9 @@ async function checkCreation(
 }
 
 /** What the cluster cannot fill in yet: the filter that the project will require, and an unknown cloud-init address. */
-function cardDefaults(run: Run, config: Values, level: number): Values {
+function cardDefaults(run: Run, config: Values): Values {
   const filter = run.pending('holdfast_project', config['project'])?.['filter'];
-  const isAddressOpen = hasUnknown(config['cloudInit']) && hasFeature(level, 'addressFilter');
+  const isAddressOpen = hasUnknown(config['cloudInit']);
   return { ...(typeof filter === 'string' && { filter }), ...(isAddressOpen && { addresses: [] }) };
 }
 
@@ -202,8 +196,7 @@ async function assertResizable(client: ApiClient, { id }: VmReply, config: Value
 
 async function checkUpdate(context: Checking, update: Update): Promise<VmCheckReply | undefined> {
   const { client, run } = context;
-  const hasLabels = hasFeature(context.level, 'deviceLabel');
-  const { change, addDisks, ...disks } = differenceOf(update, hasLabels);
+  const { change, addDisks, ...disks } = differenceOf(update);
   const isStopped = update.prior['power'] !== update.planned['power'];
   const isFreed = run.states('holdfast_vm').some(({ name }) => name === change.name);
   const hasNewDrive = [disks.cdrom, disks.cdrom2].some((from) => isNewImage(run, from));

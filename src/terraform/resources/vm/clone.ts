@@ -1,6 +1,5 @@
 // A VM that begins as a clone. It is then changed into what its configuration says, like any other VM.
 
-import { purgeQuery } from '../../../api/client/purge.ts';
 import { taskResult } from '../../../api/client/tasks.ts';
 import { formatSize } from '../../../model/quantities.ts';
 import { type Card, cardNames, matchCards } from '../../../model/vm/device-labels/cards.ts';
@@ -67,9 +66,7 @@ export async function createClone(
   } catch (error) {
     const unlock = { vm, body: { removalLock: false } };
     if (config['removalLock'] === true) await client.call('PATCH /v1/vms/:vm', unlock);
-    await patiently(async () =>
-      client.call('DELETE /v1/vms/:vm', { vm, query: await purgeQuery(client) }),
-    );
+    await patiently(() => client.call('DELETE /v1/vms/:vm', { vm, query: { purge: true } }));
     throw error;
   }
   return vm;

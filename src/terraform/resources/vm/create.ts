@@ -15,7 +15,7 @@ import { nullFor } from '../../diagnostics.ts';
 import type { Values } from '../../schema/values.ts';
 import type { Work } from '../resource.ts';
 import { createClone } from './clone.ts';
-import { creationOf, levelOf } from './definition.ts';
+import { creationOf } from './definition.ts';
 import { disksOf, diskText, hardDisksOf } from './disks.ts';
 import { patiently, start } from './power.ts';
 
@@ -63,7 +63,7 @@ export async function createVm(work: Work): Promise<void> {
 
 async function createPlain(work: Work): Promise<string> {
   const { client, config, note } = work;
-  const request = creationOf(config, await levelOf(work));
+  const request = creationOf(config);
   const { tags = [] } = request;
   const marked = tags.length < maxTags ? [...tags, unfinishedTag] : tags;
   const vm = await createOnce(client, { ...request, tags: marked }, (text) =>

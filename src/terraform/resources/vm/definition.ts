@@ -1,31 +1,24 @@
 // Converts between the values of `holdfast_vm` and a VM of the API.
 
-import { hasFeature } from '../../../model/older-releases.ts';
 import { addressesByCard, type Card, plainMac } from '../../../model/vm/device-labels/cards.ts';
-import { withoutDeviceLabels } from '../../../model/vm/device-labels/labels.ts';
 import { byKey, hardwareKeys, ownValue } from '../../../model/vm/settings/values.ts';
 import type { VmDetailReply, VmReply } from '../../../schema/vm/vm.ts';
 import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
 import { isObject, mapItems, type Values, valueAt } from '../../schema/values.ts';
-import type { Context } from '../resource.ts';
 import { disksOf, isOwned, labelledDisks, seenDisks } from './disks.ts';
 
 /** Empty while the blocks are not known. */
 export const cardsOf = ({ nics }: Values): readonly Card[] => (Array.isArray(nics) ? nics : []);
 
-export const levelOf = async ({ client }: Context): Promise<number> =>
-  (await client.call('GET /v1/cluster/upgrade')).level;
-
-/** The request that creates the VM. Below the level that stores labels, only the state has them. */
-export function creationOf(config: Values, level: number): VmRequestBody {
+/** The request that creates the VM. */
+export function creationOf(config: Values): VmRequestBody {
   const disks = Object.entries(disksOf(config)).map(([label, disk]) => ({ ...disk, label }));
   // The API's default, the built-in guest, writes to the first disk.
   const boot = config['boot'] ?? (disks.every(isOwned) ? undefined : 'disk');
   const nics = cardsOf(config).map((card, index) => ({ ...card, name: `nic${index}` }));
   const ip = valueAt(config['cloudInit'], 'ip') && addressesOf({ ...config, nics });
   const cloudInit = config['cloudInit'] && { ...config['cloudInit'], ...(isObject(ip) && { ip }) };
-  const request = requestOf({ ...config, boot, cloudInit }, disks);
-  return hasFeature(level, 'deviceLabel') ? request : withoutDeviceLabels(request);
+  return requestOf({ ...config, boot, cloudInit }, disks);
 }
 
 export function requestOf(config: Values, disks: readonly Values[]): VmRequestBody {
@@ -43,7 +36,7 @@ export function requestOf(config: Values, disks: readonly Values[]): VmRequestBo
   return mapItems(request, (value) => value) as VmRequestBody;
 }
 
-/** Releases before lists of groups take only one. */
+/** A single group is a string in the API, and an empty list is no setting. */
 export const groupsOf = (separate: unknown): unknown =>
   Array.isArray(separate) && separate.length <= 1 ? separate[0] : separate;
 

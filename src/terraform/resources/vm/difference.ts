@@ -6,7 +6,6 @@ import { autoCpuModel } from '../../../model/cpu/cpu.ts';
 import { limitKeys } from '../../../model/disk-limits.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import { type Card } from '../../../model/vm/device-labels/cards.ts';
-import { withoutLabel } from '../../../model/vm/device-labels/labels.ts';
 import { vmSettings } from '../../../model/vm/settings/table.ts';
 import { cdromNames } from '../../../model/vm/vm.ts';
 import type { VmCheckBody } from '../../../schema/vm/plan.ts';
@@ -31,10 +30,7 @@ function someOf(values: Values): Values | undefined {
   return Object.keys(given).length === 0 ? undefined : given;
 }
 
-export function differenceOf(
-  { prior: state, planned, config }: Update,
-  hasLabels: boolean,
-): Difference {
+export function differenceOf({ prior: state, planned, config }: Update): Difference {
   const prior = ownPart(state, planned);
   const update = { prior, planned, config };
   const [before, after] = [disksOf(prior), disksOf(planned)];
@@ -43,7 +39,7 @@ export function differenceOf(
   const settings = kept.map((label) => [nameOf(label), diskSettings(update, label)]);
   const change = someOf({
     ...plainSettings(update),
-    nics: cardChanges(update, hasLabels),
+    nics: cardChanges(update),
     cloudInit: seedChange(update),
     disks: someOf(Object.fromEntries(settings) as Values),
   });
@@ -77,15 +73,14 @@ function plainSettings({ prior, planned, config }: Update): Values {
 }
 
 /** By name, which the plan has chosen. */
-function cardChanges({ prior, planned, config }: Update, hasLabels: boolean): Values | undefined {
+function cardChanges({ prior, planned, config }: Update): Values | undefined {
   const [before, after] = [cardsOf(prior), cardsOf(planned)];
-  const comparable = (card: Card | undefined) => card && (hasLabels ? card : withoutLabel(card));
   const changes: Record<string, Card | null | undefined> = {};
   for (const { name = '' } of before) changes[name] = null;
   for (const [index, card] of after.entries()) {
     const former = before.find(({ name }) => name === card.name);
-    const isSame = isDeepStrictEqual(comparable(former), comparable(card));
-    changes[card.name ?? ''] = isSame ? undefined : comparable(cardsOf(config)[index]);
+    const isSame = isDeepStrictEqual(former, card);
+    changes[card.name ?? ''] = isSame ? undefined : cardsOf(config)[index];
   }
   return someOf(changes);
 }

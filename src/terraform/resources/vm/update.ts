@@ -4,16 +4,14 @@ import { taskResult } from '../../../api/client/tasks.ts';
 import { updateVm } from '../../../api/client/vm-update.ts';
 import { replacing } from '../../../manager/vms/definition/partial-change.ts';
 import { publicSource } from '../../../model/images/image.ts';
-import { hasFeature } from '../../../model/older-releases.ts';
 import { getsSystem } from '../../../model/vm/default-boot.ts';
 import { plainMac } from '../../../model/vm/device-labels/cards.ts';
-import { withoutLabel } from '../../../model/vm/device-labels/labels.ts';
 import { cdromNames } from '../../../model/vm/vm.ts';
 import type { VmReply } from '../../../schema/vm/vm.ts';
 import { type Values, valueAt } from '../../schema/values.ts';
 import { changedKeys, type Work } from '../resource.ts';
 import { withUnmanagedSecurity } from './card-security.ts';
-import { cardsOf, levelOf } from './definition.ts';
+import { cardsOf } from './definition.ts';
 import { type Difference, differenceOf } from './difference.ts';
 import { assertSeen, disksOf, hardDisksOf, seenDisks } from './disks.ts';
 import { ownPart } from './inheritance.ts';
@@ -23,14 +21,12 @@ import { patiently, start, stop } from './power.ts';
 export async function changeVm(work: Work, planSaw: Values): Promise<void> {
   const { client, planned } = work;
   const vm = String(planSaw['id']);
-  const level = await levelOf(work);
-  const hasLabels = hasFeature(level, 'deviceLabel');
-  const difference = differenceOf({ ...work, prior: planSaw }, hasLabels);
+  const difference = differenceOf({ ...work, prior: planSaw });
   assertSeen(await client.vm(vm), planSaw, difference.removeDisks);
-  if (hasLabels) await storeLabels(work, vm, planSaw);
+  await storeLabels(work, vm, planSaw);
   const prior = { ...planSaw, seen: withLabelsOf(planSaw, await client.vm(vm)) };
   if (planned['power'] === 'off' && planSaw['power'] !== 'off') await stop(work, vm);
-  await addDisks(work, vm, prior, difference, hasLabels);
+  await addDisks(work, vm, prior, difference);
   for (const { disk, storage: to } of difference.disks) {
     if (to === undefined) continue;
     const move = { vm, disk, body: { to } };
@@ -40,7 +36,7 @@ export async function changeVm(work: Work, planSaw: Values): Promise<void> {
   // A new lock would keep the disks that the same plan removes.
   const isLockLast = difference.change.removalLock === true && difference.removeDisks.length > 0;
   const change = { ...difference.change, ...(isLockLast && { removalLock: false }) };
-  await changeSettings(work, prior, { ...difference, change }, hasFeature(level, 'ifMatch'));
+  await changeSettings(work, prior, { ...difference, change });
   for (const disk of difference.removeDisks) {
     assertSeen(await client.vm(vm), prior, [disk]);
     await taskResult(client, await client.call('DELETE /v1/vms/:vm/disks/:disk', { vm, disk }));
@@ -58,7 +54,7 @@ function withLabelsOf(prior: Values, live: Parameters<typeof seenDisks>[0]): Val
   return Object.fromEntries(entries) as Values;
 }
 
-/** A VM lacks the labels of its state if it was imported, or created below the level that stores them. */
+/** A VM lacks the labels of its state if it was imported, or created by a release that did not store them. */
 function storeLabels({ client }: Work, vm: string, prior: Values): Promise<void> {
   return patiently(async () => {
     const { reply: live, condition } = await client.taggedVm(vm);
@@ -85,12 +81,10 @@ async function addDisks(
   vm: string,
   prior: Values,
   { addDisks: added }: Difference,
-  hasLabels: boolean,
 ): Promise<void> {
   let disks = disksOf(prior);
   for (const disk of added) {
-    const body = hasLabels ? disk : withoutLabel(disk);
-    const begun = await client.call('POST /v1/vms/:vm/disks', { vm, body });
+    const begun = await client.call('POST /v1/vms/:vm/disks', { vm, body: disk });
     disks = { ...disks, [String(disk.label)]: { name: (await taskResult(client, begun)).disk } };
     note({ disks });
   }
@@ -119,7 +113,6 @@ async function changeSettings(
   work: Work,
   prior: Values,
   { change, disks }: Difference,
-  isConditional: boolean,
 ): Promise<void> {
   const { client, planned, diagnostics } = work;
   const vm = String(prior['id']);
@@ -148,7 +141,7 @@ async function changeSettings(
   const steps = {
     change: replacing(whole, live.spec),
     disks: [...disks, ...drives],
-    ...(isConditional && condition),
+    ...condition,
   };
   const { name, warning } = await updateVm(client, vm, steps);
   if (warning !== undefined) diagnostics.warn(`Changed VM ${name}`, warning);

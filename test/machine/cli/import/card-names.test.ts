@@ -77,11 +77,6 @@ it('keeps the name of a card whose predecessor is left out', () => {
   expect(names(vmx([192, 224]), { networks: { ethernet0: 'none' } })).toEqual(['ens224']);
 });
 
-it('says so if the cluster has not finished its upgrade', () => {
-  const destination = { level: 4, hosts: [], pools: [] };
-  expect(names(vmx([192]), { destination })).toEqual([lost('upgrade finish')]);
-});
-
 it("reads the slot from vSphere's OVF", () => {
   const slot = '<vmw:Config vmw:key="slotInfo.pciSlotNumber" vmw:value="160"/>';
   const text = fixture('vmware.ovf').replace('<rasd:Connection>', `${slot}$&`);

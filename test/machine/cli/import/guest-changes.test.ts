@@ -26,14 +26,11 @@ const warnings = (text: string, options?: ConversionOptions): string[] =>
 
 it('keeps the physical sector size, or names the disks for which it changes', () => {
   const large = 'physical_block_size="4096"';
-  const tooOld = { destination: { level: 5, hosts: [] } };
   for (const text of [vmx(), domain(''), 'name: web\nscsi0: /a.raw'])
     expect(convertDefinition(text).vm.smallSectors).toBe(true);
   expect(convertDefinition(domain(large)).vm.smallSectors).toBeUndefined();
   expect(warnings(domain(large))).toEqual([]);
   expect(warnings(domain('', large))).toEqual(['physical sector size of vdb']);
-  expect(convertDefinition(vmx(), tooOld).vm.smallSectors).toBeUndefined();
-  expect(warnings(vmx(), tooOld)).toEqual(['physical sector size of scsi0:0']);
 });
 
 it('refuses a disk with other logical sectors, unless it is left out', () => {

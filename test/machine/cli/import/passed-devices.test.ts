@@ -18,7 +18,7 @@ const pools = [
 ];
 
 function converted(text: string, devices = {}) {
-  const destination = { level: 6, hosts: [], pools };
+  const destination = { hosts: [], pools };
   const { vm, omissions, unusedMappings } = convertDefinition(text, { destination, devices });
   const lost = omissions
     .filter(({ essential, item }) => essential && !item.includes('in the guest'))

@@ -8,7 +8,7 @@ import { DialogButton } from '../../components/dialog-button.tsx';
 import { CheckField, SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { Commands, shellWord } from './command.tsx';
 
-/** A host of an older release does not tell its paths. */
+/** The package's paths stand in until the host has reported its own. */
 export function pathsOf({ system }: HostReply) {
   return (
     system ?? { configFile: '/var/lib/holdfast/config.yaml', dataDir: '/var/lib/holdfast/data' }

@@ -225,7 +225,7 @@ function DeviceSection(device: Row) {
               roundSize(device.retiredBytes),
             ],
             ['Class', capitalised(device.class)],
-            ['Encryption', encryptionWords[device.encryption ?? 'unknown']],
+            ['Encryption', encryptionWords[device.encryption]],
             ['Latency', latencyMs === null ? '–' : `${latencyMs.toFixed(1)} ms`],
           ]}
         />

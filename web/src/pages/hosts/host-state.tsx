@@ -34,7 +34,7 @@ export function HostBadges({ host }: { host: HostReply }) {
       {host.maintenance && <Badge tone="info">Maintenance</Badge>}
       {host.drain === 'shutdown' && <Badge tone="info">Shutting down</Badge>}
       {host.quarantine && <Badge tone="warning">Quarantined</Badge>}
-      {(host.detours?.length ?? 0) > 0 && (
+      {host.detours.length > 0 && (
         <Badge tone="warning">
           {host.hasLostStorageLink ? 'Storage link down' : 'Storage detour'}
         </Badge>

@@ -33,7 +33,6 @@ export function IoWorkers({ host }: { host: string }) {
     everyMs: pollMs,
     when: () => false,
   });
-  if (resource.error?.code === 'upgrade-required') return null;
   return (
     <Card flush title="I/O workers">
       <Loaded resource={resource}>

@@ -36,7 +36,7 @@ function Tile(props: {
 }
 
 export function Tiles({ status }: { status: ClusterReply }) {
-  const { hosts, vms, tolerance, master, warnings, problems = [] } = status;
+  const { hosts, vms, tolerance, master, warnings, problems } = status;
   const { paused = 0 } = vms;
   const guestless = status.waiting.filter(({ isPaused }) => !isPaused);
   // HA keeps a VM that runs in another partition on its wait list, in case it fails there.

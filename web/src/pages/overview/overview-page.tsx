@@ -36,7 +36,7 @@ function Overview({ status }: { status: ClusterReply }) {
     () => networks.data && liveScene(status, networks.data, vms ?? []),
     [status, networks.data, vms],
   );
-  const isCalm = (status.problems ?? []).length === 0;
+  const isCalm = status.problems.length === 0;
   return (
     <div class="stack overview">
       <section class="card" aria-label="Hosts and networks">

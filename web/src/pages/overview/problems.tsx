@@ -122,7 +122,7 @@ function Group({ group, isWorst }: { group: ProblemGroup; isWorst: boolean }) {
   );
 }
 
-export function Problems({ status: { problems = [] } }: { status: ClusterReply }) {
+export function Problems({ status: { problems } }: { status: ClusterReply }) {
   const [isOpen, setOpen] = useState(false);
   const groups = problemGroups(problems);
   if (groups.length === 0)

@@ -93,7 +93,6 @@ export function PassthroughDevices({ host }: { host: string }) {
     everyMs: pollMs,
     when: ({ type }) => /^(pool\.|vm\.(started|stopped|exited|usb))/.test(type),
   });
-  if (resource.error?.code === 'upgrade-required') return null;
   const all = (resource.data ?? []).toSorted((a, b) => rankOf(a) - rankOf(b));
   const shown = all.filter((device, at) => isAll || at < shownAtFirst || device.pool !== null);
   const toggle = (isAll || shown.length < all.length) && (
