@@ -78,7 +78,7 @@ async function crash() {
       'vms:',
       ...hosts.map((host, index) => {
         const components = [0, 1, 2].map((next) => hosts[(index + next) % hosts.length]);
-        return `  - {name: v${index + 1}, on: ${host}, memoryMiB: ${memoryMiB}, disks: [4MiB], components: [${components.join()}]}`;
+        return `  - {name: v${index + 1}, on: ${host}, memory: ${memoryMiB}MiB, disks: [4MiB], storageHosts: [${components.join()}]}`;
       }),
       'steps:',
       ...profileSteps,
@@ -129,7 +129,7 @@ async function many() {
       `duration: ${5 + watchedSeconds}s`,
       'cluster: {hosts: 4, guest: process}',
       'vms:',
-      `  - {name: v, count: ${count}, on: h4, memoryMiB: 16, disks: [1MiB]}`,
+      `  - {name: v, count: ${count}, on: h4, memory: 16MiB, disks: [1MiB]}`,
       'steps:',
       ...profileSteps,
       '  - {at: 5s, crash: h4}',
@@ -154,7 +154,7 @@ const ofEach = [
   'vms:',
   ...hosts
     .slice(0, 4)
-    .map((host) => `  - {name: v-${host}, on: ${host}, memoryMiB: ${memoryMiB}, disks: [4MiB]}`),
+    .map((host) => `  - {name: v-${host}, on: ${host}, memory: ${memoryMiB}MiB, disks: [4MiB]}`),
 ];
 
 const counted = ({ counters: { pauses, resumes, restartAttempts } }: ScenarioResult) =>
@@ -207,7 +207,7 @@ async function load() {
       `duration: ${Number(values.minutes) * 60}s`,
       `cluster: {hosts: 6, guest: ${guest}}`,
       'vms:',
-      `  - {name: v, count: ${count}, memoryMiB: ${memoryMiB}, disks: [4MiB]}`,
+      `  - {name: v, count: ${count}, memory: ${memoryMiB}MiB, disks: [4MiB]}`,
       ...(values.fast ? ['steps:', ...profileSteps] : []),
     ],
     ['--guest-interval', '0'],

@@ -113,9 +113,9 @@ name: Soak ${seed}
 duration: ${(batches * batchMs) / 1000}s
 cluster: {hosts: ${hosts}, networks: ${networks}, guest: process}
 vms:
-  - {name: v, count: 6, memoryMiB: 16, disks: [4MiB]}
-  - {name: wide, memoryMiB: 16, disks: [4MiB, 2MiB], policy: {failuresToTolerate: 1, stripes: 2}}
-  - {name: safe, memoryMiB: 16, disks: [2MiB], policy: {failuresToTolerate: 2, stripes: 1}}
+  - {name: v, count: 6, memory: 16MiB, disks: [4MiB]}
+  - {name: wide, memory: 16MiB, disks: [4MiB, 2MiB], policy: {failuresToTolerate: 1, stripes: 2}}
+  - {name: safe, memory: 16MiB, disks: [2MiB], policy: {failuresToTolerate: 2, stripes: 1}}
 expect:
 ${checked
   .flatMap((at) => [

@@ -6,8 +6,8 @@ name: The fast timing profile
 duration: 24s
 cluster: { hosts: 4 }
 vms:
-  - { name: web, on: h1, components: [h1, h2, h3] }
-  - { name: db, on: h2, components: [h2, h3, h4] }
+  - { name: web, on: h1, storageHosts: [h1, h2, h3] }
+  - { name: db, on: h2, storageHosts: [h2, h3, h4] }
 steps:
   - { at: 2s, timing: fast }
   - { at: 8s, crash: h1 }

@@ -18,7 +18,7 @@ cluster:
 vms:
   - { name: db, on: h1, storageHosts: [h1, h3, h2], readyWhen: heartbeat, priority: lowest }
   - { name: app, on: h1, storageHosts: [h1, h3, h2], after: [db], priority: highest }
-  - { name: web, count: 2, on: h1, storageHosts: [h1, h3, h2], after: [app], separate: web }
+  - { name: web, count: 2, on: h1, storageHosts: [h1, h3, h2], after: [app], antiAffinity: web }
   - { name: lab, on: h1, storageHosts: [h1, h3, h2], affinity: { hosts: [h4] } }
   - {
       name: tied,

@@ -4,12 +4,12 @@ name: VMs that belong together fail over and move as one
 duration: 161s
 cluster:
   hosts:
-    - { name: h1, cpus: 16, memoryMiB: 16384 }
-    - { name: h2, cpus: 16, memoryMiB: 5120 }
-    - { name: h3, cpus: 16, memoryMiB: 16384 }
+    - { name: h1, cpus: 16, memory: 16384MiB }
+    - { name: h2, cpus: 16, memory: 5120MiB }
+    - { name: h3, cpus: 16, memory: 16384MiB }
 vms:
-  - { name: g, count: 3, on: h3, memoryMiB: 2048, together: g }
-  - { name: load, on: h1, memoryMiB: 8192 }
+  - { name: g, count: 3, on: h3, memory: 2048MiB, together: g }
+  - { name: load, on: h1, memory: 8192MiB }
 steps:
   - { at: 5s, crash: h3 }
   - { at: 30s, boot: h3 }

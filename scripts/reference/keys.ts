@@ -77,7 +77,7 @@ function merged(keys: readonly Key[]): Key[] {
   return [...byPath.values()];
 }
 
-/** A value that the description of its enum leaves out is a former name. */
+/** A value that the description of its enum leaves out is its spelling in JSON. */
 function isCurrentValue({ description }: Schema, value: string): boolean {
   return description?.includes(value) ?? true;
 }
@@ -137,16 +137,9 @@ export function keyTable(
 }
 
 export function formerNamesTable(keys: readonly Key[]): string {
-  const rows = keys.flatMap(({ path, schema }) => {
-    if (schema.aliasOf !== undefined)
-      return [[code(path), code(path.replace(/\w+$/, schema.aliasOf))]];
-    // A former value follows the current one in its enum.
-    return (schema.enum ?? []).flatMap((value, index, values) =>
-      isCurrentValue(schema, value)
-        ? []
-        : [[code(`${path}: ${value}`), code(`${path}: ${values[index - 1]}`)]],
-    );
-  });
+  const rows = keys.flatMap(({ path, schema: { aliasOf } }) =>
+    aliasOf === undefined ? [] : [[code(path), code(path.replace(/\w+$/, aliasOf))]],
+  );
   return table(['Former name', 'Current name'], rows);
 }
 

@@ -11,7 +11,7 @@ import {
   settingOf,
 } from '../../src/model/vm/settings/values.ts';
 import { fileKeyOf } from '../../src/model/vm/settings/words.ts';
-import { formerNamesTable, keysOf, keyTable, valueTypes } from './keys.ts';
+import { keysOf, keyTable, valueTypes } from './keys.ts';
 import { block, code, page, table } from './markdown.ts';
 
 export const exampleVmFile = `
@@ -133,8 +133,7 @@ export function vmFilePage(): string {
     keyTable(keysOf(FilePolicySchema)),
     'Every cluster has these policies. `mirror` is the default until `holdfast policy default` sets another.',
     table(['Name', 'Failures tolerated', 'Replicas', 'Hosts needed'], builtIn),
-    '## Former names',
-    'These are still accepted. The [API](api.md) and `--output json` use them.',
-    formerNamesTable(keys),
+    '## Names in JSON',
+    'The [API](api.md) and `--output json` say `separate` for `antiAffinity`, and `hosts` for `storageHosts`. They also say `readyWhen: heard` for `heartbeat`, and `whenHung: leave` for `ignore`. A file accepts those two values, but not those two keys.',
   ]);
 }

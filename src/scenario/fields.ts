@@ -136,8 +136,6 @@ export function distinctList(field: Field<string>, min = 0): Field<string[]> {
 export interface Entry<T> {
   readonly field: Field<T>;
   readonly absent: (() => T) | null;
-  /** Older names of the key, which are accepted and never suggested. */
-  readonly former?: Readonly<Record<string, Field<T>>>;
 }
 
 export type Shape = Readonly<Record<string, Entry<unknown>>>;
@@ -153,16 +151,6 @@ export const optional = <T>(field: Field<T>, value: NoInfer<T>): Entry<T> => ({
   absent: () => value,
 });
 
-export const renamed = <T>(entry: Entry<T>, former: Record<string, Field<T>>): Entry<T> => ({
-  ...entry,
-  former,
-});
-
-/** The place of whichever of a key's names the map has. */
-export function givenKey(place: Place, keys: readonly [string, ...string[]]): Place {
-  return place.child(keys.find((key) => place.has(key)) ?? keys[0]);
-}
-
 /** Returns what can be read of a map; keys with bad values are missing. The keys in `ignored` are skipped. */
 export function parts<S extends Shape>(
   place: Place,
@@ -175,22 +163,10 @@ export function parts<S extends Shape>(
     place.expected(`a map with the keys ${known.join(', ')}`);
     return read as Partial<Read<S>>;
   }
-  const spellings = Object.entries(shape).map(([key, entry]) => {
-    const fields = Object.entries({ [key]: entry.field, ...entry.former });
-    return { key, absent: entry.absent, given: fields.filter(([name]) => place.has(name)) };
-  });
-  const used = new Set([
-    ...ignored,
-    ...spellings.flatMap(({ given }) => given.map(([name]) => name)),
-  ]);
-  const unknown = place.keys().filter((key) => !used.has(key));
+  const unknown = place.keys().filter((key) => !known.includes(key) && !ignored.includes(key));
   for (const key of unknown) place.child(key).report(unknownKey(key, known));
-  for (const { key, absent, given } of spellings) {
-    const [first, ...others] = given;
-    for (const [name] of others) {
-      place.child(name).report(`is the former name of ${key}; give only one`);
-    }
-    if (first !== undefined) read[key] = first[1](place.child(first[0]));
+  for (const [key, { field, absent }] of Object.entries(shape)) {
+    if (place.has(key)) read[key] = field(place.child(key));
     else if (absent !== null) read[key] = absent();
     else if (!unknown.some((one) => meantKey(one, known) === key)) {
       place.child(key).report('is missing');

@@ -34,7 +34,6 @@ import {
   parts,
   percent,
   record,
-  renamed,
   required,
   table,
 } from './fields.ts';
@@ -70,9 +69,7 @@ const hostShape = {
   name: required(hostName),
   kind: optional(oneOf('full', 'witness'), defaultHost.kind),
   cpus: optional(integer(1, 4096), defaultHost.cpus),
-  memory: renamed(optional(hostMemory, defaultHost.memoryBytes), {
-    memoryMiB: amount(mebibyte, mebibyte, maxHostMemoryBytes),
-  }),
+  memory: optional(hostMemory, defaultHost.memoryBytes),
   diskGiB: optional(amount(gibibyte, 0, maxHostDiskBytes), defaultHost.diskBytes),
   site: orNull(line),
   accelerator: orNull(oneOf('kvm', 'tcg')),

@@ -93,7 +93,7 @@ describe('keys', () => {
   });
 
   it('missing ones are named where they should be', () => {
-    expect(problemsOf('vms:\n  - {count: 2}\n  - cpus: 2\n    memoryMiB: 64\n')).toEqual([
+    expect(problemsOf('vms:\n  - {count: 2}\n  - cpus: 2\n    memory: 64MiB\n')).toEqual([
       'line 1: name: is missing',
       'line 1: cluster: is missing',
       'line 2: vms[0].name: is missing',
@@ -128,8 +128,8 @@ describe('clusters', () => {
       'cluster.hosts[0].kind: expected full or witness, found "half"',
     ],
     [
-      '{hosts: [{name: a, memoryMiB: 0.3}]}',
-      'cluster.hosts[0].memoryMiB: expected a number from 1 to 67108864, in whole bytes, found 0.3',
+      '{hosts: [{name: a, memory: 0.3MiB}]}',
+      'cluster.hosts[0].memory: expected a size from 1MiB to 64TiB, found "0.3MiB"',
     ],
     [
       '{hosts: 3, options: {leaseDuraton: 4s}}',
@@ -174,8 +174,8 @@ describe('VMs', () => {
     ['{name: v, count: 99999}', null],
     ['{name: v, cpus: 1.5}', 'cpus: expected a whole number from 1 to 254, found 1.5'],
     [
-      '{name: v, memoryMiB: 8}',
-      'memoryMiB: expected a number from 16 to 8388608, in whole bytes, found 8',
+      '{name: v, memory: 8MiB}',
+      'memory: expected a size from 16MiB to 8TiB, found "8MiB"',
     ],
     ['{name: v, disks: []}', 'disks: expected a list of 1 to 16, found 0'],
     ['{name: v, disks: 8GiB}', 'disks: expected a list, found "8GiB"'],
@@ -194,31 +194,28 @@ describe('VMs', () => {
     ],
     ['{name: v, on: h7}', 'on: there is no host "h7", did you mean h1?'],
     [
-      '{name: v, components: [h1, h2]}',
-      'components: expected the 3 hosts of failuresToTolerate 1 (2 with data, then 1 that only vote), found 2',
+      '{name: v, storageHosts: [h1, h2]}',
+      'storageHosts: expected the 3 hosts of failuresToTolerate 1 (2 with data, then 1 that only vote), found 2',
     ],
-    ['{name: v, components: [h1, h2, h1]}', 'components[2]: h1 is listed twice'],
+    ['{name: v, storageHosts: [h1, h2, h1]}', 'storageHosts[2]: h1 is listed twice'],
     [
-      '{name: v, objects: {disk1: [h1, h2, h3]}}',
-      'objects.disk1: the VM has no object "disk1", did you mean disk0?',
+      '{name: v, objectHosts: {disk1: [h1, h2, h3]}}',
+      'objectHosts.disk1: the VM has no object "disk1", did you mean disk0?',
     ],
     [
-      '{name: v, objects: {disk0: [h1]}}',
-      'objects.disk0: expected the 3 hosts of failuresToTolerate 1 (2 with data, then 1 that only vote), found 1',
+      '{name: v, objectHosts: {disk0: [h1]}}',
+      'objectHosts.disk0: expected the 3 hosts of failuresToTolerate 1 (2 with data, then 1 that only vote), found 1',
     ],
     [
       '{name: v, required: [disk0, disk1]}',
       'required[1]: the VM has no object "disk1", did you mean disk0?',
     ],
     [
-      '{name: v, storage: shared, components: [h1, h2, h3]}',
-      'components: a VM on shared storage has no disk objects',
+      '{name: v, storage: shared, storageHosts: [h1, h2, h3]}',
+      'storageHosts: a VM on shared storage has no disk objects',
     ],
     ['{name: v, powered: 1}', 'powered: expected yes or no (or on, off, true, false), found 1'],
-    [
-      '{name: v, memory: 1G, memoryMiB: 64}',
-      'memoryMiB: is the former name of memory; give only one',
-    ],
+    ['{name: v, memoryMiB: 64}', 'memoryMiB: unknown key, did you mean memory?'],
     [
       '{name: v, policy: gold}',
       `policy: expected single, mirror, mirror-3, default or a policy's keys, found "gold"`,
@@ -241,11 +238,8 @@ describe('VMs', () => {
       '{name: v, count: 2, after: [v-1]}',
       'after: VMs that wait for each other never start: v after v',
     ],
-    ['{name: v, separate: ""}', 'separate: expected a line of text, found ""'],
-    [
-      '{name: v, antiAffinity: a, separate: a}',
-      'separate: is the former name of antiAffinity; give only one',
-    ],
+    ['{name: v, antiAffinity: ""}', 'antiAffinity: expected a line of text, found ""'],
+    ['{name: v, separate: a}', 'separate: unknown key, did you mean antiAffinity?'],
     ['{name: v, whenHung: wait}', 'whenHung: expected restart or ignore, found "wait"'],
   ])('%s', (vm, problem) => {
     const expected =
@@ -271,7 +265,7 @@ describe('VMs', () => {
 
   it.each([
     ['{name: v, on: w}', 'on: w is a witness, which cannot run VMs'],
-    ['{name: v, components: [a, w, b]}', 'components: w is a witness, which cannot hold data'],
+    ['{name: v, storageHosts: [a, w, b]}', 'storageHosts: w is a witness, which cannot hold data'],
     [
       '{name: v, policy: {failuresToTolerate: 2}}',
       'policy: failuresToTolerate 2 needs 5 hosts, 3 of them full; the cluster has 4, 3 of them full',
@@ -283,7 +277,7 @@ describe('VMs', () => {
   });
 
   it('a witness may vote', () => {
-    const vms = '[{name: v, components: [a, b, w]}]';
+    const vms = '[{name: v, storageHosts: [a, b, w]}]';
     expect(problemsOf(`name: test\ncluster: ${witnesses}\nvms: ${vms}`)).toEqual([]);
   });
 });

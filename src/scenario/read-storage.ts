@@ -21,7 +21,6 @@ import {
   boolean,
   distinctList,
   type Field,
-  givenKey,
   integer,
   line,
   list,
@@ -30,7 +29,6 @@ import {
   orNull,
   type Read,
   record,
-  renamed,
   table,
 } from './fields.ts';
 import type { HostNames } from './names.ts';
@@ -99,16 +97,13 @@ const disk: Field<Disk> = (place) => {
   return place.report('a disk needs one of the keys size, from or path');
 };
 
-const storageHostsKeys = ['storageHosts', 'components', 'hosts'] as const;
-const objectHostsKeys = ['objectHosts', 'objects'] as const;
-
 export function storageShape(pinned: Field<readonly string[]>) {
   const pins = table(() => null, pinned);
   return {
     disks: optional(list(disk, 1, limits.maxDisks), defaultVm.disksBytes.map(sizedDisk)),
     policy: optional(policy, defaultVm.policy),
-    storageHosts: renamed(orNull(pinned), { components: pinned, hosts: pinned }),
-    objectHosts: renamed(optional(pins, {}), { objects: pins }),
+    storageHosts: orNull(pinned),
+    objectHosts: optional(pins, {}),
     required: orNull(distinctList(line, 1)),
     storage: orNull(oneOf('object', 'shared', 'ceph')),
   };
@@ -171,7 +166,7 @@ export function checkStorage(
     checkName(place.at(['required', index]), name);
   }
   for (const name of Object.keys(read.objectHosts ?? {})) {
-    checkName(givenKey(place, objectHostsKeys).child(name), name);
+    checkName(place.child('objectHosts').child(name), name);
   }
   checkHosts(place, read, names);
 }
@@ -186,7 +181,7 @@ function checkCeph(place: Place, read: Partial<Storage>, hasCeph: boolean): void
     if (!hasCeph) at.child('storage').report(needsCeph);
     if (policy !== null) at.child('policy').report('a disk on Ceph has no policy');
     if (read.objectHosts?.[name] !== undefined) {
-      givenKey(place, objectHostsKeys).child(name).report('a disk on Ceph has no hosts');
+      place.child('objectHosts').child(name).report('a disk on Ceph has no hosts');
     }
   }
 }
@@ -197,12 +192,7 @@ function checkShared(
 ): void {
   const none = 'a VM on shared storage has no disk objects';
   const pinsDisk = Object.keys(objectHosts).some((name) => name !== 'namespace');
-  for (const key of [
-    'policy',
-    ...storageHostsKeys,
-    ...(pinsDisk ? objectHostsKeys : []),
-    'required',
-  ]) {
+  for (const key of ['policy', 'storageHosts', ...(pinsDisk ? ['objectHosts'] : []), 'required']) {
     if (place.has(key)) place.child(key).report(none);
   }
   for (const [index, { path }] of disks.entries()) {
@@ -256,9 +246,9 @@ function checkHosts(place: Place, read: Partial<Storage>, { hosts }: HostNames):
     // The namespace object has no data, and may tolerate more than the disks.
     if (name === 'namespace' && own && own.length % 2 === 1 && own.length >= hostsNeeded(wanted))
       continue;
-    if (own !== undefined) checkPinned(givenKey(place, objectHostsKeys).child(name), own, wanted);
+    if (own !== undefined) checkPinned(place.child('objectHosts').child(name), own, wanted);
     else if (storageHosts !== null) {
-      checkPinned(givenKey(place, storageHostsKeys), storageHosts, wanted);
+      checkPinned(place.child('storageHosts'), storageHosts, wanted);
     }
   }
 }

@@ -9,9 +9,8 @@ import type { HostAffinity } from '../model/vm/vm.ts';
 import type { Place } from '../yaml/place.ts';
 import { memorySizeAt } from '../yaml/scalars.ts';
 import type { ScenarioVm } from './cluster.ts';
-import { defaultVm, mebibyte } from './defaults.ts';
+import { defaultVm } from './defaults.ts';
 import {
-  amount,
   boolean,
   complete,
   distinct,
@@ -28,7 +27,6 @@ import {
   type Read,
   raw,
   record,
-  renamed,
   required,
   table,
   vmName,
@@ -106,15 +104,13 @@ function vmShape({ host, fullHost }: HostNames) {
     count: optional(integer(1, maxVms), 1),
     on: orNull(fullHost),
     cpus: optional(integer(1, limits.maxCpus), defaultVm.cpus),
-    memory: renamed(optional(memorySizeAt, defaultVm.memoryBytes), {
-      memoryMiB: amount(mebibyte, limits.minMemoryBytes, limits.maxMemoryBytes),
-    }),
+    memory: optional(memorySizeAt, defaultVm.memoryBytes),
     ...storageShape(pinned),
     protected: optional(boolean, defaultVm.protected),
     priority: optional(oneOf('highest', 'high', 'medium', 'low', 'lowest'), defaultVm.priority),
     // Read later, when the names of all VMs are known.
     after: orNull(raw),
-    antiAffinity: renamed(orNull(labels), { separate: labels }),
+    antiAffinity: orNull(labels),
     separateRequired: optional(boolean, false),
     separateBy: orNull(oneOf('host', 'site')),
     together: orNull(line),

@@ -30,17 +30,17 @@ vms:
     count: 10
     on: h4                         # powered on there at time 0; left out: spread
     cpus: 1
-    memoryMiB: 1024
+    memory: 1GiB
     disks: [8GiB]                  # default one disk of 1GiB
     policy: {failuresToTolerate: 1, stripes: 1}
-    components: [h4, h5, h6]       # optional: pins the hosts of all its objects: data copies first, then witnesses
-    objects: {disk0: [h1, h2, h3]} # optional: pins one object (namespace, disk0, disk1, ...)
+    storageHosts: [h4, h5, h6]       # optional: pins the hosts of all its objects: data copies first, then witnesses
+    objectHosts: {disk0: [h1, h2, h3]} # optional: pins one object (namespace, disk0, disk1, ...)
     required: [namespace, disk0]   # optional: the objects that must be accessible (default all)
     storage: object                # | shared: an ordinary VM on storage that every host sees
     protected: true                # default true
     priority: medium               # highest | high | medium | low | lowest
     after: [db]                    # starts only when these are running
-    separate: web                  # VMs with the same label go to different hosts where possible
+    antiAffinity: web              # VMs with the same label go to different hosts where possible
     powered: on                    # | off
 steps:
   - {at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]]}   # ha | storage | both
@@ -83,8 +83,8 @@ expect:
 const storageSplits = `name: Storage splits, HA does not; a host on each side dies
 cluster: {hosts: 6, networks: separate}
 vms:
-  - {name: near, count: 3, on: h2, components: [h1, h2, h3]}
-  - {name: far, count: 3, on: h5, components: [h4, h5, h6]}
+  - {name: near, count: 3, on: h2, storageHosts: [h1, h2, h3]}
+  - {name: far, count: 3, on: h5, storageHosts: [h4, h5, h6]}
 steps:
   - {at: 20s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]]}
   - {at: 40s, crash: h2}
@@ -286,8 +286,8 @@ describe('what stands for more', () => {
     const text = `name: test
 cluster: {hosts: 6}
 vms:
-  - {name: a, components: &left [h1, h2, h3]}
-  - {name: b, components: *left}
+  - {name: a, storageHosts: &left [h1, h2, h3]}
+  - {name: b, storageHosts: *left}
 `;
     expect(readScenario(text).vms[1]?.components).toEqual(['h1', 'h2', 'h3']);
   });
@@ -325,19 +325,15 @@ describe('a VM that is spelled as in a VM file', () => {
     readScenario(`name: 1\ncluster: {hosts: [a, b, 003]}\nvms: [${vm}]\n---\n`);
 
   it.each([
-    ['memory: 2G, policy: single', 'memoryMiB: 2048, policy: {failuresToTolerate: 0}'],
+    ['memory: 2G, policy: single', 'memory: 2048MiB, policy: {failuresToTolerate: 0}'],
     [
       'disks: [{size: 2G}, {size: 1G, required: no}]',
       'disks: [2GiB, 1GiB], required: [namespace, disk0]',
     ],
-    [
-      'storageHosts: [a, b, 003], objectHosts: {disk0: [b, a, 003]}',
-      'components: [a, b, "003"], objects: {disk0: [b, a, "003"]}',
-    ],
     ['disks: [{path: /mnt/a.img}]', 'storage: shared'],
     ['nics: [{bridge: br0}], disks: [{from: a.qcow2}], protected: no', 'protected: false'],
-  ])('%s means %s', (current, former) => {
-    expect(withVm(`{name: 101, ${current}}`)).toEqual(withVm(`{name: "101", ${former}}`));
+  ])('%s means %s', (one, other) => {
+    expect(withVm(`{name: 101, ${one}}`)).toEqual(withVm(`{name: "101", ${other}}`));
   });
 
   it('gives a disk its own policy, also when it is written and read again', () => {

@@ -9,8 +9,18 @@ export function hint(text: string, candidates: Iterable<string>): string {
   return meant === null ? '' : `, did you mean ${meant}?`;
 }
 
-/** Returns the known key that an unknown one was meant as: mistyped, or with a unit or a value attached. */
+/** Keys that people copy from `--output json`, with what a file calls them. */
+const keysOfJson = new Map([
+  ['separate', 'antiAffinity'],
+  ['hosts', 'storageHosts'],
+  ['components', 'storageHosts'],
+  ['objects', 'objectHosts'],
+]);
+
+/** Returns the known key that an unknown one was meant as: mistyped, named as in JSON, or with a unit or a value attached. */
 export function meantKey(key: string, known: readonly string[]): string | null {
+  const inFile = keysOfJson.get(key);
+  if (inFile !== undefined && known.includes(inFile)) return inFile;
   const stem = key.replace(/(Bytes|[KMGT]i?B|Ms|Seconds|[:=].*)$/, '');
   return nearest(key, known) ?? nearest(stem, known);
 }

@@ -1,6 +1,6 @@
 // `holdfast vm create`: a VM from options or from a file.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import { type Command } from '@commander-js/extra-typings';
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { blockedCardNotes } from '../../model/network/blocked-cards.ts';
 import { defaultBoot } from '../../model/vm/default-boot.ts';
@@ -121,12 +121,6 @@ function withFirmwareAndPlacement(command: ReturnType<typeof createCommand>) {
         '--storage-hosts <hosts>',
         'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
         accumulated(hostNames),
-      )
-      .addOption(
-        new Option('--hosts <hosts>')
-          .argParser(accumulated(hostNames))
-          .hideHelp()
-          .conflicts('storageHosts'),
       )
       // No `choices` here: the host refuses a wrong value, and scripts rely on that exit status.
       .option('--priority <priority>', `HA restart priority: ${restartPriorities.join(', ')}`)
@@ -264,7 +258,6 @@ async function sourcesOf(
 async function sourceOf(name: string | undefined, options: CreateOptions): Promise<VmSource> {
   const { disk, nic, cdrom, cdrom2, policy, boot, efivars, tpmState } = options;
   const { memoryBytes, ...settings } = settingsIn(options);
-  const hosts = options.storageHosts ?? options.hosts;
   if (name === undefined) throw new UsageError('The name of the VM is missing.');
   if (memoryBytes === undefined) throw new UsageError('--memory is missing.');
   if (disk === undefined) throw new UsageError('--disk is missing.');
@@ -273,7 +266,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     memoryBytes,
     disks: disk,
     ...defined({ nics: nic, cdrom, cdrom2, policy, boot, efivars, tpmState }),
-    ...defined({ hosts, cloudInit: await cloudInitOf(options) }),
+    ...defined({ hosts: options.storageHosts, cloudInit: await cloudInitOf(options) }),
     ...settings,
     ...(options.unprotected ? { protected: false } : {}),
   };

@@ -8,7 +8,7 @@ import type { SettingType } from '../../model/vm/settings/setting.ts';
 import { settingKeys, settingOf } from '../../model/vm/settings/values.ts';
 import { fileKeyOf, wordsOf } from '../../model/vm/settings/words.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
-import { closed, field, formerName, type KeyNotes, optional } from '../../schema/common.ts';
+import { closed, field, type KeyNotes, optional } from '../../schema/common.ts';
 import { Iops, limitsSchema } from '../../schema/storage/disk-limits.ts';
 import { Policy, policyKeys } from '../../schema/storage/policy.ts';
 import { cloudInit } from '../../schema/vm/devices.ts';
@@ -158,8 +158,6 @@ export const VmFileSchema = closed({
     CloudInit,
     'Gives the guest a NoCloud seed, with the name of the VM as host name. Operators can read it.',
   ),
-  separate: formerName('antiAffinity', api.separate),
-  hosts: formerName('storageHosts', api.hosts),
 });
 export type VmFile = Static<typeof VmFileSchema>;
 

@@ -154,7 +154,6 @@ function addDeviceCommand(host: Command, session: Session): void {
         adopt: true,
       }),
     )
-    .addOption(new Option('--shared').hideHelp().implies({ skipMountCheck: true }))
     .note(
       '--format refuses a drive that has anything on it or is in use. If a later step fails, the drive is made blank again, and /etc/fstab is restored.',
     )

@@ -13,7 +13,6 @@ import { startReaper } from '../shell/process/reaper.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { resultLines } from '../sim/run-command.ts';
-import { noTrace, noTraceAlias, wantsTrace } from '../sim/trace-option.ts';
 import { millisecondsUpTo } from '../values/quantity-arguments.ts';
 import { readLabScenario } from './lab-scenario.ts';
 import { saveLogs } from './logs.ts';
@@ -23,8 +22,7 @@ export function addRun(lab: Command, session: Session): void {
     .command('run')
     .description('Run a scenario on real daemons and guests on this machine')
     .argument('<file>', 'Scenario file')
-    .addOption(noTrace())
-    .addOption(noTraceAlias())
+    .option('--no-trace', 'Print only the check results, not the trace of events')
     .option('--json', 'Print the result as one line of JSON, and progress to standard error')
     .option(
       '--guest-interval <ms>',
@@ -49,7 +47,7 @@ export function addRun(lab: Command, session: Session): void {
         expectHealthy: options.expectHealthy === true || options.endsWell === true,
         say: (text) => (json ? io.err(`${text}\n`) : io.out(`${text}\n`)),
         trace: (line) => {
-          if (wantsTrace(options) && !json) io.out(`${line}\n`);
+          if (options.trace && !json) io.out(`${line}\n`);
         },
         logs: options.logs ?? null,
         show,

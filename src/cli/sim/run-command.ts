@@ -11,7 +11,6 @@ import { recordText } from '../shell/formats.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { readScenarioFile } from './scenario-file.ts';
-import { noTrace, noTraceAlias, wantsTrace } from './trace-option.ts';
 
 export function addRun(sim: Command, session: Session): void {
   sim
@@ -23,8 +22,7 @@ export function addRun(sim: Command, session: Session): void {
       'Random seed (default: the seed in the file)',
       wholeNumber(0, 2 ** 53 - 1),
     )
-    .addOption(noTrace())
-    .addOption(noTraceAlias())
+    .option('--no-trace', 'Print only the check results, not the trace of events')
     .option('--json', 'Print the result as one line of JSON')
     .examples(
       'holdfast sim run scenarios/failover/3-failover-a-host-dies.yaml',
@@ -39,7 +37,7 @@ export function addRun(sim: Command, session: Session): void {
           settle: settlePromises(),
           crc32,
           realTime: () => performance.now(),
-          log: wantsTrace(options) && !json ? (line) => io.out(`${line}\n`) : null,
+          log: options.trace && !json ? (line) => io.out(`${line}\n`) : null,
           ...(options.seed === undefined ? {} : { seed: options.seed }),
         }),
       );

@@ -63,7 +63,6 @@ export function addSettingOptions(
     if (parse) option.argParser(parse as (text: string) => unknown);
     option.attributeName = () => key;
     command.addOption(option);
-    if (key === 'separate') command.addOption(formerAntiAffinity());
   }
 }
 
@@ -78,27 +77,15 @@ export function removalOption(key: keyof typeof listEdits): Option {
   return option;
 }
 
-function formerAntiAffinity() {
-  const option = new Option('--separate <group>').argParser(groupArgument);
-  option.attributeName = () => 'formerSeparate';
-  return option.hideHelp().conflicts('separate');
-}
-
 /** The repeatable options whose values a request spells differently. */
 interface Collected {
   readonly separate?: readonly string[];
-  readonly formerSeparate?: readonly string[];
   readonly affinity?: readonly Affinity[];
 }
 
 /** Returns all of a command's options, with the settings among them as a request has them. */
 export function withSettingsRead<Options extends object>(options: Options) {
-  const {
-    formerSeparate,
-    separate = formerSeparate,
-    affinity,
-    ...rest
-  }: Options & Collected = options;
+  const { separate, affinity, ...rest }: Options & Collected = options;
   return {
     ...rest,
     ...defined({

@@ -52,11 +52,6 @@ const editedKeys = Object.keys(listEdits) as (keyof typeof listEdits)[];
 
 const unsettable = [...Object.keys(removable), ...cloudInitSettings];
 
-function removableOption(text: string): string {
-  if (text === 'separate') return 'anti-affinity'; // its former name
-  return oneOf(unsettable)(text);
-}
-
 /** The command, with the options that do not follow from the table of settings. */
 function setCommand(vm: Command) {
   return vm
@@ -122,7 +117,7 @@ export function addSet(vm: Command, session: Session): void {
     .option(
       '--unset <option>',
       `remove a setting: ${unsettable.join(', ')} (repeatable)`,
-      each(removableOption),
+      each(oneOf(unsettable)),
     )
     .option('--disk <disk>', 'the disk that --required applies to, such as disk1')
     .option(

@@ -43,12 +43,12 @@ export function routeAttributes(key: RouteKey, part: 'body' | 'query' | 'reply')
   return attributesOf(schema);
 }
 
-/** Leaves out former names, and values of any type, which Terraform's collections cannot hold. */
+/** Leaves out values of any type, which Terraform's collections cannot hold. */
 export function attributesOf({ properties = {}, required = [] }: JsonSchema): Attributes {
   const attributes: Record<string, Attribute> = {};
   for (const [key, schema] of Object.entries(properties)) {
     const shape = shapeOf(schema);
-    if (shape === null || schema.aliasOf !== undefined) continue;
+    if (shape === null) continue;
     const { meaning = '', defaultText = '' } = schema;
     const use = required.includes(key) ? 'required' : 'optional';
     const defaultValue = constantIn(defaultText, shape);

@@ -39,7 +39,7 @@ describe('exit status 2, one line what, one line what to do', () => {
     ['no name', 'vm create --memory 96MiB --disk 1GiB', /name of the VM is missing/],
     ['more vCPUs than QEMU takes', `${create} --cpus 255`, /whole number from 1 to 254/],
     ['no processor', `${create} --cpus 0`, /whole number from 1 to 254/],
-    ['too few hosts', 'demo --hosts 2', /whole number from 3 to 9/],
+    ['too few hosts', 'demo --storage-hosts 2', /whole number from 3 to 9/],
     [
       'two tokens',
       'host join --token a --token-file b --name n --dir d --storage-address a:1 --ha-address a:2',
@@ -281,7 +281,8 @@ web/disk0
 describe('vm', () => {
   it('create does what the options say', async () => {
     const { manager, run } = await served();
-    const options = '--disk 1GiB --cpus 2 --policy mirror --boot disk --unprotected --hosts';
+    const options =
+      '--disk 1GiB --cpus 2 --policy mirror --boot disk --unprotected --storage-hosts';
     const said = await run([...`${create} ${options}`.split(' '), 'host-3, host-2,host-1']);
     const { id, spec } = manager.vm('web');
     expect(said).toEqual({
@@ -303,7 +304,7 @@ describe('vm', () => {
   });
 
   it('create wants hosts with commas between them', async () => {
-    const { status, err } = await alone(`${create} --hosts h1,,h3`);
+    const { status, err } = await alone(`${create} --storage-hosts h1,,h3`);
     expect(status).toBe(2);
     expect(err).toMatch(/Expected host names separated by commas/);
   });
@@ -414,7 +415,7 @@ priority: high
   });
 
   it('with the hosts of its objects', async () => {
-    const placed = `${whole}hosts: [host-3, host-2, host-1]\nobjectHosts:\n  disk1: [host-2]\n`;
+    const placed = `${whole}storageHosts: [host-3, host-2, host-1]\nobjectHosts:\n  disk1: [host-2]\n`;
     expect((await createFrom(placed)).status).toBe(0);
     expect(host.manager.object('web/disk0').components[0]?.host).toBe('host-3');
     expect(host.manager.object('web/disk1').voters).toEqual(['host-2']);
@@ -585,28 +586,23 @@ describe('cluster and hosts', () => {
     });
   });
 
-  it.each(['--skip-mount-check', '--shared'])(
-    'add-device takes a plain directory with %s',
-    async (flag) => {
-      const [dir, device] = [join(testFolder(), 'h1'), join(testFolder(), 'device')];
-      const addresses = ['--storage-address', '127.0.0.1:7440', '--ha-address', '127.0.0.1:7441'];
-      await runCaptured(['cluster', 'init', '--dir', dir, '--host', 'h1', ...addresses]);
-      mkdirSync(device);
-      const add = [
-        'host',
-        'add-device',
-        device,
-        '--class',
-        'fast',
-        '--config',
-        join(dir, 'config.yaml'),
-      ];
-      expect((await runCaptured(add)).err).toMatch(
-        /Nothing is mounted at .*\n.*--skip-mount-check/,
-      );
-      expect(await runCaptured([...add, flag])).toMatchObject({ status: 0, err: '' });
-    },
-  );
+  it('add-device takes a plain directory with --skip-mount-check', async () => {
+    const [dir, device] = [join(testFolder(), 'h1'), join(testFolder(), 'device')];
+    const addresses = ['--storage-address', '127.0.0.1:7440', '--ha-address', '127.0.0.1:7441'];
+    await runCaptured(['cluster', 'init', '--dir', dir, '--host', 'h1', ...addresses]);
+    mkdirSync(device);
+    const add = [
+      'host',
+      'add-device',
+      device,
+      '--class',
+      'fast',
+      '--config',
+      join(dir, 'config.yaml'),
+    ];
+    expect((await runCaptured(add)).err).toMatch(/Nothing is mounted at .*\n.*--skip-mount-check/);
+    expect(await runCaptured([...add, '--skip-mount-check'])).toMatchObject({ status: 0, err: '' });
+  });
 
   it('join refuses what is no token', async () => {
     const { folder, file } = await served();

@@ -1,7 +1,6 @@
 // `holdfast events` and `vm timeline`, while host-2 is down.
 
-import { createServer } from 'node:http';
-import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { createClient } from '../../../src/api/client/client.ts';
 import { exchange } from '../../../src/api/client/exchange.ts';
 import type { ClusterEvent } from '../../../src/model/events.ts';
@@ -90,25 +89,6 @@ it('follows across a restart of the API, without a gap or a repeat', async () =>
   closed.abort();
   expect((await running).status).toBe(0);
   expect(textsOf(out).filter((text) => text !== 'zero')).toEqual(['one', 'two', 'three']);
-});
-
-it('follows a daemon of a release without history', async () => {
-  await host.server.close();
-  const old = createServer(({ url }, response) => {
-    if (url === '/v1/events') return void response.write('data: {"text":"old"}\n\n');
-    const message = `There is no GET ${url} in this API.`;
-    response.writeHead(404).end(JSON.stringify({ code: 'bad-request', message, todo: '' }));
-  }).listen(host.socketPath);
-  onTestFinished(() => void old.close());
-  const closed = new AbortController();
-  let out = '';
-  const print = (text: string) => {
-    out += text;
-    closed.abort();
-  };
-  expect((await run('events -o json', { closed: closed.signal, out: print })).status).toBe(0);
-  expect(textsOf(out)).toEqual(['old']);
-  expect((await run('events --since 1h')).status).toBe(1);
 });
 
 it('draws a timeline to scale, from the events of the target if the master has died', async () => {

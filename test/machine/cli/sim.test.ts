@@ -68,7 +68,7 @@ describe('sim run', () => {
     const pending = await sim('run', '--no-trace', file(`pending: raising the dead${wrong}`));
     expect(pending.status).toBe(0);
     expect(pending.out).toMatch(/check pending: .*waits for: raising the dead/);
-    expect((await sim('run', '--no-story', file(`pending: nothing${hostDies}`))).status).toBe(1);
+    expect((await sim('run', '--no-trace', file(`pending: nothing${hostDies}`))).status).toBe(1);
   });
 
   it('refuses a bad file with line and key, each mistake on its line', async () => {

@@ -118,17 +118,22 @@ const stored = { separate: 'front', readyWhen: 'heard', whenHung: 'leave' };
 const vmFile = (keys: string) =>
   host.file('vm.yaml', `name: web\nmemory: 1GiB\ndisks: [{size: 1GiB}]\n${keys}\n`);
 
-it.each([
-  ['--anti-affinity', '--storage-hosts'],
-  ['--separate', '--hosts'],
-])('`vm create %s %s` sends the stored names', async (group, hosts) => {
-  await cli(...create, group, 'front', hosts, 'host-3', '--policy', 'single');
+it('`vm create --anti-affinity --storage-hosts` sends the stored names', async () => {
+  await cli(
+    ...create,
+    '--anti-affinity',
+    'front',
+    '--storage-hosts',
+    'host-3',
+    '--policy',
+    'single',
+  );
   expect([spec().separate, voters()]).toEqual(['front', ['host-3']]);
 });
 
 it.each([
   ['--anti-affinity', 'heartbeat', 'ignore'],
-  ['--separate', 'heard', 'leave'],
+  ['--anti-affinity', 'heard', 'leave'],
 ])('`vm set %s` with %s and %s sends the stored names', async (group, ready, hung) => {
   await host.addVm('web');
   await cli('vm', 'set', 'web', group, 'front', '--ready-when', ready, '--when-hung', hung);
@@ -177,17 +182,16 @@ it.each([
 
 it.each([
   'antiAffinity: front\nstorageHosts: [host-3]\npolicy: single\nreadyWhen: heartbeat\nwhenHung: ignore',
-  'separate: front\nhosts: [host-3]\npolicy: single\nreadyWhen: heard\nwhenHung: leave',
+  'antiAffinity: front\nstorageHosts: [host-3]\npolicy: single\nreadyWhen: heard\nwhenHung: leave',
 ])('a VM file with %j sends the stored names', async (keys) => {
   await cli('vm', 'create', '-f', vmFile(keys));
   expect([spec(), voters()]).toMatchObject([stored, ['host-3']]);
 });
 
-it('refuses a former name beside the current one, and never suggests it', async () => {
-  const both = await cli(...create, '--anti-affinity', 'a', '--separate', 'b');
-  expect(both).toMatchObject({ status: 2, err: expect.stringContaining('cannot be used with') });
-  const inFile = await cli('vm', 'create', '-f', vmFile('antiAffinity: a\nseparate: b'));
-  expect(inFile.err).toMatch(/:5: separate: is the former name of antiAffinity/);
+it('tells a file with a key of the API its own key, and suggests no name of the API', async () => {
+  const { err } = await cli('vm', 'create', '-f', vmFile('separate: b\nhosts: [host-3]'));
+  expect(err).toContain(':4: separate: unknown key, did you mean antiAffinity?');
+  expect(err).toContain(':5: hosts: unknown key, did you mean storageHosts?');
   expect(host.manager.vms()).toEqual([]);
   const suggestions = [
     (await cli('vm', 'create', '-f', vmFile('typo: 1'))).err,

@@ -4,7 +4,7 @@ import { manual } from './manual.ts';
 it('operating/why.md', async () => {
   const { prepare, next, rest, crash, cluster } = await manual('operating/why.md');
   const create = (name: string, memory: string, more = '') =>
-    prepare(`vm create ${name} --memory ${memory} --disk size=1G --hosts h3,h1,h2 ${more}`);
+    prepare(`vm create ${name} --memory ${memory} --disk size=1G --storage-hosts h3,h1,h2 ${more}`);
   await create('web', '4G', '--nic bridge=br0 --ip 192.0.2.10/24');
   await prepare('vm start web --on h1');
   await cluster.run(3000);

@@ -72,7 +72,7 @@ const quiet = `
 name: Nothing happens
 duration: 60s
 cluster: {hosts: 3, networks: shared, guest: process}
-vms: [{name: web, on: h1, memoryMiB: 32, disks: [4MiB]}]
+vms: [{name: web, on: h1, memory: 32MiB, disks: [4MiB]}]
 `;
 
 /** Namespaces are root's alone; whoever tests without root has tested everything else. */
@@ -82,7 +82,7 @@ describe.runIf(process.getuid?.() === 0)('lab run', () => {
 name: A split, and a host dies
 duration: 20s
 cluster: {hosts: 4, guest: process}
-vms: [{name: v, count: 3, on: h1, memoryMiB: 32, disks: [4MiB], components: [h2, h3, h4]}]
+vms: [{name: v, count: 3, on: h1, memory: 32MiB, disks: [4MiB], storageHosts: [h2, h3, h4]}]
 steps:
   - {at: 1s, partition: both, groups: [[h1], [h2, h3, h4]]}
   - {at: 17s, heal: all}
@@ -135,8 +135,8 @@ name: Disks at a path, one host cut off, then one dead
 duration: 30s
 cluster: {hosts: 3, guest: process}
 vms:
-  - {name: cut, on: h1, storage: shared, memoryMiB: 32, disks: [4MiB], affinity: {hosts: [h1, h3], required: true}}
-  - {name: dead, on: h2, storage: shared, memoryMiB: 32, disks: [4MiB], affinity: {hosts: [h2, h3], required: true}}
+  - {name: cut, on: h1, storage: shared, memory: 32MiB, disks: [4MiB], affinity: {hosts: [h1, h3], required: true}}
+  - {name: dead, on: h2, storage: shared, memory: 32MiB, disks: [4MiB], affinity: {hosts: [h2, h3], required: true}}
 steps:
   - {at: 1s, isolate: h1, network: both}
   - {at: 13s, heal: all}

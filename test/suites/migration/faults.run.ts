@@ -25,7 +25,7 @@ process.env['NODE_OPTIONS'] = `--import=${new URL('./stop-at-point.mjs', import.
 const scenarioWith = (leaseDuration: string) =>
   readScenario(`{name: Faults in migrations, duration: 1s,
     cluster: {hosts: 3, guest: process, options: {leaseDuration: ${leaseDuration}}},
-    vms: [{name: web, on: h1, memoryMiB: 16, disks: [4MiB]}]}`);
+    vms: [{name: web, on: h1, memory: 16MiB, disks: [4MiB]}]}`);
 const patiently = { timeout: 90_000, interval: 300 };
 /** Longer than the usual lease and its safety margin, so that a failover can begin. */
 const outageMs = 6000;

@@ -78,7 +78,7 @@ type Erase = (drive: VirtualDisk, file: StoredFile) => void;
 function erasing(erase: Erase, fault: (other: VirtualDisk) => void): Promise<string[]> {
   const scenario = readScenario(`{
     name: two replicas, duration: 1s, cluster: { hosts: 3 },
-    vms: [{ name: vm1, on: h1, components: [h1, h2, h3] }] }`);
+    vms: [{ name: vm1, on: h1, storageHosts: [h1, h2, h3] }] }`);
   return inOwnTurn(() => {
     const workload = { intervalMs: 300, blocks: 4, hotBlocks: 1 };
     const world = createWorld(scenario, { ...options, workload });

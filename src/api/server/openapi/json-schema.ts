@@ -59,7 +59,6 @@ function inline(schema: object, use: Use): JsonSchema {
   const {
     meaning,
     defaultText,
-    aliasOf,
     mark: _,
     description,
     ...rest
@@ -76,10 +75,10 @@ function inline(schema: object, use: Use): JsonSchema {
     else if (key !== 'additionalProperties' || use === 'request') result[key] = value;
   }
   const text = [
-    aliasOf === undefined ? meaning : `The former name of \`${aliasOf}\`.`,
+    meaning,
     use === 'request' && typeof description === 'string' ? `Expected: ${description}.` : '',
     use === 'request' && defaultText ? `Default: ${defaultText}.` : '',
   ];
   if (text.some(Boolean)) result['description'] = text.filter(Boolean).join(' ');
-  return aliasOf === undefined ? result : { ...result, deprecated: true };
+  return result;
 }
