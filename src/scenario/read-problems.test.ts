@@ -173,10 +173,7 @@ describe('VMs', () => {
     ['{name: v, count: 0}', 'count: expected a whole number from 1 to 100000, found 0'],
     ['{name: v, count: 99999}', null],
     ['{name: v, cpus: 1.5}', 'cpus: expected a whole number from 1 to 254, found 1.5'],
-    [
-      '{name: v, memory: 8MiB}',
-      'memory: expected a size from 16MiB to 8TiB, found "8MiB"',
-    ],
+    ['{name: v, memory: 8MiB}', 'memory: expected a size from 16MiB to 8TiB, found "8MiB"'],
     ['{name: v, disks: []}', 'disks: expected a list of 1 to 16, found 0'],
     ['{name: v, disks: 8GiB}', 'disks: expected a list, found "8GiB"'],
     [

@@ -102,7 +102,7 @@ function startSettings(spec: Spec): Map<string, string | undefined> {
 }
 
 /** One line for each setting that the running guest does not have yet, such as `memory: 1GiB -> 2GiB`. */
-export function pendingLines({ spec, pending = [] }: VmReply): string[] {
+export function pendingLines({ spec, pending }: VmReply): string[] {
   const values = pending.map(({ field, active }) => [field, active ?? undefined]);
   const now = startSettings({ ...spec, ...(Object.fromEntries(values) as Partial<Spec>) });
   const next = startSettings(spec);

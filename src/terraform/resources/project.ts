@@ -92,11 +92,16 @@ export const projectResource: Resource = {
     const body = config as PartOf<'POST /v1/projects', 'body'>;
     note({ id: (await client.call('POST /v1/projects', { body })).name });
   },
-  async update({ client, planned }) {
+  async update({ client, planned }, prior) {
     const { id, name: _, filter = null, addresses = [], pools, ...lists } = planned;
+    // What was set by hand stays, unless the configuration changes the key.
+    const changed = changedKeys({ pools: [], ...prior }, planned, ['filter', 'addresses', 'pools']);
+    const demands = mapItems({ filter, addresses, pools }, (value, key) =>
+      changed.includes(key) ? value : undefined,
+    );
     // A limit that the request leaves out would stay.
     const quota = mapItems(quotaKeys, (_one, key) => valueAt(planned['quota'], key) ?? null);
-    const body = { ...lists, ...({ filter, addresses, pools } as object), quota: quota as object };
+    const body = { ...lists, ...(demands as object), quota: quota as object };
     await client.call('PATCH /v1/projects/:project', { project: String(id), body });
   },
   async remove({ client }, { id }) {

@@ -39,7 +39,7 @@ describe('exit status 2, one line what, one line what to do', () => {
     ['no name', 'vm create --memory 96MiB --disk 1GiB', /name of the VM is missing/],
     ['more vCPUs than QEMU takes', `${create} --cpus 255`, /whole number from 1 to 254/],
     ['no processor', `${create} --cpus 0`, /whole number from 1 to 254/],
-    ['too few hosts', 'demo --storage-hosts 2', /whole number from 3 to 9/],
+    ['too few hosts', 'demo --hosts 2', /whole number from 3 to 9/],
     [
       'two tokens',
       'host join --token a --token-file b --name n --dir d --storage-address a:1 --ha-address a:2',
