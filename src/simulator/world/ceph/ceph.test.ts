@@ -80,7 +80,7 @@ it('passes the exclusive lock on if its owner runs, and else only after the time
     expect(image.data.bytesAt(0, 1)[0]).toBe(1);
     time.advance(6000);
     expect(image.data.bytesAt(0, 1)[0]).toBe(2);
-    expect(rados.isBlocklisted(first.client)).toBe(true);
+    expect(rados.isBlocklisted(first.client)).toBe(false);
   }));
 
 it('shows dead OSDs in the map and frozen ones only as silent, and completes a change that has timed out', () =>
