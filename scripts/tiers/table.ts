@@ -131,13 +131,16 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'upgrade',
-    limitMinutes: { test: 5, hook: 2 },
+    projects: ['e2e'],
+    files: under('test/e2e', 'upgrade-from-release.test.ts', 'stored-releases.test.ts'),
+    env: { SEEDS: '1' },
     paths: [
       ...formats,
       ...store,
       ...network,
       'src/host/settings/',
       'src/manager/context/upgrade/',
+      'src/daemon/migrations/',
       'test/e2e/support/',
     ],
     gate: [{ minutes: 7 }],

@@ -18,6 +18,7 @@ import {
   type Levels,
   newClusterLevels,
   noLevels,
+  oldestLevel,
   readLevels,
   supportedLevel,
 } from '../model/feature-level.ts';
@@ -125,6 +126,7 @@ export async function joinCluster(
   const made = await makeFolder(host.dir, async (draft) => {
     const answer = await askWithOwnKey(requestFile, token, describe(host, false));
     const { key, certificate, members, levels, caKey } = answer;
+    if (levels.floor < oldestLevel) throw clusterTooOld(token, host.name, levels);
     const { ca } = token.credentials;
     if (!(await isIssuedFor(ca, certificate, key))) {
       throw new HoldfastError('unauthorized', `${token.issuer} answered with a wrong certificate`);
@@ -136,6 +138,14 @@ export async function joinCluster(
   });
   await rm(requestFile, { force: true });
   return made;
+}
+
+/** An issuer tells its level only when it has admitted the host. */
+function clusterTooOld({ issuer }: JoinToken, name: string, { floor }: Levels): HoldfastError {
+  const text = `The cluster of ${issuer} is at feature level ${floor}, and this release needs level ${oldestLevel}`;
+  return new HoldfastError('upgrade-required', text, {
+    hint: `The cluster already lists ${name}, so run \`holdfast host remove ${name}\` there. Then upgrade the cluster, and join again.`,
+  });
 }
 
 /** Asks to join with a key of the host's own. Once the cluster has admitted a host, the host's name belongs to this
@@ -340,6 +350,6 @@ async function writeHost(
   await keepCertificateCopies(data, files);
   const state = await openStateFiles({ dataDir: data, name, clusterId: clusterIdOf(files.ca) });
   await (await openMembers(statePaths(data).members, state.members)).merge(files.members);
-  if (files.levels.floor > 0) await state.level.write(formatLevelFile(files.levels));
+  await state.level.write(formatLevelFile(files.levels));
   return state;
 }

@@ -56,6 +56,7 @@ import type { IssuerHost } from './join/names.ts';
 import { createJoinTokens, type JoinTokens } from './join/tokens.ts';
 import { dismissKeeper } from './keeper/keeper-link.ts';
 import { openMemberPorts } from './member-ports.ts';
+import { assertDataIsUpgraded } from './migrations/data-level.ts';
 import { hostNetwork } from './network/host-network.ts';
 import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';
@@ -96,6 +97,7 @@ async function runOnce(
   onHost?: (host: Host) => void,
 ): Promise<'stopped' | 'again'> {
   const configured = await readConfig(configFile);
+  await assertDataIsUpgraded(configured);
   const log = createLog({ host: configured.name, ...configured.log });
   onLog(log);
   const disk = await lockStore(configured, log);

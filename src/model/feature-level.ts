@@ -17,6 +17,9 @@ import { scratchNeed } from './vm/vm.ts';
 /** The highest level that this build supports. */
 export const supportedLevel = 8;
 
+/** The lowest level at which this build runs: that of the last release. `host upgrade-data` takes older data there. */
+export const oldestLevel = 7;
+
 /** The entries of a record's `needs` that this build understands. */
 export const knownNeeds: readonly string[] = [
   rbdNeed,

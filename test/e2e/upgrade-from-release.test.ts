@@ -1,4 +1,4 @@
-// The upgrade from the last release. test/suites/upgrade/ has the older ones.
+// The upgrade from the last release. stored-releases.test.ts opens the data of the older ones.
 //
 // The rollback and the old release's lock-out are left to the long run. On virtual time they are in
 // test/virtual/cluster/upgrade/feature-levels.test.ts.

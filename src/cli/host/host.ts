@@ -22,6 +22,7 @@ const parts: Parts = {
   'rotate-certificate': async () => (await import('./rotate-certificate.ts')).addRotateCertificate,
   'reissue-certificate accept-members': async () =>
     (await import('./file-commands.ts')).addFileCommands,
+  'upgrade-data': async () => (await import('./upgrade-data.ts')).addUpgradeData,
   'list show': async () => addInspection,
   why: async () => (await import('../monitoring/why.ts')).addHostWhy,
   stats: async () => (await import('../monitoring/stats-command.ts')).addHostStats,
@@ -49,14 +50,17 @@ function addRun(host: Command): void {
     .command('run')
     .description('Run the host daemon in the foreground')
     .requiredOption('--config <file>', "the host's configuration file")
-    .option('--check', 'only check the file, and start nothing')
+    .option('--check', 'only check the file and the level of the data, and start nothing')
     .note(
       'SIGTERM or Ctrl-C stops the daemon. Its guests survive a quick restart; with the default timings they are paused after 3 s without a daemon, unless you run `holdfast host prepare-restart` first.',
     )
     .examples('holdfast host run --config /var/lib/holdfast/config.yaml')
     .action(async ({ config, check }) => {
-      const { readConfig } = await import('../../daemon/config.ts');
-      if (check) return void (await readConfig(config));
+      if (check) {
+        const { readConfig } = await import('../../daemon/config.ts');
+        const { assertDataIsUpgraded } = await import('../../daemon/migrations/data-level.ts');
+        return assertDataIsUpgraded(await readConfig(config));
+      }
       // Imported here, because no other command needs the daemon's code, and loading it takes time.
       const { runDaemon } = await import('../../daemon/main.ts');
       await runDaemon(config);

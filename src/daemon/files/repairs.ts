@@ -7,10 +7,12 @@ import { writeFileDurably } from '../../platform/disk/durable-file.ts';
 import { installationOf } from '../../platform/net/members.ts';
 import { clusterIdOf, createHostRequest, signHost } from '../../platform/net/pki.ts';
 import { isSignedBy } from '../../platform/net/trust.ts';
+import type { LocalDisk } from '../../ports/disk.ts';
 import { identityOf } from '../ca/host-credentials.ts';
 import { readNextCa } from '../ca/next-ca.ts';
 import { isCaKey, readCaKey } from '../ca-key.ts';
 import { type HostConfig, readConfig, statePaths } from '../config.ts';
+import { sealOldFiles } from '../migrations/seals.ts';
 import {
   candidatesFor,
   checkCredentialFiles,
@@ -22,12 +24,15 @@ import { assertHasData } from './host-files.ts';
 import { acceptMemberList, openMemberList, openStateFiles } from './state-files.ts';
 
 /** The lock of the store keeps a daemon out. */
-async function whileStopped<T>(file: string, work: (config: HostConfig) => Promise<T>): Promise<T> {
+export async function whileStopped<T>(
+  file: string,
+  work: (config: HostConfig, store: LocalDisk) => Promise<T>,
+): Promise<T> {
   const config = await readConfig(file);
   assertHasData(config);
   const store = await openLocalDisk(statePaths(config.dataDir).store);
   try {
-    return await work(config);
+    return await work(config, store);
   } finally {
     store.close();
   }
@@ -86,6 +91,8 @@ async function caKeyFor(config: HostConfig, ca: string, file?: string): Promise<
 /** That of the member list. A removed host must not get the certificate of the machine that has its name now. */
 async function versionFor(config: HostConfig, ca: string) {
   const owner = { ...config, clusterId: clusterIdOf(ca) };
+  // `host upgrade-data` needs the certificate, so the data may still be old.
+  await sealOldFiles(owner);
   const members = await openMemberList(owner, (await openStateFiles(owner)).members);
   const member = members.get(config.name);
   const installation = installationOf(member);

@@ -54,7 +54,7 @@ export interface Verdict {
   readonly needsWrite: boolean;
 }
 
-/** Decides between a file and its copy. Unless `needsSeal`, a file without a seal is the last word of an older release. */
+/** Decides between a file and its copy. Unless `needsSeal`, a file without a seal counts as the newer one. */
 export function judge(path: string, file: Reading, copy: Reading, needsSeal: boolean): Verdict {
   const sequence = Math.max(file.sequence, copy.sequence);
   const verdict = (content: string | null, damage: FileDamage | null): Verdict => ({

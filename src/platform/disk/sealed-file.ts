@@ -16,8 +16,6 @@ import { smallFile, writeFileDurably } from './durable-file.ts';
 export interface SealedFileOptions {
   readonly path: string;
   readonly label: string;
-  /** A file without a seal counts as damaged. */
-  readonly needsSeal: boolean;
   readonly onDamage: (damage: FileDamage) => void;
 }
 
@@ -42,14 +40,6 @@ export class SealedFile implements SmallFile {
     });
   }
 
-  /** Resolves when whatever content the file has is sealed. */
-  ensureSealed(): Promise<void> {
-    return this.#turns.run(async () => {
-      const { content, needsWrite } = await this.#examine();
-      if (content !== null && needsWrite) await this.#write(content);
-    });
-  }
-
   write(content: string): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#sequence === null) await this.#examine();
@@ -58,7 +48,7 @@ export class SealedFile implements SmallFile {
   }
 
   async #examine(): Promise<Verdict> {
-    const { path, label, needsSeal, onDamage } = this.#options;
+    const { path, label, onDamage } = this.#options;
     const failures: unknown[] = [];
     const read = async (from: string) => {
       const text = await smallFile(from)
@@ -69,7 +59,7 @@ export class SealedFile implements SmallFile {
         });
       return unseal(text, label);
     };
-    const verdict = judge(path, await read(path), await read(copyOf(path)), needsSeal);
+    const verdict = judge(path, await read(path), await read(copyOf(path)), true);
     if (verdict.content === null && failures.length > 0) throw failures[0];
     this.#sequence = Math.max(this.#sequence ?? 0, verdict.sequence);
     const found = JSON.stringify(verdict.damage);

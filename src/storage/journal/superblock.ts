@@ -157,12 +157,12 @@ class AlternatingSuperblock implements Superblock {
 
   /** The incarnation grows by a random step: a store that was restored from an image must not make a ballot that it has
    * made before. */
-  begin(): Promise<void> {
+  async begin(): Promise<void> {
     const step = 1 + Math.floor(this.#at.random.stream('start').next() * 2 ** 32);
-    return this.#write({
-      incarnation: incarnation(this.state.incarnation + step),
-      ...withFloor(this.state, this.#at.floor),
-    });
+    const raised = withFloor(this.state, this.#at.floor);
+    await this.#write({ incarnation: incarnation(this.state.incarnation + step), ...raised });
+    // Older builds must refuse the store even if one copy is damaged later.
+    if (raised.floor !== undefined) await this.writeOther();
   }
 
   update(change: SuperblockChange): Promise<void> {
@@ -249,7 +249,7 @@ async function readCopy(disk: LocalDisk, name: string): Promise<SuperblockState 
   try {
     const bytes = new Uint8Array(maxBytes);
     await readFrom(file, 0, bytes);
-    return decode(bytes);
+    return decodeSuperblock(bytes);
   } catch (error) {
     throw fromDisk(error, `reading ${name}`);
   } finally {
@@ -309,7 +309,10 @@ function encode(state: SuperblockState): Uint8Array {
   return block;
 }
 
-function decode(bytes: Uint8Array): SuperblockState | null {
+/** Null if the file's content is no intact copy. */
+export function decodeSuperblock(content: Uint8Array): SuperblockState | null {
+  const bytes = new Uint8Array(maxBytes);
+  bytes.set(content.subarray(0, maxBytes));
   const view = new DataView(bytes.buffer);
   const length = view.getUint32(8);
   if (view.getUint32(0) !== magic || length > maxBytes - 12) return null;

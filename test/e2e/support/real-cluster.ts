@@ -58,7 +58,11 @@ export class RealCluster {
     stdio: ['pipe', 'ignore', 'ignore'],
   });
   /** The first three numbers of its loopback addresses. */
-  readonly network = `127.${randomInt(1, 255)}.${randomInt(0, 256)}`;
+  readonly network: string;
+
+  constructor(network = `127.${randomInt(1, 255)}.${randomInt(0, 256)}`) {
+    this.network = network;
+  }
 
   /** Runs `holdfast` and waits for its end. */
   run(...args: string[]): Promise<Ran> {

@@ -30,8 +30,12 @@ const npmEnvironment = {
 export const currentProgram = join(checkout, 'bin/holdfast');
 
 /** Builds a commit under `build/releases/`, unless it is there already, and returns its `holdfast` program.
- * `isQuick` skips the compiler that releases up to 0.8.0 run before they bundle. */
-export async function buildRelease(commit: string, isQuick = false): Promise<string> {
+ * `isQuick` skips the compiler that releases up to 0.8.0 run before they bundle. `node` is the Node that builds it. */
+export async function buildRelease(
+  commit: string,
+  isQuick = false,
+  node = process.execPath,
+): Promise<string> {
   const releases = join(checkout, 'build/releases');
   const folder = join(releases, isQuick ? `${commit}-quick` : commit);
   if (!existsSync(folder)) {
@@ -39,31 +43,13 @@ export async function buildRelease(commit: string, isQuick = false): Promise<str
     mkdirSync(releases, { recursive: true });
     const draft = mkdtempSync(`${folder}.`);
     try {
-      await buildIn(draft, commit, isQuick);
+      await buildIn(draft, commit, isQuick, node);
       renameSync(draft, folder);
     } finally {
       rmSync(draft, { recursive: true, force: true });
     }
   }
   return join(folder, 'bin/holdfast');
-}
-
-/** Unpacks a commit's `src` under `build/releases/`, unless it is there already, and returns that folder. Its modules load with
- * this checkout's dependencies. */
-export async function sourcesOfRelease(commit: string): Promise<string> {
-  const folder = join(checkout, 'build/releases', `${commit}-sources`);
-  if (!existsSync(folder)) {
-    await assertInHistory(commit);
-    mkdirSync(dirname(folder), { recursive: true });
-    const draft = mkdtempSync(`${folder}.`);
-    try {
-      await unpack(draft, commit);
-      if (!existsSync(folder)) renameSync(join(draft, 'src'), folder);
-    } finally {
-      rmSync(draft, { recursive: true, force: true });
-    }
-  }
-  return folder;
 }
 
 /** Builds a commit's Debian package as its own `make package` does, unless it is there already, and returns the file. */
@@ -106,20 +92,27 @@ async function assertInHistory(commit: string): Promise<void> {
   }
 }
 
-async function buildIn(folder: string, commit: string, isQuick: boolean): Promise<void> {
+async function buildIn(
+  folder: string,
+  commit: string,
+  isQuick: boolean,
+  node: string,
+): Promise<void> {
   await unpack(folder, commit);
+  const env = { ...npmEnvironment, PATH: `${dirname(node)}:${process.env['PATH']}` };
+  const options = { cwd: folder, env };
+  // The bundler of this checkout will do.
+  const install = ['ci', '--loglevel=error', '--no-audit', ...(isQuick ? ['--omit=dev'] : [])];
   if (hasSamePackages(folder)) symlinkSync('../../../node_modules', join(folder, 'node_modules'));
-  else await execute('npm', ['ci', '--loglevel=error'], { cwd: folder, env: npmEnvironment });
+  else await execute('npm', install, options);
   const skipped = ['packages', 'node_modules/.stamp', 'dist/web/index.html'];
   if (isQuick) {
-    await execute(process.execPath, ['scripts/bundle.mjs', '--from-sources', join(folder, 'out')], {
-      cwd: folder,
-    });
+    await execute(node, ['scripts/bundle.mjs', '--from-sources', join(folder, 'out')], options);
     renameSync(join(folder, 'out/dist'), join(folder, 'dist'));
     rmSync(join(folder, 'out'), { recursive: true });
     skipped.push('dist/.built');
   }
-  await execute('make', [...skipped.flatMap((target) => ['-o', target]), 'build'], { cwd: folder });
+  await execute('make', [...skipped.flatMap((target) => ['-o', target]), 'build'], options);
   // The guest is only the workload, so that of this checkout will do.
   mkdirSync(join(folder, 'build'));
   symlinkSync('../../../guest', join(folder, 'build/guest'));
@@ -144,10 +137,12 @@ function hasSamePackages(folder: string): boolean {
 export class MixedCluster extends RealCluster {
   /** The program for the next command or daemon. */
   program = currentProgram;
+  /** The Node that runs it. */
+  node = process.execPath;
 
   override run(...args: string[]): Promise<Ran> {
     return new Promise((resolve) => {
-      execFile(process.execPath, [this.program, ...args], (error, out, err) => {
+      execFile(this.node, [this.program, ...args], (error, out, err) => {
         resolve({ status: error === null ? 0 : Number(error.code ?? 1), out, err });
       });
     });
@@ -156,7 +151,7 @@ export class MixedCluster extends RealCluster {
   override spawn(host: string): ChildProcess {
     const log = openSync(this.log(host), 'a');
     const config = join(this.folder, host, 'config.yaml');
-    const child = spawn(process.execPath, [this.program, 'host', 'run', '--config', config], {
+    const child = spawn(this.node, [this.program, 'host', 'run', '--config', config], {
       detached: true,
       stdio: ['ignore', log, log],
     });

@@ -21,16 +21,12 @@ export interface Stalled {
 }
 
 /** Runs a call until this share of it is done. To all others it then looks as if its host had died. */
-export async function stalledCall(
-  request: Request,
-  share: number,
-  run = carryOut,
-): Promise<Stalled> {
+export async function stalledCall(request: Request, share: number): Promise<Stalled> {
   let [isReached, onStalled, release] = [false, () => {}, () => {}];
   const stalled = new Promise<void>((resolve) => (onStalled = resolve));
   const released = new Promise<void>((resolve) => (release = resolve));
   const control = new AbortController();
-  const done = run(request, {
+  const done = carryOut(request, {
     signal: control.signal,
     progress: (doneBytes, totalBytes) => void (isReached ||= doneBytes >= share * totalBytes),
     async step() {
@@ -53,12 +49,8 @@ export async function stalledCall(
   return { resume, cancel };
 }
 
-export const stalledAt = (
-  at: RepositoryAccess,
-  args: BackupSource,
-  share: number,
-  run = carryOut,
-) => stalledCall({ name: 'write', at, args }, share, run);
+export const stalledAt = (at: RepositoryAccess, args: BackupSource, share: number) =>
+  stalledCall({ name: 'write', at, args }, share);
 
 /** Waits until the checkpoints of the VM `web` cover packs of this size. */
 export async function untilReusable(at: RepositoryAccess, bytes: number): Promise<void> {

@@ -39,7 +39,7 @@ test('a host that is ahead may prune at every step of a backup', async () => {
 test.each([
   { host: 2, dated: 0, left: [0] },
   { host: -48, dated: -2, left: [] },
-  // A writer of release 0.4.0 on a share that is ahead, or a share that has jumped forward
+  // A share that has jumped forward
   { host: -2, dated: -2, left: [-2] },
   { host: 0, dated: 48, left: [0] },
 ])('a host at $host h prunes an unfinished backup dated $dated h', async (row) => {
@@ -51,14 +51,11 @@ test.each([
   );
 });
 
-test.each([
-  { host: -2, dated: 0 },
-  { host: 2, dated: 2 },
-])('a writer at $host h dates its backup $dated h', async ({ host, dated }) => {
+test.each([-2, 2])("a writer at %i h dates its backup by the share's clock", async (host) => {
   const { folder } = await withUnfinished(-5);
   setHostAhead(host);
   touchFolder(folder);
-  expect(hoursFromNow(statSync(folder).mtimeMs)).toBe(dated);
+  expect(hoursFromNow(statSync(folder).mtimeMs)).toBe(0);
 });
 
 test("an S3 server's time is taken from its replies, and outlasts a jump of the host's clock", () => {

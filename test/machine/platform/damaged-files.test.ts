@@ -8,7 +8,6 @@ import { readConfig } from '../../../src/daemon/config.ts';
 import { checkCredentialFiles } from '../../../src/daemon/files/credential-files.ts';
 import { acceptMembers, reissueCertificate } from '../../../src/daemon/files/repairs.ts';
 import { openMemberList, openStateFiles } from '../../../src/daemon/files/state-files.ts';
-import { formatLevelFile } from '../../../src/model/feature-level.ts';
 import { vmId } from '../../../src/model/ids.ts';
 import { type FileDamage, seal, unseal } from '../../../src/model/primitives/seal.ts';
 import { clusterIdOf } from '../../../src/platform/net/pki.ts';
@@ -65,17 +64,11 @@ it('a state file and its copy restore each other, and the damage is reported onc
   }
 });
 
-it('a file that a release without seals has rewritten is good until the floor is 5', async () => {
+it('a file without a seal is damaged', async () => {
   const host = await newHost();
-  const rewrite = (text: string) => writeFileSync(host.path('data/policies.json'), text);
-  await (await host.open()).level.write(formatLevelFile({ floor: 4, level: 4 }));
   await (await host.open()).policies.write('[1]\n');
-  rewrite('[2]\n');
-  const files = await host.open();
-  expect([await files.policies.read(), host.found]).toEqual(['[2]\n', []]);
-  await files.level.write(formatLevelFile({ floor: 5, level: 4 }));
-  rewrite('[3]\n');
-  expect(await (await host.open()).policies.read()).toBe('[2]\n');
+  writeFileSync(host.path('data/policies.json'), '[2]\n');
+  expect(await (await host.open()).policies.read()).toBe('[1]\n');
   expect(host.found).toMatchObject([{ how: 'damaged' }]);
 });
 

@@ -578,8 +578,12 @@ describe('the feature level', () => {
       await joinCluster(joining(folder, name, (await first.tokens.create()).token));
       return join(folder, name);
     };
-    expect(existsSync(levelFile(await joinAt('host-2', noLevels)))).toBe(false);
-    const finishing = { floor: 1, level: 0 };
+    await expect(joinAt('host-2', { floor: 6, level: 6 })).rejects.toMatchObject({
+      code: 'upgrade-required',
+      hint: expect.stringContaining('holdfast host remove host-2'),
+    });
+    expect(existsSync(join(folder, 'host-2'))).toBe(false);
+    const finishing = { floor: 8, level: 7 };
     expect(levelsIn(await joinAt('host-3', finishing))).toEqual(finishing);
     expect(levelsIn(await joinAt('host-4', newClusterLevels))).toEqual(newClusterLevels);
     expect(first.members.get(hostId('host-4'))).not.toHaveProperty('supportedLevel');

@@ -2,7 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { stalledAt, stalledCall, untilReusable } from '../../machine/backup/attempts.ts';
 import { call, digest, MiB, noise, Site, sourceOf } from '../../machine/backup/fixture.ts';
@@ -14,7 +14,6 @@ import {
   prepare,
 } from '../../machine/backup/resumed-site.ts';
 import { cleanUp, temporaryFolder, unmount } from '../../machine/platform/fixture.ts';
-import { takeTurns } from './shared-repository.ts';
 
 test('the work adds up over several interruptions, and overtaken attempts go', async () => {
   const { site, backUp, cancelAt } = await prepare();
@@ -99,10 +98,4 @@ test('an interrupted copy is resumed too, under another key', async () => {
   const made = await call(to.at, 'copy', step());
   expect(made.storedBytes).toBeLessThan(content.length / 2);
   expect(await to.restored(made.id)).toBe(digest(content));
-});
-
-test('hosts of release 0.6.0 share the repository', async () => {
-  const site = new Site(await temporaryFolder(), true);
-  await takeTurns(site, site.at, (id) => utimesSync(`${site.at.path}/incoming/${id}`, 0, 0));
-  expect(filesIn(site)).toEqual([]);
 });

@@ -1,11 +1,12 @@
-// Real power cuts: the hosts are on ext4, XFS and Btrfs, which lose all that was not synced. The cluster begins with the last
-// release, so the first cuts hit the conversion. CUTS and SEED come from the environment.
+// Real power cuts: the hosts are on ext4, XFS and Btrfs, which lose all that was not synced. The disks are made by release
+// 0.5.0, so the first cuts hit the conversion. CUTS and SEED come from the environment.
 
 import { mkdtempSync, readFileSync, rmSync, watch } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
+import { upgradeData } from '../../../src/daemon/migrations/upgrade-data.ts';
 import { until, withProcessGuests } from '../../e2e/support/real-cluster.ts';
 import { buildRelease, currentProgram, MixedCluster } from '../../e2e/support/releases.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
@@ -207,8 +208,11 @@ it(`loses no flushed block in ${cuts} power cuts`, { timeout: 0 }, async () => {
     while (ledger.flushes < 3) await ledger.batch(served.client, random, 256);
     await served.end();
   }
-  for (const host of hosts) await cluster.install(host, currentProgram);
-  await cluster.ask('host-1', 'cluster', 'upgrade', 'finish');
+  for (const host of hosts) {
+    await cluster.stopDaemon(host);
+    await upgradeData(join(cluster.folder, host, 'config.yaml'));
+  }
+  await boot(hosts);
 
   const ledger = new Ledger();
   const hit = { conversion: 0, resync: 0 };

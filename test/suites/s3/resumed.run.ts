@@ -4,7 +4,6 @@ import { expect, test } from 'vitest';
 import { stalledAt, untilReusable } from '../../machine/backup/attempts.ts';
 import { call, digest, MiB, noise, Site, sourceOf } from '../../machine/backup/fixture.ts';
 import { temporaryFolder } from '../../machine/platform/fixture.ts';
-import { takeTurns } from '../backup/shared-repository.ts';
 import { filesIn, withMinio } from './fixture.ts';
 import { deleteEverything } from './minio.ts';
 import { proxied } from './proxy.ts';
@@ -77,16 +76,6 @@ test('a prune removes what nobody has come back for', async () => {
   await (await stall()).cancel();
   await call(at, 'pruneInterrupted', []);
   expect(await filesIn({ bucket })).toEqual(['repository.json']);
-});
-
-test('hosts of release 0.6.0 share the bucket', async () => {
-  const { at, bucket } = await newBucket();
-  await takeTurns(new Site(await temporaryFolder(), false), at, async (id) => {
-    // This is what a prune does with an abandoned backup. One with a fast clock would do it to the running one too.
-    for (const object of (await bucket.list(`incoming/${id}/`)).values())
-      await bucket.remove(object);
-  });
-  expect(await filesIn({ bucket })).toEqual(['catalog', 'repository.json']);
 });
 
 test("the requests for one VM's night do not grow with the other VMs' backups", async () => {

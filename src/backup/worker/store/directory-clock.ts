@@ -26,9 +26,9 @@ function timeOfShare(folder: string): number | null {
   return nowMs;
 }
 
-/** A prune of release 0.4.0 judges by its host's clock, so the folder gets the later of the two times. */
+/** Gives the folder the share's time. */
 export function touchFolder(folder: string): void {
-  const nowMs = Math.max(timeOfShare(folder) ?? 0, Date.now());
+  const nowMs = timeOfShare(folder) ?? Date.now();
   // Where this is not allowed, the file that was just created has dated the folder.
   attempt(() => setTime(folder, nowMs));
 }
@@ -44,7 +44,7 @@ export function abandonedIn(
   return names.filter((name) => {
     const path = `${folder}/${name}`;
     const atMs = lstatSync(path, { throwIfNoEntry: false })?.mtimeMs;
-    // The share's clock may have jumped, and a writer of release 0.4.0 dates its folder by its host's.
+    // The share's clock may have jumped.
     if (atMs === undefined || Math.abs(Date.now() - atMs) < lifetimeMs(name)) return false;
     // A date in the future tells no age, so the hour begins now.
     if (atMs - nowMs >= abandonedAfterMs) attempt(() => setTime(path, nowMs));
