@@ -69,7 +69,7 @@ export class ScratchFolder {
   }
 }
 
-/** The drives of a workstation are not the cluster's. A dry run may have no cluster, and an older release no answer. */
+/** The drives of a workstation are not the cluster's. A dry run may have no cluster. */
 async function requiresEncryptionHere({ session, isDryRun }: Asking): Promise<boolean> {
   try {
     return (

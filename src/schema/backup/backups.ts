@@ -98,7 +98,10 @@ export const BackupSchema = closed({
   ),
   project: optional(Type.String(), 'The project that the VM was in.'),
   cluster: text('Name of its cluster.'),
-  clusterId: optional(Type.String(), 'Id of its cluster. Older releases do not record it.'),
+  clusterId: optional(
+    Type.String(),
+    'Id of its cluster. Absent in backups from before release 0.5.0.',
+  ),
   origin: optional(
     Type.String(),
     'If the VM was promoted or restored: id of the first VM of its lineage.',

@@ -7,5 +7,5 @@ export const position = optional(
     handover: integer('The number of the handover under which the VM ran; 0: none.'),
     sequence: integer('A counter within that.'),
   }),
-  'What orders the backups of a VM without a clock. Older releases do not record it.',
+  'What orders the backups of a VM without a clock. Absent in backups from before release 0.5.0.',
 );

@@ -135,7 +135,7 @@ export const VmSpecSchema = closed({
   disks: field(Type.Array(DiskSpec), 'Disk objects, and disks at paths and on Ceph.'),
   hardware: optional(
     HardwareReply,
-    'The pinned virtual hardware; absent for a VM that release 0.1.0 created.',
+    'The pinned virtual hardware; absent for a VM from before release 0.2.0.',
   ),
   nics: optional(Type.Array(NicReply), 'The network cards.'),
   cloudInit: optional(CloudInit, 'The cloud-init settings. A viewer gets no `userData`.'),

@@ -26,9 +26,9 @@ function timeOfShare(folder: string): number | null {
   return nowMs;
 }
 
-/** Gives the folder the share's time. */
+/** The folder gets the later of the share's time and the host's, so that it outlasts the correction of a slow share's clock. */
 export function touchFolder(folder: string): void {
-  const nowMs = timeOfShare(folder) ?? Date.now();
+  const nowMs = Math.max(timeOfShare(folder) ?? 0, Date.now());
   // Where this is not allowed, the file that was just created has dated the folder.
   attempt(() => setTime(folder, nowMs));
 }

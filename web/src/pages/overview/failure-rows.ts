@@ -34,7 +34,7 @@ export const foldedRows = 4;
 const losingDataOf = (risks: readonly Risk[]): number =>
   sum(risks.map(({ cost, vms }) => (cost === 'lost' ? vms : 0)));
 
-const offOf = (risks: readonly Risk[]): number => sum(risks.map(({ off = 0 }) => off));
+const offOf = (risks: readonly Risk[]): number => sum(risks.map(({ off }) => off));
 
 function rowOf(
   kind: FailureRow['kind'],
