@@ -10,7 +10,7 @@ import { openStateFiles } from '../../src/daemon/files/state-files.ts';
 import { listPids, mentions, readArguments, signal } from '../../src/lab/infra/processes.ts';
 import { formatLevelFile, newClusterLevels } from '../../src/model/feature-level.ts';
 import { hostId } from '../../src/model/ids.ts';
-import { timings } from '../../src/model/limits.ts';
+import { timingKey, timings } from '../../src/model/limits.ts';
 import { type Member, openMembers } from '../../src/platform/net/members.ts';
 import {
   clusterIdOf,
@@ -235,7 +235,7 @@ function settingsOf(member: Member, { guestIntervalMs, stretch }: ClusterOptions
     ha: { address: member.haAddress },
     tls: { ca: 'ca.crt', certificate: 'host.crt', key: 'host.key' },
     timings: Object.fromEntries(
-      stretched.map((name) => [name, `${stretch * timings[`${name}Ms`]}ms`]),
+      stretched.map((name) => [timingKey(name), `${stretch * timings[`${name}Ms`]}ms`]),
     ),
     hypervisor: { driver: 'process', images: { counter } },
   };

@@ -4,7 +4,7 @@ import { defaultSocket } from '../../src/cli/shell/context.ts';
 import { ContextSchema } from '../../src/cli/shell/context-file.ts';
 import { configSchema } from '../../src/daemon/config-schema.ts';
 import { timingRules } from '../../src/model/limits.ts';
-import { formerNamesTable, keysOf, keyTable, valueTypes } from './keys.ts';
+import { keysOf, keyTable, valueTypes } from './keys.ts';
 import { block, page } from './markdown.ts';
 
 export const exampleConfiguration = `
@@ -51,9 +51,6 @@ export function configurationPage(): string {
     below('timings'),
     'The daemon refuses timings that break one of these rules:',
     timingRules.map(({ text }) => `- ${text.replace(/\b[a-z]+[A-Z]\w+/g, '`$&`')}.`).join('\n'),
-    '## Former names',
-    'These keys are still accepted. Keep using them while a host may be rolled back to a release that predates the current names.',
-    formerNamesTable(keys),
     '## Context file',
     'A context file tells the CLI which hosts to talk to. `cluster init` and `host join` write one as `context.yaml`. Relative paths start at the directory of the file.',
     block('yaml', `sockets: [${defaultSocket}]`),

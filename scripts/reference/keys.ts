@@ -43,7 +43,7 @@ export function nameOf({ properties }: Schema, named: NamedTypes): string | unde
   );
 }
 
-/** Lists the keys of an object schema and all keys below them, former names included. */
+/** Lists the keys of an object schema and all keys below them. */
 export function keysOf(group: object, named: NamedTypes = {}, prefix = ''): Key[] {
   const schema: Schema = group;
   return Object.entries(schema.properties ?? {}).flatMap(([name, inner]) => {
@@ -121,26 +121,12 @@ export function keyTable(
   keys: readonly Key[],
   { named = {}, defaults = 'all' }: { named?: NamedTypes; defaults?: 'all' | 'none' } = {},
 ): string {
-  const rows = keys
-    .filter(({ schema }) => schema.aliasOf === undefined)
-    .map(({ path, schema, isRequired }) => {
-      if (!schema.meaning) throw new Error(`The key ${path} has no meaning in its schema`);
-      const fallback = schema.defaultText || (isRequired ? 'required' : '');
-      return [
-        code(path),
-        typeOf(schema, named),
-        defaults === 'all' ? fallback : '',
-        schema.meaning,
-      ];
-    });
+  const rows = keys.map(({ path, schema, isRequired }) => {
+    if (!schema.meaning) throw new Error(`The key ${path} has no meaning in its schema`);
+    const fallback = schema.defaultText || (isRequired ? 'required' : '');
+    return [code(path), typeOf(schema, named), defaults === 'all' ? fallback : '', schema.meaning];
+  });
   return table(['Key', 'Type', 'Default', 'Meaning'], rows);
-}
-
-export function formerNamesTable(keys: readonly Key[]): string {
-  const rows = keys.flatMap(({ path, schema: { aliasOf } }) =>
-    aliasOf === undefined ? [] : [[code(path), code(path.replace(/\w+$/, aliasOf))]],
-  );
-  return table(['Former name', 'Current name'], rows);
 }
 
 export const valueTypes = {

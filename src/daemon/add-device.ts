@@ -16,9 +16,8 @@ import { storeFolder } from '../storage/devices/open.ts';
 import { adoptDrive, type DriveContent, examineDrive } from '../storage/found/adoption.ts';
 import { folderOf } from '../storage/found/folders.ts';
 import { editableDocument } from '../yaml/documents.ts';
-import { readYamlText } from '../yaml/text-file.ts';
-import { configFileKind, type HostConfig, parseConfig, readConfig, statePaths } from './config.ts';
-import { whileConfigLocked, writeConfig } from './config-change.ts';
+import { type HostConfig, parseConfig, readConfig, statePaths } from './config.ts';
+import { readConfigText, whileConfigLocked, writeConfig } from './config-change.ts';
 import { type Formatting, withFormattedDrive } from './drives/format-drive.ts';
 import { mountFaults } from './drives/mount-faults.ts';
 
@@ -236,7 +235,7 @@ async function withDevice(
   { class: deviceClass, capacity }: NewDevice,
   id: StoreId | null,
 ): Promise<string> {
-  const document = editableDocument(await readYamlText(config.file, configFileKind));
+  const document = editableDocument(await readConfigText(config.file));
   const entry = {
     path,
     class: deviceClass,

@@ -1,4 +1,4 @@
-// Rewrites a host's configuration file, for the commands that add and remove devices.
+// Reads and rewrites the text of a host's configuration file.
 
 import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
@@ -6,8 +6,12 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { HoldfastError, isError } from '../model/errors.ts';
 import { writeFileDurably } from '../platform/disk/durable-file.ts';
 import { flock } from '../platform/linux/flock.ts';
+import { readYamlText } from '../yaml/text-file.ts';
 
 const lockRetryMs = 100;
+
+export const readConfigText = (file: string): Promise<string> =>
+  readYamlText(file, { what: 'a configuration file', maxBytes: 2 ** 20 });
 
 export async function whileConfigLocked<Result>(
   configFile: string,

@@ -15,7 +15,7 @@ import { hostNameRule, labelRule } from '../model/names.ts';
 import { durationSyntax, formatDuration, sizeSyntax } from '../model/quantities.ts';
 import { logLevels } from '../platform/log.ts';
 import { defaultFirstUid, firstUidRange, uidCount } from '../qemu/jail/uids.ts';
-import { currentKeys, field, formerName, optional } from '../schema/common.ts';
+import { field, optional } from '../schema/common.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 
 const text = (expected: string) => Type.String({ description: expected, minLength: 1 });
@@ -36,7 +36,7 @@ function choice<const Values extends readonly string[]>(values: Values) {
 }
 
 function group<Properties extends Type.TProperties>(properties: Properties) {
-  const description = `a group of keys: ${currentKeys(properties).join(', ')}`;
+  const description = `a group of keys: ${Object.keys(properties).join(', ')}`;
   return Type.Object(properties, { additionalProperties: false, description });
 }
 
@@ -79,16 +79,10 @@ const timingMeanings: Readonly<Record<TimingName, string>> = {
 };
 
 const timingProperties = Object.fromEntries(
-  timingNames.flatMap((name) => {
-    const key = timingKey(name);
-    const schema = optional(
-      duration,
-      timingMeanings[name],
-      `\`${formatDuration(timings[`${name}Ms`])}\``,
-    );
-    const former = key === name ? [] : [[name, formerName(key, schema)]];
-    return [[key, schema], ...former];
-  }),
+  timingNames.map((name) => [
+    timingKey(name),
+    optional(duration, timingMeanings[name], `\`${formatDuration(timings[`${name}Ms`])}\``),
+  ]),
 ) as Record<TimingKey, Type.TOptional<TString>>;
 
 const addressAdvice =

@@ -1,7 +1,6 @@
 // The configuration of one host: read from YAML, validated in full, and turned into numbers, absolute paths and
 // defaults, so that no other module meets an unusable value.
 
-import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { type Address, type NetworkName, parseAddress, readAddress } from '../model/address.ts';
@@ -26,12 +25,11 @@ import { resolvePath } from '../yaml/paths.ts';
 import type { Place } from '../yaml/place.ts';
 import { durationAt, sizeAt } from '../yaml/scalars.ts';
 import { readBySchema } from '../yaml/schema.ts';
-import { readYamlText } from '../yaml/text-file.ts';
+import { readConfigText } from './config-change.ts';
 import { type ConfigSettings, configSchema } from './config-schema.ts';
+import { withCurrentKeys } from './migrations/config-file.ts';
 
 export type { ConfigSettings } from './config-schema.ts';
-
-export const configFileKind = { what: 'a configuration file', maxBytes: 2 ** 20 };
 
 type Path = readonly (string | number)[];
 
@@ -137,7 +135,7 @@ function guestSocket(runDir: string): string {
 
 /** Rejects with `bad-request`, one line per error. */
 export async function readConfig(file: string): Promise<HostConfig> {
-  return parseConfig(await readYamlText(file, configFileKind), file);
+  return parseConfig(withCurrentKeys(await readConfigText(file), file), file);
 }
 
 /** Returns the text of a configuration file for `place`; throws `bad-request` if `readConfig` would not accept it
@@ -159,9 +157,7 @@ export function parseConfig(text: string, file: string): HostConfig {
 function interpret(settings: ConfigSettings, file: string, root: Place): HostConfig {
   const folder = dirname(resolve(file));
   const complain = (path: Path, problem: string) => root.at(path).report(problem);
-  // Release 0.2.0 took `~` for a folder beside the file, so a host may have its data there.
-  const absolute = (path: string) =>
-    existsSync(join(folder, '~')) ? resolve(folder, path) : resolvePath(folder, path);
+  const absolute = (path: string) => resolvePath(folder, path);
   const optional = (path: string | undefined) => (path === undefined ? null : absolute(path));
 
   function address(network: NetworkName): { address: string } {
@@ -260,8 +256,8 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
 function interpretTimings(group: Place): Timings {
   const timings: { -readonly [key in keyof Timings]: number } = { ...defaultTimings };
   for (const name of timingNames) {
-    const key = [timingKey(name), name].find((one) => group.has(one));
-    if (key === undefined) continue;
+    const key = timingKey(name);
+    if (!group.has(key)) continue;
     const durationMs = durationAt(group.child(key));
     if (durationMs === 0) group.child(key).expected('a duration of at least 1ms');
     else if (durationMs !== undefined) timings[`${name}Ms`] = durationMs;

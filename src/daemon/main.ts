@@ -56,6 +56,7 @@ import type { IssuerHost } from './join/names.ts';
 import { createJoinTokens, type JoinTokens } from './join/tokens.ts';
 import { dismissKeeper } from './keeper/keeper-link.ts';
 import { openMemberPorts } from './member-ports.ts';
+import { rewriteConfig } from './migrations/config-file.ts';
 import { assertDataIsUpgraded } from './migrations/data-level.ts';
 import { hostNetwork } from './network/host-network.ts';
 import { takePrecedence } from './precedence.ts';
@@ -299,6 +300,7 @@ async function withRunDirInUse(config: HostConfig, log: Log): Promise<HostConfig
   return { ...config, runDir: await runDirInUse(config.runDir, kept, formerRunDir, log) };
 }
 
+/** Once no other daemon can run, it also brings the configuration file up to date. */
 async function lockStore(config: HostConfig, log: Log) {
   const { store } = statePaths(config.dataDir);
   assertHasData(config);
@@ -308,7 +310,9 @@ async function lockStore(config: HostConfig, log: Log) {
   const notice = setTimeout(() => {
     log.warn(`waiting for ${store}: its device hangs, or a killed daemon is still blocked on it`);
   }, slowOpenMs);
-  return openLocalDisk(store).finally(() => clearTimeout(notice));
+  const disk = await openLocalDisk(store).finally(() => clearTimeout(notice));
+  await rewriteConfig(config.file, log);
+  return disk;
 }
 
 function hostOptions(config: HostConfig, { certificates, ...files }: HostFiles) {

@@ -2,14 +2,13 @@
 
 import { isSeq } from 'yaml';
 import { editableDocument } from '../yaml/documents.ts';
-import { readYamlText } from '../yaml/text-file.ts';
-import { configFileKind, parseConfig } from './config.ts';
-import { whileConfigLocked, writeConfig } from './config-change.ts';
+import { parseConfig } from './config.ts';
+import { readConfigText, whileConfigLocked, writeConfig } from './config-change.ts';
 
 /** Does nothing if the file no longer lists the path. */
 export function removeFromConfig(configFile: string, path: string): Promise<void> {
   return whileConfigLocked(configFile, async () => {
-    const before = await readYamlText(configFile, configFileKind);
+    const before = await readConfigText(configFile);
     const index = parseConfig(before, configFile).devices.findIndex((one) => one.path === path);
     if (index === -1) return;
     const document = editableDocument(before);

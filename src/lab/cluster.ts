@@ -4,6 +4,7 @@
 import { type ApiClient, createClient } from '../api/client/client.ts';
 import { scenarioCeph } from '../scenario/cluster.ts';
 import { defaultHost } from '../scenario/defaults.ts';
+import { optionKey } from '../scenario/option-keys.ts';
 import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
 import { LabCeph } from './ceph/lab-ceph.ts';
 import { LabHost } from './host.ts';
@@ -234,7 +235,7 @@ function settingsOf(
   host: ScenarioHost,
   accelerator: string | null,
 ): HostSettings {
-  const timings = Object.entries(cluster.options).map(([name, ms]) => [name, `${ms}ms`]);
+  const timings = Object.entries(cluster.options).map(([name, ms]) => [optionKey(name), `${ms}ms`]);
   return {
     capacity: {
       cpus: host.cpus,

@@ -64,8 +64,7 @@ export type TimingName = WithoutUnit<keyof Timings>;
 
 export const timingNames = Object.keys(timings).map((key) => key.slice(0, -2)) as TimingName[];
 
-/** Timings whose key in a file differs from their name here. That name is accepted too, and is the only one that
- * older releases read. */
+/** Timings whose key in a file differs from their name here. */
 const timingKeys = { agingInterval: 'generationInterval', finishAfter: 'commitTimeout' } as const;
 
 export type TimingKey = TimingName | (typeof timingKeys)[keyof typeof timingKeys];

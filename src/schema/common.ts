@@ -50,8 +50,6 @@ export interface KeyNotes {
   readonly knownValues?: readonly string[];
   readonly meaning?: string;
   readonly defaultText?: string;
-  /** The key is a former name of this one. It is accepted, and not suggested. */
-  readonly aliasOf?: string;
   readonly mark?: Mark;
 }
 
@@ -82,22 +80,12 @@ export function forCluster<Schema extends TSchema>(schema: Schema) {
   return optional(schema, `${(schema as KeyNotes).meaning} Absent for the members of projects.`);
 }
 
-export function formerName<Schema extends TSchema>(aliasOf: string, schema: Schema): Schema {
-  return annotate(schema, { aliasOf });
-}
-
 /** Says what a field of a request names. The API authorises the request by these marks. */
 export function marked<Schema extends TString | TObject | TInteger | TNumber>(
   mark: Mark,
   schema: Schema,
 ): Schema {
   return annotate(schema, { mark });
-}
-
-/** The keys of an object schema that an error may suggest. */
-export function currentKeys(properties: object): string[] {
-  const entries = Object.entries(properties as Readonly<Record<string, KeyNotes>>);
-  return entries.filter(([, schema]) => schema.aliasOf === undefined).map(([key]) => key);
 }
 
 export const text = (meaning: string) => field(Type.String(), meaning);

@@ -5,8 +5,6 @@ import type { TSchema } from 'typebox';
 import { Compile, type Validator } from 'typebox/compile';
 import { Settings } from 'typebox/system';
 
-import { currentKeys } from './common.ts';
-
 // By default TypeBox reports eight errors, and all eight may be of the kinds that are filtered out here.
 Settings.Set({ maxErrors: 1000 });
 /** Finding errors takes 2 us per part of a value, and blocks the disk I/O of this host's guests meanwhile. */
@@ -96,7 +94,7 @@ function explain(schema: TSchema, value: unknown, error: SchemaError, wording: W
   const node = schemaAt(schema as Node, path);
   if (error.keyword === 'boolean') {
     const around = schemaAt(schema as Node, path.slice(0, -1));
-    const known = currentKeys((around?.['properties'] as Node | undefined) ?? {});
+    const known = Object.keys((around?.['properties'] as Node | undefined) ?? {});
     const expected = known.length === 0 ? 'no keys' : `one of ${known.join(', ')}`;
     return [{ path, text: `unknown key \`${keyOf(path)}\`: expected ${expected}` }];
   }

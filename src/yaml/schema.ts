@@ -10,8 +10,6 @@ import { booleanAt, wordAt } from './scalars.ts';
 interface Schema {
   readonly type?: string;
   readonly description?: string;
-  /** The key is a former name of this one. It is accepted, and not suggested. */
-  readonly aliasOf?: string;
   readonly const?: string;
   readonly enum?: readonly string[];
   readonly anyOf?: readonly Schema[];
@@ -91,7 +89,7 @@ function readMap(place: Place, schema: Schema): object | undefined {
   const { properties = {}, required = [] } = schema;
   if (!place.isMap && !place.isEmpty) return place.expected(expectation(schema));
   const [anyKey] = Object.values(schema.patternProperties ?? {});
-  const known = currentKeys(schema);
+  const known = Object.keys(properties);
   const found = new Map<string, unknown>();
   const misspelt = new Set<string | null>();
   for (const [key, child] of place.values()) {
@@ -99,8 +97,6 @@ function readMap(place: Place, schema: Schema): object | undefined {
     if (inner === undefined) {
       child.report(unknownKey(key, known));
       misspelt.add(meantKey(key, known));
-    } else if (inner.aliasOf !== undefined && place.has(inner.aliasOf)) {
-      child.report(`is the former name of ${inner.aliasOf}; give only one`);
     } else {
       const value = read(child, inner);
       if (value !== undefined) found.set(key, value);
@@ -124,12 +120,9 @@ function standIn(schema: Schema): unknown {
   return Object.fromEntries(required.map((key) => [key, standIn(properties[key] as Schema)]));
 }
 
-function currentKeys({ properties = {} }: Schema): string[] {
-  return Object.keys(properties).filter((key) => properties[key]?.aliasOf === undefined);
-}
-
 function expectation(schema: Schema): string {
   if (schema.description !== undefined) return schema.description;
-  if (schema.type === 'object') return `a map with the keys ${currentKeys(schema).join(', ')}`;
+  if (schema.type === 'object')
+    return `a map with the keys ${Object.keys(schema.properties ?? {}).join(', ')}`;
   return schema.type === 'array' ? 'a list' : 'text';
 }

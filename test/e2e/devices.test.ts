@@ -35,7 +35,7 @@ const addDevice = (host: string, ...flags: string[]) => {
 
 beforeAll(async () => {
   cluster = new RealCluster();
-  await cluster.start(3, (config) => `${config}\ntimings:\n  agingInterval: 2s\n`);
+  await cluster.start(3, (config) => `${config}\ntimings:\n  generationInterval: 2s\n`);
   client = createClient([cluster.socket('host-1')]);
   await Promise.all(
     withDevice.map(async (host) => {

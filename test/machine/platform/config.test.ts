@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -8,8 +8,10 @@ import {
   parseConfig,
   readConfig,
 } from '../../../src/daemon/config.ts';
+import { rewriteConfig } from '../../../src/daemon/migrations/config-file.ts';
 import { isError } from '../../../src/model/errors.ts';
 import { timings } from '../../../src/model/limits.ts';
+import { SilentLog } from '../../support/silent-log.ts';
 
 const minimal = `cluster: lab
 name: host-1
@@ -41,25 +43,21 @@ it('gives addresses without a port the default ones', () => {
   });
 });
 
-describe('a renamed timing', () => {
-  it.each([
-    ['generationInterval', 'agingInterval', 'agingIntervalMs'],
-    ['commitTimeout', 'finishAfter', 'finishAfterMs'],
-  ])('%s is also read as %s, but not both', (current, former, field) => {
-    for (const key of [current, former]) {
-      const config = parseConfig(`${minimal}timings: {${key}: 700ms}\n`, 'host.yaml');
-      expect(config.timings).toEqual({ ...timings, [field]: 700 });
-      expect(problemsOf(`${minimal}timings: {${key}: soon}\n`)).toEqual([
-        expect.stringContaining(`timings.${key}: expected a duration`),
-      ]);
-    }
-    expect(problemsOf(`${minimal}timings: {${current}: 1s, ${former}: 1s}\n`)).toEqual([
-      `host.yaml:12: timings.${former}: is the former name of ${current}; give only one`,
-    ]);
-    const [unknown] = problemsOf(`${minimal}timings: {typo: 1s}\n`);
-    expect(unknown).toContain(current);
-    expect(unknown).not.toContain(former);
-  });
+it('a file of an older release is read, and rewritten with the same meaning', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'hf-config-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  mkdirSync(join(folder, '~'));
+  const file = join(folder, 'host.yaml');
+  const fileWith = (commit: string, generation: string, log: string) =>
+    `${minimal}log: {file: ${log}} # kept\ntimings:\n  ${commit}: 700ms\n  "${generation}": 9s\n`;
+  writeFileSync(file, fileWith('finishAfter', 'agingInterval', '~/hf.log'));
+  const config = await readConfig(file);
+  expect(config.timings).toEqual({ ...timings, finishAfterMs: 700, agingIntervalMs: 9000 });
+  expect(config.log.file).toBe(join(folder, '~/hf.log'));
+  await rewriteConfig(file, new SilentLog());
+  const text = readFileSync(file, 'utf8');
+  expect(text).toBe(fileWith('commitTimeout', 'generationInterval', './~/hf.log'));
+  expect(parseConfig(text, file)).toEqual(config);
 });
 
 describe('a configuration', () => {
@@ -350,14 +348,9 @@ devices:
     });
   });
 
-  it('expands ~, unless an older release has made a folder of that name', () => {
-    const folder = mkdtempSync(join(tmpdir(), 'hf-config-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const logFile = () =>
-      parseConfig(`${minimal}log: {file: ~/hf.log}\n`, join(folder, 'host.yaml')).log.file;
-    expect(logFile()).toBe(join(homedir(), 'hf.log'));
-    mkdirSync(join(folder, '~'));
-    expect(logFile()).toBe(join(folder, '~/hf.log'));
+  it('expands ~', () => {
+    const { log } = parseConfig(`${minimal}log: {file: ~/hf.log}\n`, 'host.yaml');
+    expect(log.file).toBe(join(homedir(), 'hf.log'));
   });
 
   it('that is not there is said to be so', async () => {

@@ -61,7 +61,7 @@ async function untilAged(): Promise<void> {
 
 beforeAll(async () => {
   cluster = new RealCluster();
-  const timings = 'timings: {leaseDuration: 50s, agingInterval: 500ms}\n';
+  const timings = 'timings: {leaseDuration: 50s, generationInterval: 500ms}\n';
   await cluster.start(3, (config) => `${withProcessGuests(config)}${timings}`);
   await ask(`vm create web --memory 32MiB --disk 16MiB --storage-hosts host-1,${victim},host-3`);
   await ask('vm start web --on host-1');
