@@ -129,17 +129,18 @@ it.each(releases)('the data of release $version opens whole', async (release) =>
   const api = cluster.api('host-1');
   await expectSettings(cluster, facts);
   await expectDisk(cluster, facts.staleHost, 'data/disk0', contentOf('data', 'later'));
-  await expectRepairedAndConverted(cluster);
-  expect(await api.call('GET /v1/cluster/upgrade')).toMatchObject({ level: oldestLevel });
-  expect(await api.call('POST /v1/cluster/upgrade/finish')).toMatchObject({
-    level: supportedLevel,
-  });
   await expectDisk(cluster, 'host-1', 'web/disk0', contentOf('web', 'later'));
   if (isComplete(release)) {
     await expectDisk(cluster, 'host-1', 'web/disk0 --snapshot before', contentOf('web', 'first'));
     expect(await api.call('POST /v1/session', { body: login })).toMatchObject({ user: login.user });
     await expectBackups(cluster);
   }
+  await expectRepairedAndConverted(cluster);
+  await expectDisk(cluster, 'host-1', 'data/disk0', contentOf('data', 'later'));
+  expect(await api.call('GET /v1/cluster/upgrade')).toMatchObject({ level: oldestLevel });
+  expect(await api.call('POST /v1/cluster/upgrade/finish')).toMatchObject({
+    level: supportedLevel,
+  });
   await expectGuestRuns(cluster, isComplete(release));
   for (const host of hosts)
     expect(readFileSync(cluster.log(host), 'utf8')).not.toContain('host.fileDamaged');
