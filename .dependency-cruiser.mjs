@@ -1,12 +1,15 @@
 // The modules of the source and what each may import. docs/internals/architecture.md explains the layers.
 //
-// The core decides, and imports neither Node nor a package, so the simulator runs it unchanged. Modules that touch the
-// machine are outside of it. Where a module shows others only a part of itself, that part is named. Tests may import anything.
+// The core decides, and imports neither Node nor any package but `corePackages`, so the simulator runs it unchanged. Modules
+// that touch the machine are outside of it. Where a module shows others only a part of itself, that part is named. Tests may import anything.
 // scripts/folder-cycles.ts forbids cycles between the folders inside a module.
 
 import { machineTests } from './scripts/test-groups.ts';
 
 export const core = ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager', 'host'];
+
+/** They only compute: they use no clock, randomness or module of Node, and run in a browser. */
+const corePackages = ['crc-32', 'es-toolkit', 'fastest-levenshtein', 'ipaddr.js', 'shlex'];
 
 /** Module -> the modules, or parts of modules, that it may import besides itself. */
 const mayImport = {
@@ -28,6 +31,7 @@ const mayImport = {
     'platform/linux/send-buffer.ts',
     'platform/net/',
     'platform/program-files.ts',
+    'platform/tool.ts',
     'storage/export/nbd/server.ts',
   ],
   qemu: [
@@ -46,6 +50,7 @@ const mayImport = {
     'platform/disk/temporary-folder.ts',
     'platform/linux/tap.ts',
     'platform/net/nbd-socket.ts',
+    'platform/tool.ts',
   ],
   'process-guest': ['model', 'ports', 'qemu'],
   api: [
@@ -92,7 +97,6 @@ const mayImport = {
     'daemon',
     'platform',
     'ports/device.ts',
-    'qemu/tool.ts',
     'storage/devices/open.ts',
   ],
   // Only the types of the manager, to which steps send requests.
@@ -109,7 +113,15 @@ const mayImport = {
     'scenario/steps/',
     'scenario/verdicts.ts',
   ],
-  lab: ['model', 'schema', 'api/client/', 'yaml', 'scenario', 'platform/program-files.ts'],
+  lab: [
+    'model',
+    'schema',
+    'api/client/',
+    'yaml',
+    'scenario',
+    'platform/program-files.ts',
+    'platform/tool.ts',
+  ],
   // Of the manager, only checks and merges that need no cluster.
   terraform: [
     'model',
@@ -143,6 +155,7 @@ const mayImport = {
     'platform/program-files.ts',
     'platform/promises.ts',
     'platform/simulation-flags.ts',
+    'platform/tool.ts',
     'ports/nbd/',
     'storage/export/nbd/sparse-copy.ts',
     'yaml',
@@ -189,10 +202,10 @@ export default {
     },
     {
       name: 'core-is-pure',
-      comment: 'The core imports neither Node nor packages: use a port.',
+      comment: 'The core imports neither Node nor packages outside `corePackages`: use a port.',
       severity: 'error',
       from: { path: pureModules, pathNot: test },
-      to: { pathNot: '^src/' },
+      to: { pathNot: ['^src/', ...corePackages.map((name) => `node_modules/${name}/`)] },
     },
     {
       name: 'schemas-only-as-types',

@@ -1,7 +1,8 @@
 // Builds docs/ as a site into dist/manual with Eleventy. Run it as `make manual`. A broken link fails the build.
 
-import { readFileSync, renameSync, rmSync } from 'node:fs';
+import { globSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { gzipSync } from 'node:zlib';
 // @ts-expect-error Eleventy has no types.
 import Eleventy from '@11ty/eleventy';
 import { build } from 'rolldown';
@@ -85,6 +86,9 @@ if (broken.length > 0) {
   console.error(`The manual has broken links:\n${broken.join('\n')}`);
   process.exit(1);
 }
+// The daemon sends these to browsers that accept gzip.
+for (const file of globSync('**/*.{js,css}', { cwd: draft }))
+  writeFileSync(`${draft}/${file}.gz`, gzipSync(readFileSync(`${draft}/${file}`)));
 // Renamed into place, because a daemon may be serving the old one.
 rmSync(target, { recursive: true, force: true });
 renameSync(draft, target);

@@ -2,9 +2,10 @@
 //
 // Usage: node scripts/build-web.mjs [DIR]   DIR gets a checkout's layout, as in the build on first use
 
-import { appendFileSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { appendFileSync, globSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
 import { build, runnerImport } from 'vite';
 
 const root = join(import.meta.dirname, '..');
@@ -33,6 +34,9 @@ await build({
   },
 });
 appendFileSync(`${target}.new/licenses.txt`, furtherLicenses());
+// The daemon sends these to browsers that accept gzip.
+for (const file of globSync('**/*.{js,css}', { cwd: `${target}.new` }))
+  writeFileSync(`${target}.new/${file}.gz`, gzipSync(readFileSync(`${target}.new/${file}`)));
 // Renamed into place, because a daemon may be serving the old one.
 rmSync(target, { recursive: true, force: true });
 renameSync(`${target}.new`, target);
@@ -58,11 +62,17 @@ function furtherLicenses() {
       'docs/LICENSE.MPL-2.0',
     ],
     'pako, in noVNC': ['@novnc/novnc', 'vendor/pako/LICENSE'],
+    '@exodus/bytes': ['@exodus/bytes/encoding-lite.js', 'bytes/LICENSE'],
     'any-ascii': ['any-ascii', 'any-ascii/LICENSE'],
     'csv-parse': ['csv-parse', 'LICENSE'],
+    'crc-32': ['crc-32', 'crc-32/LICENSE'],
+    'es-toolkit': ['es-toolkit', 'LICENSE'],
+    'fastest-levenshtein': ['fastest-levenshtein', 'fastest-levenshtein/LICENSE.md'],
     fflate: ['fflate', 'LICENSE'],
+    'ipaddr.js': ['ipaddr.js', 'LICENSE'],
     'read-excel-file': ['read-excel-file/universal', 'LICENSE'],
     saxen: ['saxen', 'LICENSE'],
+    shlex: ['shlex', 'shlex/LICENSE'],
     typebox: ['typebox', 'license'],
     yaml: ['yaml', 'LICENSE'],
   };

@@ -1,9 +1,9 @@
 // How the daemon asks a worker for the files of its backup: HTTP on a Unix socket in the session's folder, which gives
 // each download its own flow control. The header `file` describes a download; `failure` is a header or a trailer.
 
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import type { DownloadRequest, FileListRequest } from '../model/backup/files.ts';
+import { runTool } from '../platform/tool.ts';
 
 export type FileRequest =
   { readonly list: FileListRequest } | { readonly download: DownloadRequest };
@@ -17,6 +17,6 @@ export const decoded = (field: unknown): unknown =>
   JSON.parse(Buffer.from(String(field), 'base64').toString());
 
 /** The jail could write there. Unlike Node's `rm`, this one is safe if a folder turns into a link meanwhile. */
-export function removeSessionFolder(folder: string): Promise<void> {
-  return new Promise((resolve) => execFile('rm', ['-rf', '--', folder], () => resolve()));
+export async function removeSessionFolder(folder: string): Promise<void> {
+  await runTool('rm', ['-rf', '--', folder], { timeoutMs: 0 }).catch(() => undefined);
 }

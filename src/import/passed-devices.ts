@@ -1,7 +1,7 @@
 // Finds a device pool for each PCI and USB device of a converted VM: by the user's mapping, by the name that the old
 // product has for it, or by its ids. An address alone decides nothing, because it means another device on another host.
 
-import { shellWord } from '../model/facts/action.ts';
+import { quote } from 'shlex';
 import { labelRule } from '../model/names.ts';
 import type { DeviceBus, DeviceIdentity } from '../model/passthrough/host-device.ts';
 import { busNames, canonicalAddress, idsText } from '../model/passthrough/pool.ts';
@@ -117,7 +117,7 @@ function mapped(
 function found(device: ForeignDevice, pools: readonly KnownPool[] | undefined): Choice {
   const { label, bus, name = '', ids = [], isOptional = false } = device;
   const leftOut = (why: string): Choice => ({
-    leftOut: `${why}; give it one with --map-device ${shellWord(`${label}=POOL`)}`,
+    leftOut: `${why}; give it one with --map-device ${quote(`${label}=POOL`)}`,
     isEssential: !isOptional,
   });
   if (device.isMediated === true)

@@ -1,6 +1,6 @@
 // Runs the programs that do the installer's work, and takes back what they have set up.
 
-import { runTool } from '../qemu/tool.ts';
+import { runTool } from '../platform/tool.ts';
 
 /** The limit only ends a hang: a search of a full drive, or a copy from a virtual CD-ROM, takes long. */
 const timeoutMs = 3_600_000;

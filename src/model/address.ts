@@ -1,6 +1,8 @@
 // Parses and formats a listen address: `192.0.2.7:7440`, `host-1.example:7440` or `[2001:db8::7]:7440`. People may leave
 // out the port; stored and sent addresses always have it.
 
+import { ipVersion } from './network/ip.ts';
+
 export interface Address {
   readonly host: string;
   readonly port: number;
@@ -82,10 +84,7 @@ function ipv4Problem(host: string): string | null {
 function isIpv6(text: string): boolean {
   const tail = text.slice(text.lastIndexOf(':') + 1);
   const hex = ipv4Problem(tail) === null ? `${text.slice(0, -tail.length)}0:0` : text;
-  const halves = hex.split('::');
-  const groups = halves.flatMap((half) => (half === '' ? [] : half.split(':')));
-  if (!groups.every((group) => /^[0-9A-Fa-f]{1,4}$/.test(group))) return false;
-  return halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;
+  return ipVersion(hex) === 6;
 }
 
 /** Whether a host's two addresses differ in more than their ports. */

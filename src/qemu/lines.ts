@@ -1,5 +1,8 @@
 // Splits an untrusted byte stream into lines. An endless line must not fill the memory, so a line above the limit is
 // dropped whole, up to its newline, and counted.
+//
+// `split2` searches the whole line again for each piece. A guest that sends 1 MiB in pieces of 256 bytes would take 2.6 s of
+// the control thread instead of 6 ms.
 
 const newline = 0x0a;
 

@@ -4,6 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { getSystemErrorMap } from 'node:util';
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { HoldfastError } from '../model/errors.ts';
 import { roundSize } from '../model/quantities.ts';
 import { badByte, hasBadBytes, notUtf8 } from './bad-bytes.ts';
@@ -62,31 +63,10 @@ async function readBytes(file: string, { what, maxBytes }: FileKind): Promise<Bu
 }
 
 function decode(bytes: Buffer, { what }: FileKind): string {
-  const encoding = encodingOf(bytes);
-  if (encoding === 'utf-32') throw new Error('it is UTF-32; save it as UTF-8');
-  const text = encoding === 'utf-8' ? decodeUtf8(bytes) : decodeUtf16(bytes, encoding);
-  if (text === null || text.includes('\0')) throw new Error(`it is binary data, not ${what}`);
+  const text = legacyHookDecode(bytes);
+  if (text.includes('\0'))
+    throw new Error(`it is binary data, not ${what} in UTF-8, or in UTF-16 with a byte order mark`);
+  const hasReplacements = !isUtf8(bytes);
   // Files that were concatenated have a byte order mark each.
-  return text.replace(/^\ufeff+/gm, '');
-}
-
-/** By the byte order mark, or by the zero bytes of a first character in ASCII (YAML 1.2, section 5.2). */
-function encodingOf(bytes: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' | 'utf-32' {
-  const start = bytes.toString('hex', 0, 4);
-  if (start === 'fffe0000' || start === '0000feff') return 'utf-32';
-  if (/^(fffe|[0-7].00)/.test(start)) return 'utf-16le';
-  return /^(feff|00[0-7].)/.test(start) ? 'utf-16be' : 'utf-8';
-}
-
-function decodeUtf16(bytes: Buffer, encoding: string): string | null {
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  } catch {
-    return null;
-  }
-}
-
-function decodeUtf8(bytes: Buffer): string {
-  const text = bytes.toString('utf8');
-  return isUtf8(bytes) ? text : text.replaceAll('\ufffd', badByte);
+  return (hasReplacements ? text.replaceAll('\ufffd', badByte) : text).replace(/^\ufeff+/gm, '');
 }

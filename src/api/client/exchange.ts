@@ -1,7 +1,9 @@
 // One request to one host, with a reply in JSON or in lines.
 
 import type { ClientRequest, IncomingMessage } from 'node:http';
+import { pipeline } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
+import split from 'split2';
 import { errorCatalogue } from '../../model/errors.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import { removedHeader } from '../../schema/protocol.ts';
@@ -155,13 +157,10 @@ export async function* linesOf(
     over = setImmediate(() => response.destroy(new Error(silenceText)));
   }, silenceMs);
   response.once('close', () => clearTimeout(silence));
-  let rest = '';
-  for await (const part of response.setEncoding('utf8') as AsyncIterable<string>) {
+  const lines = pipeline(response, split(), () => {}) as AsyncIterable<string>;
+  response.on('data', () => {
     clearImmediate(over);
     silence.refresh();
-    const lines = (rest + part).split('\n');
-    rest = lines.pop() ?? '';
-    yield* lines.filter((line) => line !== '');
-  }
-  if (rest !== '') yield rest;
+  });
+  for await (const line of lines) if (line !== '') yield line;
 }

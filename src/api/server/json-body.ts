@@ -1,5 +1,8 @@
 // Parses JSON request bodies, in slices: `JSON.parse` can take most of a second for the largest. A body that parsing would
 // change is refused: one that is not UTF-8, or has a number that would be rounded. So is one with a huge object.
+//
+// Fastify's parser with a reviver that sees each number's source would hold the control thread for 0.6 s per MiB, and the
+// body of a plan may have 4 MiB.
 
 import { isUtf8 } from 'node:buffer';
 import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';

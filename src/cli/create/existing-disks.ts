@@ -1,11 +1,11 @@
 // Checks on existing disks that a user takes over from another product. They run on this machine before the request is
 // sent. The host repeats only the check of the format.
 
-import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { HoldfastError } from '../../model/errors.ts';
 import { formatProblem, signatureBytes } from '../../model/vm/image-signature.ts';
+import { runTool, type ToolError } from '../../platform/tool.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { UsageError } from '../shell/failure.ts';
 
@@ -69,10 +69,8 @@ export async function assertUnused(paths: readonly string[]): Promise<void> {
 
 /** Opens the disk with `qemu-io`. That writes nothing, and does not lock out others that do the same. */
 function isLocked(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const args = ['-f', 'raw', '-c', 'quit', path];
-    execFile('qemu-io', args, { timeout: 5000 }, (_error, _stdout, stderr) =>
-      resolve(stderr.includes('Is another process using')),
-    );
-  });
+  return runTool('qemu-io', ['-f', 'raw', '-c', 'quit', path], { timeoutMs: 5000 }).then(
+    () => false,
+    ({ said }: ToolError) => said.includes('Is another process using'),
+  );
 }

@@ -1,7 +1,7 @@
 // Shows the progress of a copy on standard error: a bar on a terminal, otherwise a line for every 10%.
 
 import type { Session } from '../shell/session.ts';
-import { eraseToEnd, lineStart } from '../shell/terminal.ts';
+import { barOf, eraseLine, redraw } from '../shell/status-line.ts';
 
 export interface ProgressBar {
   /** `part` is from 0 to 1. */
@@ -9,9 +9,8 @@ export interface ProgressBar {
   end(): void;
 }
 
-const barWidth = 24;
-
-export function progressBar({ io, json, copies }: Session, label: string, bytes = 0): ProgressBar {
+export function progressBar(session: Session, label: string, bytes = 0): ProgressBar {
+  const { io, json, copies } = session;
   if (copies) return { update: (part) => copies.copied(label, part, bytes), end() {} };
   if (json) return { update() {}, end() {} };
   const begunMs = Date.now();
@@ -21,9 +20,8 @@ export function progressBar({ io, json, copies }: Session, label: string, bytes 
   function show(): void {
     const percent = `${Math.floor(part * 100)}%`;
     if (io.errIsTerminal) {
-      const bar = '#'.repeat(Math.round(part * barWidth)).padEnd(barWidth, '.');
       const seconds = Math.floor((Date.now() - begunMs) / 1000);
-      io.err(`${lineStart}${label} [${bar}] ${percent.padStart(4)}  ${seconds} s${eraseToEnd}`);
+      redraw(session, `${barOf(part)} ${percent.padStart(4)}  ${seconds} s  ${label}`);
     } else if (Math.floor(part * 10) > tenth) {
       tenth = Math.floor(part * 10);
       io.err(`${label} ... ${percent}\n`);
@@ -39,7 +37,7 @@ export function progressBar({ io, json, copies }: Session, label: string, bytes 
     },
     end() {
       clearInterval(timer);
-      if (io.errIsTerminal) io.err(lineStart + eraseToEnd);
+      eraseLine(session);
     },
   };
 }

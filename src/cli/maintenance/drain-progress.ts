@@ -12,26 +12,25 @@ import type { MaintenanceReply } from '../../schema/cluster/maintenance.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
+import { eraseLine, redraw } from '../shell/status-line.ts';
 import { tableOf } from '../shell/tables.ts';
-import { eraseToEnd, lineStart } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 
 export const pollMs = 250;
 export const maxWaitMs = 7 * 24 * 3_600_000;
 
 export async function withProgressLine<Value>(
-  { io, json }: Session,
+  session: Session,
   work: (show: (text: string) => void) => Promise<Value>,
 ): Promise<Value> {
   let shown = '';
   const show = (text: string): void => {
-    if (json || text === shown) return;
+    if (text === shown) return;
     shown = text;
-    io.err(io.errIsTerminal ? `${lineStart}${text} ...${eraseToEnd}` : `${text} ...\n`);
+    if (session.io.errIsTerminal) redraw(session, `${text} ...`);
+    else session.tell(`${text} ...`);
   };
-  return work(show).finally(() => {
-    if (io.errIsTerminal && shown !== '') io.err(lineStart + eraseToEnd);
-  });
+  return work(show).finally(() => eraseLine(session));
 }
 
 /** Asks for the status again and again, until `progressOf` returns null or the time is up. */

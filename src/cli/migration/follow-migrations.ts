@@ -7,13 +7,12 @@ import { HoldfastError } from '../../model/errors.ts';
 import { hasEnded } from '../../model/ha/migration.ts';
 import type { MigrationReply } from '../../schema/vm/migration.ts';
 import type { Session } from '../shell/session.ts';
-import { eraseToEnd, lineStart } from '../shell/terminal.ts';
+import { barOf, eraseLine, redraw } from '../shell/status-line.ts';
 import { partDone, phaseText } from '../tables/migration.ts';
 
 const pollMs = 100;
 /** How long the hosts may fail to answer: enough for the restart of a daemon and an election. */
 const outageMs = 20_000;
-const barWidth = 16;
 
 /** Resolves with the migrations when all have ended. */
 export async function followMigrations(
@@ -41,7 +40,7 @@ export async function followMigrations(
     }
     return migrations;
   } finally {
-    progress.end();
+    eraseLine(session);
   }
 }
 
@@ -77,15 +76,8 @@ class Progress {
     const shown = active.find(({ phase }) => phase !== 'queued') ?? active[0];
     if (shown === undefined) return;
     const part = migrations.reduce((sum, one) => sum + partDone(one), 0) / migrations.length;
-    const bar = '#'.repeat(Math.round(part * barWidth)).padEnd(barWidth, '.');
     const seconds = Math.floor((performance.now() - this.#begunMs) / 1000);
-    const line = `${shown.name} to ${shown.to} [${bar}] ${seconds} s  ${phaseText(shown)}`;
-    // A line that wraps cannot be redrawn.
-    io.err(`${lineStart}${line.slice(0, (process.stderr.columns || 80) - 1)}${eraseToEnd}`);
-  }
-
-  end(): void {
-    const { io, json } = this.#session;
-    if (!json && io.errIsTerminal) io.err(lineStart + eraseToEnd);
+    const line = `${shown.name} to ${shown.to} ${barOf(part)} ${seconds} s  ${phaseText(shown)}`;
+    redraw(this.#session, line);
   }
 }

@@ -7,7 +7,8 @@ import type { Qualification, QualificationRequest } from '../../schema/cluster/q
 import type { TaskReply } from '../../schema/tasks.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
+import { eraseLine } from '../shell/status-line.ts';
+import { inline } from '../shell/terminal.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
 
 /** Ctrl-C cancels the run, which still has a report. A second one ends the wait. The warnings are for the caller to
@@ -20,8 +21,10 @@ export async function follow(
   const { io } = session;
   const { id } = begun;
   const load = () => session.call('GET /v1/qualifications/:id', { id });
-  const say = (text: string): void =>
-    io.err(`${io.errIsTerminal ? lineStart + eraseToEnd : ''}${text}\n`);
+  function say(text: string): void {
+    eraseLine(session);
+    io.err(`${text}\n`);
+  }
   let waitsFor: Qualification['waitsFor'] = null;
   function announce(now: Qualification['waitsFor']): void {
     const order = now === waitsFor ? null : plugOrder(pullPower ?? '', now, waitsFor);

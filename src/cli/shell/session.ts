@@ -7,7 +7,7 @@ import { findContext } from './context.ts';
 import { UsageError } from './failure.ts';
 import { type OutputFormat, resultText } from './formats.ts';
 import type { Io } from './io.ts';
-import { eraseToEnd, lineStart } from './terminal.ts';
+import { eraseLine, redraw } from './status-line.ts';
 
 /** Options that every command takes. */
 export interface GlobalOptions {
@@ -101,8 +101,8 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
       const begun = Date.now();
       const show = (): void => {
         const seconds = Math.floor((Date.now() - begun) / 1000);
-        const done = progress === undefined ? '' : ` ${progress()}${eraseToEnd}`;
-        io.err(`${lineStart}${text} ...${done}${seconds > 0 ? ` ${seconds} s` : ''}`);
+        const done = progress === undefined ? '' : ` ${progress()}`;
+        redraw(session, `${text} ...${done}${seconds > 0 ? ` ${seconds} s` : ''}`);
       };
       show();
       const timer = setInterval(show, 1000);
@@ -110,7 +110,7 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
         return await work;
       } finally {
         clearInterval(timer);
-        io.err(lineStart + eraseToEnd);
+        eraseLine(session);
       }
     },
   };

@@ -12,7 +12,7 @@ import { wholeNumber } from '../shell/arguments.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import type { Session } from '../shell/session.ts';
-import { eraseToEnd, lineStart } from '../shell/terminal.ts';
+import { eraseLine, redraw } from '../shell/status-line.ts';
 import { coverageLines } from './explore-coverage.ts';
 import { explorePool, type PoolOptions, type PoolResult, type Progress } from './explore-pool.ts';
 import {
@@ -182,10 +182,12 @@ async function run(session: Session, options: RunOptions): Promise<PoolResult> {
     if (now - saidMs < (isLine ? 200 : progressEachMs)) return;
     saidMs = now;
     const text = progressText(progress, options.seeds, seconds());
-    io.err(isLine ? lineStart + text + eraseToEnd : `${text}\n`);
+    if (isLine) redraw(session, text);
+    else io.err(`${text}\n`);
   };
   const onFound = (finding: Finding): void => {
-    io.err(`${isLine ? lineStart + eraseToEnd : ''}${findingText(finding)}\n`);
+    eraseLine(session);
+    io.err(`${findingText(finding)}\n`);
   };
   const result = await explorePool({
     ...options,
@@ -195,7 +197,7 @@ async function run(session: Session, options: RunOptions): Promise<PoolResult> {
     onProgress,
     onFound,
   });
-  if (isLine) io.err(lineStart + eraseToEnd);
+  eraseLine(session);
   const files = options.out === null ? new Map() : await writeFound(options.out, result);
   report(session, options, result, files, seconds());
   return result;

@@ -7,7 +7,8 @@ import { hasTaskEnded } from '../../model/operations/task.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
+import { eraseLine, redraw } from '../shell/status-line.ts';
+import { inline } from '../shell/terminal.ts';
 import { progressText } from './task-text.ts';
 
 /** Between lines of progress, where they cannot be redrawn. */
@@ -45,22 +46,17 @@ export async function resultOrCancel<Result>(
 }
 
 /** One line on standard error, which is redrawn at a terminal. With JSON output there is none. */
-export function progressLine({ io, json }: Session): { show(text: string): void; end(): void } {
+export function progressLine(session: Session): { show(text: string): void; end(): void } {
   let shown = { line: '', atMs: Number.NEGATIVE_INFINITY };
   return {
     show(text) {
-      if (json) return;
       const line = inline(text).trimEnd();
-      // A line that wraps cannot be redrawn.
-      const width = (process.stderr.columns || 80) - 1;
-      if (io.errIsTerminal) return io.err(`${lineStart}${line.slice(0, width)}${eraseToEnd}`);
+      if (session.io.errIsTerminal) return redraw(session, line);
       if (line === shown.line || performance.now() - shown.atMs < linePauseMs) return;
       shown = { line, atMs: performance.now() };
-      io.err(`${line}\n`);
+      session.tell(line);
     },
-    end() {
-      if (!json && io.errIsTerminal) io.err(lineStart + eraseToEnd);
-    },
+    end: () => eraseLine(session),
   };
 }
 

@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs';
 import { lstat, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
 import type { FileHelper } from '../../backup/calls.ts';
 import { runSupermin } from '../../backup/worker/browse/appliance.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { crc32 } from '../../model/primitives/crc32.ts';
 import type {
   ConverterJob,
   ConverterOutcome,

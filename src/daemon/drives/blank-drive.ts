@@ -6,9 +6,9 @@ import { mayBeOneDrive } from '../../model/drive-identity.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { printable } from '../../model/text/printable.ts';
 import { withFile } from '../../platform/disk/open-file.ts';
+import { runTool } from '../../platform/tool.ts';
 import { findHostUses } from '../../qemu/passthrough/host-uses.ts';
 import { isWithin, SystemTree } from '../../qemu/passthrough/system-tree.ts';
-import { runTool } from '../../qemu/tool.ts';
 import { readyGuard } from '../artifacts/artifacts.ts';
 
 /** Data that has no known signature still shows in this much of a drive's beginning and end: that of plain dm-crypt, of a partition

@@ -8,7 +8,7 @@ import type { DeviceFileSystem } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { fstabLine } from '../../model/monitoring/mount-faults.ts';
 import { writeFileDurably } from '../../platform/disk/durable-file.ts';
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 import { type BlankDrive, blankDrive, erasure } from './blank-drive.ts';
 import { fstabOf, hasSystemd, listed, lookUp, mounted, uuidIn } from './mount-tables.ts';
 

@@ -3,7 +3,7 @@
 
 import { readFile, realpath } from 'node:fs/promises';
 import type { MountFault } from '../../model/monitoring/mount-faults.ts';
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 import { readConfig } from '../config.ts';
 import {
   fstabOf,

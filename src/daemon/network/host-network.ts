@@ -15,8 +15,8 @@ import {
 import type { NetworkReport } from '../../model/network/host-report.ts';
 import { ipVersion } from '../../model/network/ip.ts';
 import { vlanRanges, vlansText } from '../../model/network/vlan-ranges.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { HostNetwork, NetworkTrial } from '../../ports/host-network.ts';
-import { runTool } from '../../qemu/tool.ts';
 import { isSystemdService } from '../setup/service.ts';
 import { liveFolder, readKept } from './kept-layout.ts';
 import { type LiveNetwork, readLiveNetwork } from './live-layout.ts';

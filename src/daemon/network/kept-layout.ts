@@ -16,7 +16,7 @@ import type { HostLayout } from '../../model/network/host-layout.ts';
 import { type ExclusiveManager, exclusiveManagers } from '../../model/network/host-report.ts';
 import { seal, unseal } from '../../model/primitives/seal.ts';
 import { syncFolder, writeFileDurably } from '../../platform/disk/durable-file.ts';
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 import { filePrefix, networkdFiles } from './networkd-files.ts';
 
 export const keptFolder = '/etc/holdfast-network';

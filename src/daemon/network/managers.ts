@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type HostLayout, hasAddress, lowersOf } from '../../model/network/host-layout.ts';
 import type { ExclusiveManager, NetworkManager } from '../../model/network/host-report.ts';
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { LiveNetwork } from './live-layout.ts';
 import { filePrefix } from './networkd-files.ts';
 import { patience, toolJson } from './ports.ts';

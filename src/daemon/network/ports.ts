@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import type { HostLink } from '../../model/network/host-report.ts';
 import { printable } from '../../model/text/printable.ts';
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 
 /** An entry of `ip -json -details address`. */
 export interface IpLink {

@@ -3,7 +3,7 @@
 import { readFile, realpath } from 'node:fs/promises';
 import type { NetworkReport } from '../../model/network/host-report.ts';
 import { ipVersion } from '../../model/network/ip.ts';
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 import { patience } from './ports.ts';
 
 export interface Resolver {

@@ -3,6 +3,7 @@
 //
 // The commands also undo a change that was cut short, so each must do no harm if its interface is missing.
 
+import { quote } from 'shlex';
 import { bondText } from '../../model/network/bond-settings.ts';
 import { defaultMtu } from '../../model/network/guest-networks.ts';
 import {
@@ -15,8 +16,6 @@ import {
 import { vlanRanges } from '../../model/network/vlan-ranges.ts';
 import { liveFolder, pinMtus } from './kept-layout.ts';
 import { filePrefix } from './networkd-files.ts';
-
-export const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 export interface Switch {
   readonly from: HostLayout;
@@ -41,13 +40,13 @@ function identityOf(layout: HostLayout, name: string): string {
 function* teardown({ from, to, rebuilt }: Switch): Generator<string> {
   for (const name of bottomUp(from).reverse()) {
     if (!rebuilt.includes(name) && identityOf(from, name) === identityOf(to, name)) continue;
-    const dev = `dev ${quoted(name)}`;
+    const dev = `dev ${quote(name)}`;
     if (from[name]?.type !== 'port') {
       yield `ip link delete ${dev}`;
       continue;
     }
     // packaging/spare-bond-ports has hidden it from systemd-networkd while it was in a bond.
-    yield `rm -f ${quoted(`${liveFolder}/04-holdfast-spared-${name}.network`)}`;
+    yield `rm -f ${quote(`${liveFolder}/04-holdfast-spared-${name}.network`)}`;
     yield `ip link set ${dev} nomaster`;
     yield `ip address flush ${dev}`;
     if (!(name in to)) yield `ip link set ${dev} down mtu ${defaultMtu}`;
@@ -59,11 +58,11 @@ function* bridges({ from, to }: Switch): Generator<string> {
     if (old.type !== 'bridge' || to[name]?.type !== 'bridge') continue;
     const [before, after] = [bridgeVlans(from, name), bridgeVlans(to, name)];
     if ((before === null) !== (after === null))
-      yield `ip link set dev ${quoted(name)} type bridge vlan_filtering ${Number(after !== null)}`;
+      yield `ip link set dev ${quote(name)} type bridge vlan_filtering ${Number(after !== null)}`;
     for (const range of vlanRanges(before?.own ?? [], after?.own))
-      yield `bridge vlan delete vid ${range} dev ${quoted(name)} self`;
+      yield `bridge vlan delete vid ${range} dev ${quote(name)} self`;
     for (const range of old.uplink === undefined ? [] : vlanRanges(before?.all ?? [], after?.all))
-      yield `bridge vlan delete vid ${range} dev ${quoted(old.uplink as string)}`;
+      yield `bridge vlan delete vid ${range} dev ${quote(old.uplink as string)}`;
   }
 }
 
@@ -75,14 +74,14 @@ function* mtus({ from, to }: Switch): Generator<string> {
     ...names.filter((it) => growth(it) > 0),
     ...names.filter((it) => growth(it) < 0).reverse(),
   ])
-    yield `ip link set dev ${quoted(name)} mtu ${mtuOf(to, name)}`;
+    yield `ip link set dev ${quote(name)} mtu ${mtuOf(to, name)}`;
 }
 
 export function switchCommands(change: Switch): string[] {
   const networkd = 'systemd-networkd.service';
-  const files = quoted(change.files);
+  const files = quote(change.files);
   const spared = change.spared.map(
-    (name) => `[ "\${file%.*}" = ${quoted(`${liveFolder}/${filePrefix}${name}`)} ] || `,
+    (name) => `[ "\${file%.*}" = ${quote(`${liveFolder}/${filePrefix}${name}`)} ] || `,
   );
   const copying = [
     `mkdir -p ${liveFolder}`,

@@ -5,12 +5,13 @@
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { quote } from 'shlex';
 import { ifMissing } from '../../model/errors.ts';
 import type { HostLayout } from '../../model/network/host-layout.ts';
 import type { ExclusiveManager } from '../../model/network/host-report.ts';
 import { syncFolder } from '../../platform/disk/durable-file.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { NetworkTrial } from '../../ports/host-network.ts';
-import { runTool } from '../../qemu/tool.ts';
 import {
   currentLink,
   keptFolder,
@@ -20,7 +21,7 @@ import {
   writeChange,
 } from './kept-layout.ts';
 import { filePrefix, networkdFiles } from './networkd-files.ts';
-import { quoted, switchCommands } from './switch-script.ts';
+import { switchCommands } from './switch-script.ts';
 
 const folder = '/run/holdfast-network';
 const units = { apply: 'holdfast-network-trial', undo: 'holdfast-network-rollback' } as const;
@@ -50,7 +51,7 @@ export function trialScripts(
 ): Record<'apply' | 'undo' | 'keep', string> {
   const { kept, wanted, takeover, spared, isHarmless } = trial;
   const { found = {}, stops = [] } = takeover ?? {};
-  const id = quoted(trial.id);
+  const id = quote(trial.id);
   const common = { rebuilt: [...Object.keys(found), ...altered], spared, isHarmless };
   const apply = [
     ...stops.map((manager) => managerCommands[manager].stop),

@@ -1,6 +1,5 @@
 // The `MachineTests` port of a real host.
 
-import { execFile } from 'node:child_process';
 import { lookup } from 'node:dns/promises';
 import { access, constants, open, readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
@@ -11,9 +10,9 @@ import { isJson } from '../../model/primitives/is-json.ts';
 import { smallFile, syncFolder } from '../../platform/disk/durable-file.ts';
 import { bootId } from '../../platform/linux/boot-id.ts';
 import { driveModelOf } from '../../platform/linux/drives.ts';
+import { runTool, type ToolError } from '../../platform/tool.ts';
 import { identityFile } from '../../ports/device.ts';
 import type { DoctorFinding, MachineTests, Route, TestFile } from '../../ports/machine-tests.ts';
-import { runTool } from '../../qemu/tool.ts';
 import { type HostConfig, statePaths } from '../config.ts';
 import { probeTcp } from '../doctor/tcp-probe.ts';
 import { readMachineNetwork, routeTo } from '../setup/machine-network.ts';
@@ -66,16 +65,17 @@ export function machineTests(
 }
 
 /** In a process of its own, because its checks block and may hang. */
-function runDoctor(configFile: string): Promise<readonly DoctorFinding[]> {
+async function runDoctor(configFile: string): Promise<readonly DoctorFinding[]> {
   const args = [process.argv[1] ?? '', 'doctor', '--json', '--config', configFile];
-  const limit = { timeout: doctorLimitMs, killSignal: 'SIGKILL' } as const;
-  return new Promise((done, fail) => {
-    execFile(process.execPath, args, limit, (error, stdout) => {
-      const reply = isJson(stdout) ? (JSON.parse(stdout) as { checks?: DoctorFinding[] }) : null;
-      if (reply?.checks) done(reply.checks);
-      else fail(error ?? new Error('doctor has printed no result'));
-    });
+  const options = { env: process.env, timeoutMs: doctorLimitMs };
+  // Its status is not 0 if a check fails.
+  const printed = await runTool(process.execPath, args, options).catch((error: ToolError) => {
+    if (isJson(error.stdout)) return error.stdout;
+    throw error;
   });
+  const { checks } = JSON.parse(printed) as { checks?: DoctorFinding[] };
+  if (checks === undefined) throw new Error('doctor has printed no result');
+  return checks;
 }
 
 async function route(text: string): Promise<Route | null> {

@@ -3,7 +3,7 @@
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 
 /** An entry of `ip -json -details address`. */
 export interface IpInterface {

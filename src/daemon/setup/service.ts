@@ -6,7 +6,7 @@ import { readFile, realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import { writeFileDurably } from '../../platform/disk/durable-file.ts';
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 
 const unit = 'holdfast.service';
 /** Its stop empties the host when the operating system shuts down. */

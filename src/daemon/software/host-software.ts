@@ -1,11 +1,10 @@
 // The `HostSoftware` port of a real host.
 
-import { execFile } from 'node:child_process';
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { promisify } from 'node:util';
 import { HoldfastError, ifMissing } from '../../model/errors.ts';
 import { bootId } from '../../platform/linux/boot-id.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { HostSoftware, UpdateMeans } from '../../ports/host-software.ts';
 import type { HostConfig } from '../config.ts';
 import { isSystemdService } from '../setup/service.ts';
@@ -33,7 +32,7 @@ export function hostSoftware(
     lockedVolumes: () => lockedVolumes(),
     oldGuests: () => oldGuests(config.runDir),
     async reboot() {
-      await promisify(execFile)('systemctl', ['reboot', '--no-block'], { timeout: 60_000 });
+      await runTool('systemctl', ['reboot', '--no-block'], { timeoutMs: 60_000 });
     },
   };
 }

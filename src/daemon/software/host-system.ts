@@ -6,9 +6,9 @@ import { join, resolve } from 'node:path';
 import { mainDeviceName } from '../../model/device.ts';
 import { deviceNumbersOf } from '../../platform/linux/block-device-info.ts';
 import { drivesBelow } from '../../platform/linux/drives.ts';
+import { runTool } from '../../platform/tool.ts';
 import { identityFile } from '../../ports/device.ts';
 import type { HostSystem } from '../../ports/host-system.ts';
-import { runTool } from '../../qemu/tool.ts';
 import { type HostConfig, statePaths } from '../config.ts';
 
 export function hostSystem(

@@ -1,13 +1,12 @@
 // What a support bundle collects from the machine itself. None of it needs the daemon.
 
-import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
 import { open, readdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import { ifMissing } from '../../model/errors.ts';
 import { vmId } from '../../model/ids.ts';
+import { runTool } from '../../platform/tool.ts';
 import { isPlainWord, runFiles } from '../../qemu/run-files.ts';
 import { type HostConfig, statePaths } from '../config.ts';
 import { systemdRuns } from '../setup/service.ts';
@@ -124,7 +123,6 @@ async function tail(path: string, maxBytes: number): Promise<string> {
   }
 }
 
-async function output(command: string, ...args: string[]): Promise<string> {
-  const options = { timeout: sourceTimeoutMs, maxBuffer: 4 * maxFileBytes };
-  return (await promisify(execFile)(command, args, options)).stdout;
+function output(command: string, ...args: string[]): Promise<string> {
+  return runTool(command, args, { timeoutMs: sourceTimeoutMs });
 }

@@ -1,5 +1,6 @@
 // The syntax of VMware's `.vmx` files: lines of `key = "value"`, whose keys ignore case.
 
+import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { assertAtMost, invalid, keyword } from '../foreign-vm.ts';
 
 export function isVmx(text: string): boolean {
@@ -10,14 +11,11 @@ export function isVmx(text: string): boolean {
 
 /** A `.vmx` or a VMDK descriptor names its own encoding. */
 export function decodeText(bytes: Uint8Array): string {
-  const as = (encoding: string): string => new TextDecoder(encoding).decode(bytes);
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) return as('utf-16le');
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) return as('utf-16be');
-  const text = as('utf-8');
+  const text = legacyHookDecode(bytes);
   if (!text.includes('\ufffd')) return text;
   const [, encoding = 'windows-1252'] = /^\.?encoding *= *"(?!utf-8)([\w-]+)"/im.exec(text) ?? [];
   try {
-    return as(encoding);
+    return new TextDecoder(getBOMEncoding(bytes) ?? encoding).decode(bytes);
   } catch {
     throw invalid(`The encoding ${encoding} is unknown`, 'Save the file as UTF-8.');
   }

@@ -1,7 +1,7 @@
 // Erases the chosen drives, and makes the volumes of a host on them. Each drive gets the same four partitions: GRUB's code
 // for BIOS, the EFI system partition, the root and the host's directory. On two drives the last three are md mirrors.
 
-import { runTool } from '../../qemu/tool.ts';
+import { runTool } from '../../platform/tool.ts';
 import { type Defer, feed, run, whenSettled } from '../tools.ts';
 import type { Drive } from './drives.ts';
 

@@ -2,6 +2,7 @@
 // and GRUB's script, and must be quoted for both.
 
 import { readFile } from 'node:fs/promises';
+import { join } from 'shlex';
 import { put } from './settings.ts';
 
 /** As with Debian's installer, the host keeps what follows `---`. */
@@ -14,12 +15,7 @@ export function keptArguments(commandLine: string): string[] {
 
 /** A line of a file in /etc/default/grub.d. */
 export function grubSetting(words: readonly string[]): string {
-  const forGrub = (word: string): string =>
-    /^[\w.,:=/@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-  const forShell = words
-    .map(forGrub)
-    .join(' ')
-    .replace(/["$`\\]/g, '\\$&');
+  const forShell = join(words).replace(/["$`\\]/g, '\\$&');
   return `GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX ${forShell}"`;
 }
 

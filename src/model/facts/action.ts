@@ -1,5 +1,6 @@
 // Advice as data: a route of the API with its arguments. The CLI shows an action as a command, and the web UI as a button.
 
+import { quote } from 'shlex';
 import { formatSize } from '../quantities.ts';
 
 /** The routes that advice may name, with their commands. Of several, the last one whose arguments are all given is printed.
@@ -218,10 +219,7 @@ function flagOf(key: string, value: unknown): string {
   return `--${name} ${typeof value === 'boolean' ? (value ? 'yes' : 'no') : shellWord(value)}`;
 }
 
-export function shellWord(value: unknown): string {
-  const word = String(value);
-  return /^[\w/.:=@+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-}
+const shellWord = (value: unknown): string => quote(String(value));
 
 /** What to do: a sentence, and the actions whose commands it quotes. It fits the options of a `HoldfastError`. */
 export interface Hint {

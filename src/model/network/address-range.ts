@@ -1,5 +1,6 @@
 // Ranges of IPv4 and IPv6 addresses in CIDR notation. A single address is a range too.
 
+import ipaddr from 'ipaddr.js';
 import { ipVersion } from './ip.ts';
 
 export interface AddressRange {
@@ -12,10 +13,8 @@ export interface AddressRange {
 const bitsOf = (version: 4 | 6): number => (version === 4 ? 32 : 128);
 
 function numberOf(address: string, version: 4 | 6): bigint {
-  if (version === 4) return address.split('.').reduce((sum, part) => sum * 256n + BigInt(part), 0n);
-  const [head = [], tail = []] = address.split('::').map((half) => half.split(':').filter(Boolean));
-  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
-  return groups.reduce((sum, group) => (sum << 16n) + BigInt(`0x${group}`), 0n);
+  const parsed = version === 4 ? ipaddr.IPv4.parse(address) : ipaddr.IPv6.parse(address);
+  return parsed.toByteArray().reduce((sum, byte) => (sum << 8n) + BigInt(byte), 0n);
 }
 
 /** Null if the text is no range. `192.0.2.5/24` is none: it could mean the address, or its subnet. */
@@ -31,16 +30,10 @@ export function parseRange(text: string): AddressRange | null {
   return { version, first, last: first | hostMask, prefixLength };
 }
 
-function addressText(value: bigint, version: 4 | 6): string {
-  if (version === 4) return [24n, 16n, 8n, 0n].map((shift) => (value >> shift) & 255n).join('.');
-  const groups = Array.from({ length: 8 }, (_, i) => (value >> BigInt(112 - 16 * i)) & 0xffffn);
-  const full = groups.map((group) => group.toString(16)).join(':');
-  // RFC 5952: the first of the longest runs of two or more zero groups is left out.
-  const [run] = [...full.matchAll(/(?:^|:)0(?::0)+(?::|$)/g)].sort(
-    (a, b) => b[0].replaceAll(':', '').length - a[0].replaceAll(':', '').length,
-  );
-  if (run === undefined) return full;
-  return `${full.slice(0, run.index)}::${full.slice(run.index + run[0].length)}`;
+/** IPv6 is in the canonical form of RFC 5952. */
+export function addressText(value: bigint, version: 4 | 6): string {
+  const bytes = Uint8Array.fromHex(value.toString(16).padStart(bitsOf(version) / 4, '0'));
+  return ipaddr.fromByteArray([...bytes]).toString();
 }
 
 /** The one spelling that is stored. A single address has no prefix length. */

@@ -1,7 +1,8 @@
 // What a VM's objects need of a cluster that has become smaller, or is about to. Only a user lowers the policy of a disk.
 // The namespace object needs no more hosts than the disks do. See docs/internals/protocols/policy.md, "Fewer hosts".
 
-import { action, advise, type Hint, shellWord } from '../facts/action.ts';
+import { quote } from 'shlex';
+import { action, advise, type Hint } from '../facts/action.ts';
 import type { HostId } from '../ids.ts';
 import {
   builtInPolicies,
@@ -98,7 +99,7 @@ export function loweringAdvice(
     .slice(0, maxCommands)
     .map((one) => advise`${action('POST /v1/vms/:vm/disks/:disk/policy', { ...one, body })}`)
     .reduce((all, one) => advise`${all}, ${one}`);
-  const rest = disks.slice(maxCommands).map(({ vm, disk }) => shellWord(`${vm}/${disk}`));
+  const rest = disks.slice(maxCommands).map(({ vm, disk }) => quote(`${vm}/${disk}`));
   if (rest.length === 0) return commands;
   const loop = `for disk in ${rest.join(' ')}; do holdfast disk set-policy $disk ${body.policy}; done`;
   return advise`${commands}, and \`${loop}\``;

@@ -1,5 +1,7 @@
 // Finds the known name closest to a mistyped one.
 
+import { distance } from 'fastest-levenshtein';
+
 /** Comparing with more names than this takes longer than a guess is worth. */
 const maxCandidates = 1000;
 
@@ -18,18 +20,4 @@ export function nearest(text: string, candidates: Iterable<string>): string | nu
     fewest = edits;
   }
   return best;
-}
-
-/** The Levenshtein distance: the number of letters to insert, remove or replace. */
-function distance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, index) => index);
-  for (let i = 0; i < a.length; i += 1) {
-    const next = [i + 1];
-    for (let j = 0; j < b.length; j += 1) {
-      const replace = (row[j] as number) + Number(a[i] !== b[j]);
-      next.push(Math.min(replace, (row[j + 1] as number) + 1, (next[j] as number) + 1));
-    }
-    row = next;
-  }
-  return row[b.length] as number;
 }

@@ -1,5 +1,6 @@
 // Reads one CSV file of an export, with the encoding and separator of the Windows that wrote it.
 
+import { legacyHookDecode } from '@exodus/bytes/encoding-lite.js';
 import { parse } from 'csv-parse/browser/esm/sync';
 import type { SheetName } from './columns.ts';
 import { headerIndex, maxHeaderRow, type Sheet, sheetOf, unreadable } from './sheet.ts';
@@ -33,14 +34,11 @@ function tableOf(file: string, text: string, delimiter: string): string[][] {
   }
 }
 
+/** Excel saves "CSV" in the code page of its Windows, and nothing in the file says so. */
 function decoded(bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  if (first === 0xff || second === 0) return new TextDecoder('utf-16le').decode(bytes);
-  if (first === 0xfe || first === 0) return new TextDecoder('utf-16be').decode(bytes);
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch {
-    // Without `stream`, some releases of Node decode it as Latin-1.
-    return new TextDecoder('windows-1252').decode(bytes, { stream: true });
+    return legacyHookDecode(bytes, 'windows-1252');
   }
 }

@@ -1,5 +1,8 @@
 // The CAs that certify servers outside the cluster: those of this machine. Node would use a list of its own, and the
 // package's OpenSSL is relocated and cannot find the machine's. Connections between hosts never use this store.
+//
+// `tls.getCACertificates('system')` reads the store only once, so adding or withdrawing a CA would need a restart of the
+// daemon. It also returns each CA several times, and with their parsing holds the control thread for 86 instead of 8 ms.
 
 import { readFileSync } from 'node:fs';
 import type { SecureContext } from 'node:tls';
@@ -11,7 +14,7 @@ const systemBundles = [
   '/etc/ssl/ca-bundle.pem',
 ];
 
-/** Parsing a bundle takes 50 ms or more. */
+/** Kept, because parsing a bundle takes long. */
 let parsed: { readonly text: string; readonly secureContext: SecureContext } | undefined;
 /** The bundles that Node has as its default. */
 let defaultText: string | undefined;

@@ -17,6 +17,7 @@ import { isOlder } from '../../model/revocation.ts';
 import type { Log } from '../../ports/log.ts';
 import { dialSmallSegments } from '../linux/small-segments.ts';
 import { readIdentity } from './identity.ts';
+import { readLines } from './json-lines.ts';
 import type { JoinToken } from './pki.ts';
 
 /** The token that the certificate of the connection proves. */
@@ -55,7 +56,7 @@ export function serveJoin(
     log.warn(`join refused: ${message}`, { token: ticket.serial });
     answer({ error: { code, message } });
   };
-  onLine(socket, (line) => {
+  readLines(socket, maxLineBytes, (line) => {
     if (asked) return void socket.destroy();
     asked = true;
     let request: JsonValue;
@@ -111,7 +112,7 @@ export function requestJoin(
       clearTimeout(timer);
       reject(brokenOff(address, sent, failure, expiresAt));
     });
-    onLine(socket, (line) => {
+    readLines(socket, maxLineBytes, (line) => {
       if (sent) {
         socket.destroy();
         return settle(line, address, resolve, reject);
@@ -161,19 +162,4 @@ function brokenOff(
   }
   const message = `Cannot reach ${address}: ${cause.message}`;
   return new HoldfastError('unreachable', message, { cause });
-}
-
-/** Calls with each line, one at a time; a line that is too long breaks the connection. */
-function onLine(socket: TLSSocket, receive: (line: string) => void): void {
-  let text = '';
-  socket.setEncoding('utf8');
-  socket.on('data', (piece: string) => {
-    text += piece;
-    if (text.length > maxLineBytes) return void socket.destroy();
-    for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n')) {
-      const line = text.slice(0, end);
-      text = text.slice(end + 1);
-      receive(line);
-    }
-  });
 }

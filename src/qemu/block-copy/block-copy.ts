@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { hasDefect } from '../../model/qemu/defects.ts';
 import { answers } from '../../platform/linux/socket-probe.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
   BlockCopy,
@@ -27,7 +28,6 @@ import {
 import { ifRefused } from '../qmp/qmp.ts';
 import { insertedDisk } from '../qmp/queries.ts';
 import { guestFailed } from '../run-files.ts';
-import { runTool } from '../tool.ts';
 import { filterNodeOf, insertCompletionFilter } from './completion-filter.ts';
 import { MirrorScan } from './mirror-scan.ts';
 

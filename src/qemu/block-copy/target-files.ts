@@ -2,8 +2,8 @@
 
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { TargetFiles } from '../../ports/hypervisor/block-copy.ts';
-import { runTool } from '../tool.ts';
 
 // A hard link never replaces a file, also on NFS.
 const create = 'umask 077 && truncate -s "$3" "$2" && ln -T "$2" "$1" && sync "$2" "$4"';

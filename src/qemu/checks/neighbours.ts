@@ -7,7 +7,7 @@ import { inSameSubnet } from '../../model/network/ip.ts';
 import type { BridgeNic } from '../../model/vm/nic.ts';
 import { mayBeGuestAddress } from '../../model/vm/service-checks.ts';
 import type { LinkAddress } from '../../platform/linux/link-socket.ts';
-import { runTool } from '../tool.ts';
+import { runTool } from '../../platform/tool.ts';
 
 const ATF_COM = 2;
 const ATF_PERM = 4;

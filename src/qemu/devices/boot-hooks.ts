@@ -2,10 +2,9 @@
 // boot, before its modules. See "cloud-init seed" in docs/internals/guest-hardware.md.
 
 import { createHash } from 'node:crypto';
+import { quote } from 'shlex';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { swapLabel } from '../../model/vm/swap.ts';
-
-const quoted = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
 
 /** cloud-init installs keys once per instance, deletes the host keys when it does, and never removes a key. Only the
  * guest can tell whether its host keys are its own or those of its image. `firstId`: the VM's first instance id. */
@@ -13,10 +12,10 @@ export function keysHook(firstId: string, { sshKeys = [], removedKeys = [] }: Cl
   const digest = createHash('sha256').update(sshKeys.join('\n')).digest('hex');
   // A clone may have been given a key that its source has lost.
   const gone = removedKeys.filter((suffix) => !sshKeys.some((key) => key.includes(suffix)));
-  const removed = gone.map(quoted).join(' ');
+  const removed = gone.map(quote).join(' ');
   return `#!/bin/sh
 cd /var/lib/cloud || exit
-id=${quoted(firstId)}
+id=${quote(firstId)}
 for mark in "instances/$id/sem/config_ssh" "instances/$id"-r*/sem/config_ssh; do
   [ ! -e "$mark" ] || touch "data/$id.host-keys"
 done

@@ -3,9 +3,9 @@
 
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { runTool } from '../../platform/tool.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles } from '../run-files.ts';
-import { runTool } from '../tool.ts';
 import { blockdev, device } from './options.ts';
 import { fixedAddresses } from './pci.ts';
 

@@ -9,6 +9,7 @@ import { effectiveSettings } from '../../model/vm/effective-limits.ts';
 import { withDiskPlace, withoutPlace } from '../../model/vm/hardware.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import { type DiskSpec, isPathDisk } from '../../model/vm/vm.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { DiskHotplug, DiskPresence } from '../../ports/hypervisor/disk-hotplug.ts';
 import { withCompletionFilter } from '../block-copy/completion-filter.ts';
@@ -25,7 +26,6 @@ import { ifRefused } from '../qmp/qmp.ts';
 import { blockNodes, deviceId, deviceIds, hasIoThread } from '../qmp/queries.ts';
 import { throttle } from '../qmp/throttle.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
-import { runTool } from '../tool.ts';
 
 interface LiveDisksOptions extends GuestAccess {
   /** False for a process guest, which takes any disk and has no limits. */

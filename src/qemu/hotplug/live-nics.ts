@@ -4,6 +4,7 @@
 
 import { withCards } from '../../model/vm/hardware.ts';
 import { isBridged, type Nic } from '../../model/vm/nic.ts';
+import { runTool } from '../../platform/tool.ts';
 import { checkNics } from '../devices/nic-problems.ts';
 import {
   cardDevice,
@@ -25,7 +26,6 @@ import { tapPrefix, tapsOf } from '../network/taps.ts';
 import { ifRefused } from '../qmp/qmp.ts';
 import { deviceIds } from '../qmp/queries.ts';
 import { guestFailed, type Tap } from '../run-files.ts';
-import { runTool } from '../tool.ts';
 
 const noFreePort = 'the guest was started without a free port for it';
 

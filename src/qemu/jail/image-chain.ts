@@ -2,9 +2,9 @@
 // them, so its guard does, as root. The names come from headers that an earlier QEMU could write, so they are checked.
 // Files are touched only by child processes, because a dead NFS mount blocks forever.
 
-import { execFile } from 'node:child_process';
 import { dirname } from 'node:path';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
+import { type ToolError, toolBytes } from '../../platform/tool.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ImageFile, ImageLayer } from '../devices/disks.ts';
 import { isAnswered, notResponding, type PathKind, pathKind } from '../path-kind.ts';
@@ -29,13 +29,8 @@ async function inTime<T>(work: Promise<T>, clock: Clock, ms?: number): Promise<T
 }
 
 function output(program: string, args: readonly string[]): Promise<Buffer> {
-  const env = { ...process.env, LC_ALL: 'C' };
-  const options = { env, encoding: 'buffer', timeout: 2 * readMs, killSignal: 'SIGKILL' } as const;
-  return new Promise((resolve, reject) => {
-    execFile(program, args, options, (error, out, said) => {
-      if (error === null) resolve(out);
-      else reject(new Error(said.toString().trim().split(': ').at(-1) || error.message));
-    });
+  return toolBytes(program, args, { timeoutMs: 2 * readMs }).catch(({ said }: ToolError) => {
+    throw new Error(said.split(': ').at(-1));
   });
 }
 

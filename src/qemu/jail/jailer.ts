@@ -3,8 +3,8 @@
 
 import { existsSync } from 'node:fs';
 import type { VmId } from '../../model/ids.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { Log } from '../../ports/log.ts';
-import { runTool } from '../tool.ts';
 import { defaultFirstUid } from './uids.ts';
 
 export interface JailSettings {

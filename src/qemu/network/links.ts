@@ -1,7 +1,7 @@
 // The network interfaces of the daemon's network namespace, from `ip`. /sys is of no use here: it shows the namespace
 // in which it was mounted.
 
-import { runTool } from '../tool.ts';
+import { runTool } from '../../platform/tool.ts';
 
 export interface Link {
   readonly name: string;

@@ -4,10 +4,10 @@
 import { createHash } from 'node:crypto';
 import type { HostId } from '../../model/ids.ts';
 import { OwnTap } from '../../platform/linux/tap.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ProbeFrame, ProbePorts } from '../../ports/hypervisor/probe-ports.ts';
 import type { Log } from '../../ports/log.ts';
-import { runTool } from '../tool.ts';
 import { BridgeWatch } from './bridge-watch.ts';
 import type { Bridge, Link } from './links.ts';
 import { decodeProbe, encodeProbe, frameBytes, probeAddress, probeFilter } from './probe-frames.ts';

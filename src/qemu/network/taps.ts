@@ -5,9 +5,9 @@
 import { createHash } from 'node:crypto';
 import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import { isBridged } from '../../model/vm/nic.ts';
+import { runTool } from '../../platform/tool.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles, Tap } from '../run-files.ts';
-import { runTool } from '../tool.ts';
 import { type Bridge, findLink, type Link, listBridges } from './links.ts';
 import { privatePortGroup } from './private/isolation.ts';
 

@@ -4,7 +4,7 @@
 import { basename, dirname } from 'node:path';
 import type { DeviceObstacle } from '../../model/passthrough/host-device.ts';
 import { printable } from '../../model/text/printable.ts';
-import { runTool } from '../tool.ts';
+import { runTool } from '../../platform/tool.ts';
 import { isWithin, type SystemTree } from './system-tree.ts';
 
 /** It is an obstacle for every device whose folder contains `path`. */

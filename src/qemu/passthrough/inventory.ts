@@ -2,8 +2,8 @@
 
 import { access, constants } from 'node:fs/promises';
 import type { DeviceIdentity, DeviceObstacle } from '../../model/passthrough/host-device.ts';
+import { runTool } from '../../platform/tool.ts';
 import { type Claim } from '../machine-launch.ts';
-import { runTool } from '../tool.ts';
 import { type FoundDevice, locate, looksLike } from './assignments.ts';
 import { findHostUses, type UseSearch, unknownUses } from './host-uses.ts';
 import {

@@ -9,6 +9,7 @@ import {
   requestsOf,
 } from '../../model/passthrough/requests.ts';
 import type { Mutex } from '../../model/primitives/mutex.ts';
+import { runTool } from '../../platform/tool.ts';
 import { atTick, type Timer } from '../../ports/clock.ts';
 import type { GuestEvent, GuestLaunch } from '../../ports/guests.ts';
 import { type GuestAccess, refuseWhileMigrating } from '../guest-access.ts';
@@ -16,7 +17,6 @@ import type { Assignment, Claim } from '../machine-launch.ts';
 import { ifRefused, type QmpObject } from '../qmp/qmp.ts';
 import { deviceIds } from '../qmp/queries.ts';
 import { guestFailed } from '../run-files.ts';
-import { runTool } from '../tool.ts';
 import type { HostPassthrough } from './host-passthrough.ts';
 import { nodeAt } from './usb-devices.ts';
 

@@ -5,15 +5,15 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { isForWebUi, WebFiles } from '../../../src/api/server/browser/web-files.ts';
+import { isForWebUi, serveWebFile } from '../../../src/api/server/browser/web-files.ts';
 import { launchBrowser } from './browser.ts';
 import { patienceMs } from './real-cluster.ts';
 
 export async function bareWebUi(path: string) {
-  const files = new WebFiles(join(import.meta.dirname, '../../../dist/web'));
+  const folder = join(import.meta.dirname, '../../../dist/web');
   const session = { user: 'alice', role: 'viewer', csrfToken: '', host: 'h1', hosts: [] };
   const server = createServer((request, response) => {
-    if (isForWebUi(request)) void files.serve(request, response);
+    if (isForWebUi(request)) void serveWebFile(folder, request, response);
     else if (request.url === '/v1/browser-session') response.end(JSON.stringify(session));
     else response.writeHead(503).end();
   }).listen(0, '127.0.0.1');

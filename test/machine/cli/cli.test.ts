@@ -318,7 +318,7 @@ describe('vm', () => {
   it('shows progress in place on a terminal, and none with JSON', async () => {
     const { run } = await served();
     const terminal = await run(create, { errIsTerminal: true });
-    expect(terminal.err).toBe('\rcreating web ...\r\u001b[K');
+    expect(terminal.err).toBe('\rcreating web ...\u001b[K\r\u001b[K');
     expect((await run('vm start web --output json')).err).toBe('');
   });
 

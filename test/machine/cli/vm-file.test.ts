@@ -35,8 +35,6 @@ describe('the bytes of a file', () => {
     ['CR', text.replaceAll('\n', '\r')],
     ['UTF-16LE', utf16(`\ufeff${text.replaceAll('\n', '\r\n')}`)],
     ['UTF-16BE', utf16(`\ufeff${text}`).swap16()],
-    ['UTF-16LE without a mark', utf16(text)],
-    ['UTF-16BE without a mark', utf16(text).swap16()],
     ['Latin-1 in a comment', Buffer.concat([Buffer.from('# Büro\n', 'latin1'), Buffer.from(text)])],
   ])('may have %s', async (_, content) => {
     expect(await read(content)).toEqual([vm]);
@@ -51,9 +49,11 @@ describe('the bytes of a file', () => {
   });
 
   it('are refused if they are binary, too many, or endless', async () => {
-    expect(await mistakesOf(read(Buffer.alloc(512)))).toEqual([
-      'vm.yaml cannot be read: it is binary data, not a VM file.',
-    ]);
+    for (const content of [Buffer.alloc(512), utf16(text), utf16(text).swap16()]) {
+      expect(await mistakesOf(read(content))).toEqual([
+        'vm.yaml cannot be read: it is binary data, not a VM file in UTF-8, or in UTF-16 with a byte order mark.',
+      ]);
+    }
     truncateSync(path, 300 * 2 ** 20);
     expect(await mistakesOf(readVmFiles([path, '/dev/zero', folder]))).toEqual([
       'vm.yaml cannot be read: it has 300 MiB, and a VM file has at most 1 MiB.',

@@ -58,7 +58,7 @@ it("changes only the uplink's file for a new VLAN, so that nothing else is set u
 it('raises an MTU from the port inwards, and lowers it the other way', () => {
   const order = (from, to) =>
     switchCommands({ from, to, files: '', rebuilt: [], spared: [], isHarmless: false }).flatMap(
-      (line) => /dev '(\w+)' mtu/.exec(line)?.[1] ?? [],
+      (line) => /dev (\w+) mtu/.exec(line)?.[1] ?? [],
     );
   expect(order(layout, withMtu(9000))).toEqual(['eno1', 'bond0', 'br0', 'own']);
   expect(order(withMtu(9000), layout)).toEqual(['own', 'br0', 'bond0', 'eno1']);

@@ -1,5 +1,6 @@
 // Reads server-sent events. `EventSource` hides keep-alives, without which a host that has vanished looks like a quiet one.
 
+import { createParser } from 'eventsource-parser';
 import type { ApiRequest } from '../../../src/api/routes/call.ts';
 import { send } from './client.ts';
 
@@ -24,16 +25,13 @@ export async function readEventStream(
     if (body === null) return;
     listener.opened();
     const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-    let rest = '';
+    const parser = createParser({
+      onEvent: ({ event = 'message', data }) => listener.message(event, JSON.parse(data)),
+    });
     for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
       clearTimeout(timer);
       timer = setTimeout(() => silent.abort(), silenceMs);
-      const blocks = (rest + chunk.value).split('\n\n');
-      rest = blocks.pop() ?? '';
-      for (const block of blocks) {
-        const [, type = 'message', data] = /^(?:event: (\w+)\n)?data: (.*)$/s.exec(block) ?? [];
-        if (data !== undefined) listener.message(type, JSON.parse(data));
-      }
+      parser.feed(chunk.value);
     }
   } catch {
     // The caller connects again, whatever the cause.

@@ -11,7 +11,7 @@ import type {
 } from '../../../schema/access/browser-session.ts';
 import { loginFragment } from '../../../schema/protocol.ts';
 import type { browserSessionRoutes } from '../../routes/access/browser-session.ts';
-import { csrfTokenOf, sessionCookie, setSessionCookie } from '../browser/cookie.ts';
+import { csrfTokenOf, sessionCookie, sessionCookieName, setCookie } from '../browser/cookie.ts';
 import { flowOf } from '../browser/sso-flow.ts';
 import type { Handlers } from '../handlers.ts';
 import { callerOf, isLocal, setToken, sourceOf, tokenOf } from './callers.ts';
@@ -53,14 +53,14 @@ export function browserSessionHandlers(
       if (isLocal(request)) throw noSession();
       const issued = await logIn(access, request.body, request);
       setToken(request, issued);
-      setSessionCookie(reply, issued.token, issued.expiresAt - issued.createdAt);
+      setCookie(reply, sessionCookieName, issued.token, issued.expiresAt - issued.createdAt);
       const { recoveryCodes } = issued;
       return { ...describe(issued, issued.token), ...(recoveryCodes && { recoveryCodes }) };
     },
     'GET /v1/browser-session': (request) => describe(...sessionOf(request)),
     'DELETE /v1/browser-session': (request, reply) => {
       const [info] = sessionOf(request);
-      setSessionCookie(reply, '', 0);
+      setCookie(reply, sessionCookieName, '', 0);
       return access.tokens.revoke(info, info.id);
     },
     'POST /v1/login-links': async (request) => {

@@ -15,7 +15,7 @@ import type { Log } from '../../../ports/log.ts';
 import type { RemoteAccessReply } from '../../../schema/access/access.ts';
 import { hostCertificateProtocol } from '../../../schema/protocol.ts';
 import type { App } from '../app.ts';
-import { isForWebUi, WebFiles } from '../browser/web-files.ts';
+import { isForWebUi, serveWebFile } from '../browser/web-files.ts';
 import { routeUpgrade } from '../console-upgrade.ts';
 import { turns } from '../turns.ts';
 import { AddressPort, localIp } from './address-port.ts';
@@ -250,7 +250,6 @@ export class HttpsListener {
     const credentials = await this.#options.credentials();
     const { chain, key } = credentials;
     const fingerprints = fingerprintsOf(credentials);
-    const web = new WebFiles(this.#options.webFolder);
     const serve = inTurn((request, response) => {
       response.setHeaders(securityHeaders);
       if (request.method === 'GET' && request.url === revocationListPath)
@@ -260,7 +259,7 @@ export class HttpsListener {
           request,
           response,
           'web',
-          () => void web.serve(request, response),
+          () => void serveWebFile(this.#options.webFolder, request, response),
         );
       else this.#app.routing(request, response);
     });

@@ -2,23 +2,32 @@
 // login. `SameSite` alone is not enough, because other ports of the host and sibling domains count as the same site.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { parseCookie, stringifySetCookie } from 'cookie';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HoldfastError } from '../../../model/errors.ts';
 import { csrfHeader } from '../../../schema/protocol.ts';
 
 /** The prefix makes browsers refuse a cookie of this name from a sibling domain, or over plain HTTP. */
 export const sessionCookieName = '__Host-holdfast';
-const pattern = new RegExp(`(?:^|; *)${sessionCookieName}=([\\w.-]+)`);
 
-export function sessionCookie({ headers }: FastifyRequest): string | null {
-  return pattern.exec(headers.cookie ?? '')?.[1] ?? null;
+export function cookieOf({ headers }: FastifyRequest, name: string): string | null {
+  return parseCookie(headers.cookie ?? '')[name] || null;
 }
 
 /** A lifetime of 0 deletes the cookie. */
-export function setSessionCookie(reply: FastifyReply, token: string, lifetimeMs: number): void {
-  const attributes = `Max-Age=${Math.floor(lifetimeMs / 1000)}; Path=/; Secure; HttpOnly; SameSite=Strict`;
-  reply.header('set-cookie', `${sessionCookieName}=${token}; ${attributes}`);
+export function setCookie(
+  reply: FastifyReply,
+  name: string,
+  value: string,
+  lifetimeMs: number,
+): void {
+  const limits = { path: '/', secure: true, httpOnly: true, sameSite: 'strict' } as const;
+  const maxAge = Math.floor(lifetimeMs / 1000);
+  reply.header('set-cookie', stringifySetCookie({ name, value, maxAge, ...limits }));
 }
+
+export const sessionCookie = (request: FastifyRequest): string | null =>
+  cookieOf(request, sessionCookieName);
 
 /** Derived from the token, so that every host knows it. It does not reveal the token. */
 export function csrfTokenOf(token: string): string {

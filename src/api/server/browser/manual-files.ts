@@ -3,7 +3,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { manualPath } from '../../../schema/protocol.ts';
-import { type BuiltFolder, index, sendFile, sendNotFound } from './built-folder.ts';
+import { index, isBuilt, sendFile, sendNotFound } from './built-folder.ts';
 
 /** Styles may be inline because Mermaid writes them into its diagrams. The only form is that of the search. */
 const contentSecurityPolicy = [
@@ -20,7 +20,7 @@ const contentSecurityPolicy = [
 export const isForManual = (path: string): boolean => `${path}/`.startsWith(`${manualPath}/`);
 
 export async function serveManual(
-  folder: BuiltFolder,
+  folder: string,
   path: string,
   request: IncomingMessage,
   response: ServerResponse,
@@ -28,20 +28,15 @@ export async function serveManual(
   const name = path.slice(manualPath.length);
   // The links between the pages are relative.
   if (name === '') return void response.writeHead(302, { location: `${manualPath}/` }).end();
-  const files = await folder.current();
-  if (!files.has(index)) return sendNotFound(response, notBuiltText(name));
-  const file = files.get(name === '/' ? index : name);
-  if (file === undefined)
-    return sendNotFound(
-      response,
-      `The manual has no such page. Its contents are at ${manualPath}/.`,
-    );
-  sendFile(request, response, file, {
+  const isSent = await sendFile(request, response, folder, name === '/' ? index : name, {
     'cache-control': 'no-cache',
     'content-security-policy': contentSecurityPolicy,
     // To a page in the sandbox, its own styles, scripts and images come from another origin.
     'cross-origin-resource-policy': 'cross-origin',
   });
+  if (isSent) return;
+  const noPage = `The manual has no such page. Its contents are at ${manualPath}/.`;
+  sendNotFound(response, (await isBuilt(folder)) ? noPage : notBuiltText(name));
 }
 
 function notBuiltText(name: string): string {

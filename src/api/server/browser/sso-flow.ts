@@ -3,9 +3,9 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HoldfastError } from '../../../model/errors.ts';
+import { cookieOf, setCookie } from './cookie.ts';
 
 const name = '__Host-holdfast-sso';
-const pattern = new RegExp(`(?:^|; *)${name}=([\\w-]{43})`);
 
 /** The guard has checked `Origin`, and the provider accepts only registered redirect URIs. */
 export function originOf({ headers }: FastifyRequest): string {
@@ -13,15 +13,12 @@ export function originOf({ headers }: FastifyRequest): string {
 }
 
 export function setFlowCookie(reply: FastifyReply, secret: string): void {
-  reply.header(
-    'set-cookie',
-    `${name}=${secret}; Max-Age=600; Path=/; Secure; HttpOnly; SameSite=Strict`,
-  );
+  setCookie(reply, name, secret, 600_000);
 }
 
 export function flowOf(request: FastifyRequest): { origin: string; secret: string } {
-  const secret = pattern.exec(request.headers.cookie ?? '')?.[1];
-  if (secret !== undefined) return { origin: originOf(request), secret };
+  const secret = cookieOf(request, name) ?? '';
+  if (/^[\w-]{43}$/.test(secret)) return { origin: originOf(request), secret };
   const text = 'This sign-in took more than 10 minutes, or was begun in another browser';
   throw new HoldfastError('unauthenticated', text, { hint: 'Sign in again.' });
 }

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import { BuiltFolder, index, sendFile, sendNotFound } from './built-folder.ts';
+import { index, sendFile, sendNotFound } from './built-folder.ts';
 import { isForManual, serveManual } from './manual-files.ts';
 
 /** The names in it contain a hash of the content. */
@@ -31,34 +31,21 @@ export function isForWebUi(request: IncomingMessage): boolean {
   return isRead && !apiPaths.test(pathOf(request));
 }
 
-export class WebFiles {
-  readonly #ui: BuiltFolder;
-  readonly #manual: BuiltFolder;
-
-  /** `folder` has the web UI. The manual is in the folder `manual` beside it. */
-  constructor(folder: string) {
-    this.#ui = new BuiltFolder(folder);
-    this.#manual = new BuiltFolder(join(folder, '../manual'));
-  }
-
-  /** Never rejects. */
-  async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const path = pathOf(request);
-    if (isForManual(path)) return serveManual(this.#manual, path, request, response);
-    const files = await this.#ui.current();
-    // The UI has its own router. A page's last part may have a dot, as the name of a VM does.
-    const isTopFile = path.lastIndexOf('/') === 0 && path.includes('.');
-    const isPage = !path.startsWith(assets) && !isTopFile;
-    const file = files.get(path) ?? (isPage ? files.get(index) : undefined);
-    if (file === undefined)
-      return sendNotFound(
-        response,
-        files.has(index) ? undefined : 'This installation has no web UI.',
-      );
-    sendFile(request, response, file, {
-      'cache-control': path.startsWith(assets) ? 'max-age=31536000, immutable' : 'no-cache',
-      'content-security-policy': contentSecurityPolicy,
-      'cross-origin-opener-policy': 'same-origin',
-    });
-  }
+/** `folder` has the web UI. The manual is in the folder `manual` beside it. Never rejects. */
+export async function serveWebFile(
+  folder: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const path = pathOf(request);
+  if (isForManual(path)) return serveManual(join(folder, '../manual'), path, request, response);
+  // The UI has its own router. A page's last part may have a dot, as the name of a VM does.
+  const isTopFile = path.lastIndexOf('/') === 0 && path.includes('.');
+  const isPage = !path.startsWith(assets) && !isTopFile;
+  const isSent = await sendFile(request, response, folder, isPage ? index : path, {
+    'cache-control': path.startsWith(assets) ? 'max-age=31536000, immutable' : 'no-cache',
+    'content-security-policy': contentSecurityPolicy,
+    'cross-origin-opener-policy': 'same-origin',
+  });
+  if (!isSent) sendNotFound(response, isPage ? 'This installation has no web UI.' : undefined);
 }

@@ -1,11 +1,10 @@
 // Builds the libguestfs appliance, and boots it in a jail with the disks of a backup.
 
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { HoldfastError } from '../../../model/errors.ts';
+import { runTool, type ToolError } from '../../../platform/tool.ts';
 import type { FileHelper } from '../../calls.ts';
 import { Guestfish, helperFailure } from './guestfish.ts';
 
@@ -42,11 +41,13 @@ export async function runSupermin(
   await mkdir(helper.cacheDir, { recursive: true });
   const options = ['--build', '--if-newer', '--copy-kernel', '-f', 'ext2'];
   const places = ['--lock', join(helper.cacheDir, 'lock'), '-o', appliance, recipe];
-  await promisify(execFile)('supermin', [...options, ...places], { signal }).catch(
-    ({ stderr, message }: Error & { stderr?: string }) => {
-      throw failure((stderr || message).replaceAll(/\s+/g, ' ').trim().slice(0, 500));
-    },
-  );
+  await runTool('supermin', [...options, ...places], {
+    env: process.env,
+    signal,
+    timeoutMs: 0,
+  }).catch(({ said }: ToolError) => {
+    throw failure(said.slice(0, 500));
+  });
   await writeFile(join(appliance, 'README.fixed'), '');
   await chmod(appliance, 0o755);
   for (const name of ['kernel', 'initrd', 'root']) await chmod(join(appliance, name), 0o644);

@@ -3,7 +3,7 @@
 import { sum } from '../../../model/primitives/totals.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import type { Session } from '../../shell/session.ts';
-import { eraseToEnd, lineStart } from '../../shell/terminal.ts';
+import { eraseLine, redraw } from '../../shell/status-line.ts';
 
 const lineEveryMs = 30_000;
 /** The speed is that of the last minute, because zeros and data alternate. */
@@ -46,13 +46,13 @@ export class WaveProgress {
 
   /** Writes whole lines above the line of the progress. */
   write(text: string): void {
-    const { io, json } = this.#session;
-    io.err(io.errIsTerminal && !json ? lineStart + eraseToEnd + text : text);
+    eraseLine(this.#session);
+    this.#session.io.err(text);
   }
 
   end(): void {
     clearInterval(this.#timer);
-    this.write('');
+    eraseLine(this.#session);
   }
 
   #show(): void {
@@ -64,7 +64,8 @@ export class WaveProgress {
     const [first = now] = this.#samples;
     const bytesPerSecond = ((now.bytes - first.bytes) * 1000) / (now.atMs - first.atMs);
     const line = progressText(this.#shares, bytesPerSecond);
-    this.write(io.errIsTerminal ? line : `${line}\n`);
+    if (io.errIsTerminal) redraw(this.#session, line);
+    else io.err(`${line}\n`);
   }
 }
 

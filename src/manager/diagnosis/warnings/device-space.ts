@@ -1,6 +1,6 @@
 // Warnings about devices that run out of space. Each says what takes the space, and gives the step that fits that cause.
 
-import { shellWord } from '../../../model/facts/action.ts';
+import { quote } from 'shlex';
 import { type Advice, byHand, run } from '../../../model/facts/advice.ts';
 import { type Subject, vmSubject } from '../../../model/facts/subject.ts';
 import {
@@ -138,7 +138,7 @@ export function planningStep(host: string): Advice {
 }
 
 function filesStep(host: string, { rankedBy, mountPoint }: SpaceUsage): Advice {
-  const how = mountPoint === null ? '' : ` with \`du -axh -d3 ${shellWord(mountPoint)} | sort -h\``;
+  const how = mountPoint === null ? '' : ` with \`du -axh -d3 ${quote(mountPoint)} | sort -h\``;
   const stop = rankedBy === 'growth' ? 'stop what writes them, ' : '';
   return byHand(`Find these files on ${host}${how}, ${stop}and delete or move them`);
 }

@@ -66,8 +66,7 @@ export class ClusterAddress {
   /** Does not wait for a holder: the request may have come through the former address. */
   async set(text: string): Promise<ClusterAddressReply> {
     const { storage, upgrade } = this.#context;
-    const { ip, prefixLength } = readClusterAddress(text);
-    const address = `${ip}/${prefixLength}`;
+    const { ip, text: address } = readClusterAddress(text);
     upgrade.require('clusterAddress');
     await storage.caughtUp();
     this.#assertNoCardHas(ip);

@@ -1,7 +1,9 @@
 // Whether this host can hold the cluster address, and on which interface.
 
-import { readClusterAddress, readSubnetAddress } from '../../../model/cluster-address.ts';
+import { isEqual } from 'es-toolkit/predicate';
+import { readClusterAddress } from '../../../model/cluster-address.ts';
 import { drainText } from '../../../model/ha/drain.ts';
+import { parseInterfaceAddress } from '../../../model/network/address-range.ts';
 import type { HostContext } from '../../context/host.ts';
 import type { Fitness } from './messages.ts';
 
@@ -17,9 +19,9 @@ export function reluctance({ runner, storage, ha }: HostContext): string | null 
 export function fitnessFor(context: HostContext, address: string, heldIp: string | null): Fitness {
   const { self, storage, runner, floatingAddress } = context;
   const unfit = (problem: string): Fitness => ({ device: null, problem });
-  const { ip, subnet, prefixLength } = readClusterAddress(address);
+  const { ip, subnet } = readClusterAddress(address);
   const own = (floatingAddress?.interfaces() ?? [])
-    .map((one) => ({ device: one.device, ...readSubnetAddress(one.address) }))
+    .map((one) => ({ device: one.device, ...parseInterfaceAddress(one.address) }))
     .filter((one) => one.ip !== heldIp);
   if (own.some((one) => one.ip === ip))
     return { ...unfit(`${ip} is its own address`), isOwnAddress: true };
@@ -27,7 +29,7 @@ export function fitnessFor(context: HostContext, address: string, heldIp: string
   if (runner.hasLeft) return unfit('it was removed from the cluster');
   if (!storage.hasStore()) return unfit('its store has failed');
   // With another prefix length the address would get a route of its own, and be the source of the host's traffic.
-  const found = own.find((one) => one.subnet === subnet && one.prefixLength === prefixLength);
+  const found = own.find((one) => isEqual(one.subnet, subnet));
   if (found === undefined) return unfit('it has no working interface in that subnet');
   return { device: found.device, problem: reluctance(context) };
 }

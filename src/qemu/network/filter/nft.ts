@@ -3,7 +3,7 @@
 
 import { closeSync, readlinkSync, writeFileSync } from 'node:fs';
 import koffi from 'koffi';
-import { runTool } from '../../tool.ts';
+import { runTool } from '../../../platform/tool.ts';
 
 const memfdCreate = koffi.load('libc.so.6').func('int memfd_create(const char *name, uint flags)');
 const MFD_CLOEXEC = 1;

@@ -6,8 +6,8 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { batched } from '../../../model/primitives/mutex.ts';
+import { toolEnvironment } from '../../../platform/tool.ts';
 import type { Log } from '../../../ports/log.ts';
-import { toolEnvironment } from '../../tool.ts';
 
 /** The commands that fill the tables of this name. */
 export type Filling = (table: string) => readonly string[];

@@ -3,7 +3,11 @@
 // A list never becomes a set such as `{ 22, 80 }`: the kernel searches all sets of a table for each new one, so the time to
 // load would grow with the square of their number. It is matched as its whole span less its gaps.
 
-import { type AddressRange, parseRange } from '../../../model/network/address-range.ts';
+import {
+  type AddressRange,
+  addressText,
+  parseRange,
+} from '../../../model/network/address-range.ts';
 
 /** The words for the two IP versions. */
 export const families = [
@@ -69,14 +73,8 @@ export function rangesOf(texts: readonly string[], { version }: Family): Span[] 
   return merged(ranges.filter((range) => range.version === version));
 }
 
-function addressText(value: bigint, { version }: Family): string {
-  if (version === 4) return [24n, 16n, 8n, 0n].map((shift) => (value >> shift) & 255n).join('.');
-  const digits = value.toString(16).padStart(32, '0');
-  return digits.replace(/(.{4})(?!$)/g, '$1:');
-}
-
 export function anyAddress(ranges: readonly Span[], family: Family): Alternatives {
-  return anyOf(ranges, (value) => addressText(value, family));
+  return anyOf(ranges, (value) => addressText(value, family.version));
 }
 
 /** Of ports or protocols, such as `22` or `8000-8099`. */

@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { NetworkFault } from '../../../model/network/guest-networks.ts';
-import { runTool } from '../../tool.ts';
+import { runTool } from '../../../platform/tool.ts';
 import type { Bridge } from '../links.ts';
 import { dropsOf, type ForwardChain, type IpVersion } from './chains.ts';
 import { iptablesChains } from './iptables-rules.ts';

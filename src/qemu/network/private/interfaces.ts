@@ -2,7 +2,7 @@
 
 import { writeFile } from 'node:fs/promises';
 import { privateMtu, tunnelPort } from '../../../model/network/private-networks.ts';
-import { runTool } from '../../tool.ts';
+import { runTool } from '../../../platform/tool.ts';
 import type { Link } from '../links.ts';
 import { type Ends, sourcePorts, tunnelPrefix } from './isolation.ts';
 

@@ -23,7 +23,7 @@ async function browser() {
 
 it('accepts a change by cookie only with the CSRF token and from its own origin', async () => {
   const { call, setCookie, cookie, csrf } = await browser();
-  expect(setCookie).toMatch(/^__Host-.*; Secure; HttpOnly; SameSite=Strict$/);
+  expect(setCookie).toMatch(/^__Host-.*; HttpOnly; Secure; SameSite=Strict$/);
   const logOut = async (headers: object) =>
     (await call('DELETE /v1/browser-session', null, undefined, { cookie, ...headers })).status;
   expect(await logOut({})).toBe(403);

@@ -1,36 +1,37 @@
 // The files that need no login. docs/reference/threat-model.md names these tests.
 
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { createGunzip, gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { serverLimits } from '../../../../src/api/server/access/https-listener.ts';
-import { WebFiles } from '../../../../src/api/server/browser/web-files.ts';
+import { serveWebFile } from '../../../../src/api/server/browser/web-files.ts';
 import { testFolder } from '../run-cli.ts';
 
-async function serverOf(files: Record<string, string>) {
+async function serverOf(files: Record<string, string | Buffer>) {
   const folder = testFolder();
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), content);
   }
-  const web = new WebFiles(join(folder, 'web'));
   const responses: ServerResponse[] = [];
   const server = createServer(serverLimits, (request, response) => {
     responses.push(response);
-    void web.serve(request, response);
+    void serveWebFile(join(folder, 'web'), request, response);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
-  async function open(path: string): Promise<IncomingMessage> {
-    const [reply] = await once(get({ host: '127.0.0.1', port, path }), 'response');
+  async function open(path: string, headers = {}): Promise<IncomingMessage> {
+    const [reply] = await once(get({ host: '127.0.0.1', port, path, headers }), 'response');
     return reply;
   }
-  return { folder, responses, open, read: async (path: string) => text(await open(path)) };
+  return { responses, open, read: async (path: string) => text(await open(path)) };
 }
 
 it('spends no time on a long path', async () => {
@@ -50,17 +51,26 @@ it('queues little of a file for a client that does not read', async () => {
   expect((await text(reply)) === script).toBe(true);
 });
 
-it('serves the rest of a folder with an unreadable file, and tries only that one again', async () => {
-  const { folder, read } = await serverOf({
-    'manual/index.html': 'contents',
-    'manual/damaged.html': '',
-    'manual/vms.html': 'VMs',
+it('sends a script compressed to a client that accepts that, and not again while it is unchanged', async () => {
+  const files = { 'web/assets/a.js': 'script', 'web/assets/a.js.gz': gzipSync('script') };
+  const { open, read } = await serverOf(files);
+  expect(await read('/assets/a.js')).toBe('script');
+  const accepted = { 'accept-encoding': 'br, gzip' };
+  const reply = await open('/assets/a.js', accepted);
+  expect(reply.headers).toMatchObject({
+    'content-encoding': 'gzip',
+    'content-type': expect.stringContaining('javascript'),
   });
-  // Too large for `readFile`, which also fails for root.
-  truncateSync(join(folder, 'manual/damaged.html'), 2 ** 31);
-  expect(await read('/manual/vms.html')).toBe('VMs');
-  writeFileSync(join(folder, 'manual/vms.html'), 'read again');
-  writeFileSync(join(folder, 'manual/damaged.html'), 'repaired');
-  await expect.poll(() => read('/manual/damaged.html'), { timeout: 10_000 }).toBe('repaired');
-  expect(await read('/manual/vms.html')).toBe('VMs');
+  expect(await text(reply.pipe(createGunzip()))).toBe('script');
+  const again = await open('/assets/a.js', { ...accepted, 'if-none-match': reply.headers.etag });
+  expect(again.statusCode).toBe(304);
+});
+
+it('leaves no file open for a client that has gone', async () => {
+  const { open } = await serverOf({ 'web/assets/gone.js': '0123456789'.repeat(2_000_000) });
+  const isOpen = () => execFileSync('ls', ['-l', `/proc/${process.pid}/fd`]).includes('gone.js');
+  const reply = await open('/assets/gone.js');
+  expect(isOpen()).toBe(true);
+  reply.destroy();
+  await expect.poll(isOpen, { timeout: 10_000 }).toBe(false);
 });

@@ -1,12 +1,13 @@
 // Adding a device. Only a command on the host itself can do that, so this shows the command.
 
 import { Plus } from 'lucide-preact';
+import { quote } from 'shlex';
 import { type DeviceClass, defaultDeviceClass } from '../../../../src/model/device.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { CheckField, SelectField, TextField, useForm } from '../../components/fields.tsx';
-import { Commands, shellWord } from './command.tsx';
+import { Commands } from './command.tsx';
 
 /** The package's paths stand in until the host has reported its own. */
 export function pathsOf({ system }: HostReply) {
@@ -17,7 +18,7 @@ export function pathsOf({ system }: HostReply) {
 
 /** An empty field gives a name that no drive has. */
 export const formatOption = (drive: string): string =>
-  `--format ${shellWord(drive.trim() || '/dev/DRIVE')}`;
+  `--format ${quote(drive.trim() || '/dev/DRIVE')}`;
 
 export function DriveField(props: { value: string; onChange: (value: string) => void }) {
   return (
@@ -36,8 +37,8 @@ export function AddCommands(props: {
   deviceClass: DeviceClass;
   option: string | null;
 }) {
-  const config = shellWord(pathsOf(props.host).configFile);
-  const add = `holdfast host add-device ${shellWord(props.path)} --class ${props.deviceClass} --config ${config}${props.option === null ? '' : ` ${props.option}`}`;
+  const config = quote(pathsOf(props.host).configFile);
+  const add = `holdfast host add-device ${quote(props.path)} --class ${props.deviceClass} --config ${config}${props.option === null ? '' : ` ${props.option}`}`;
   return <Commands lines={[add, 'holdfast host prepare-restart && systemctl restart holdfast']} />;
 }
 

@@ -2,6 +2,7 @@
 
 import { Copy, Plus } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { quote } from 'shlex';
 import { call } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Button } from '../../components/button.tsx';
@@ -9,7 +10,6 @@ import { Dialog, openDialog } from '../../components/dialog.tsx';
 import { CheckField, Field, TextField, useForm } from '../../components/fields.tsx';
 import { Notice } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
-import { shellWord } from './command.tsx';
 
 const hostNames = () => cluster.value?.hosts.map(({ name }) => name) ?? [];
 
@@ -17,7 +17,7 @@ const hostNames = () => cluster.value?.hosts.map(({ name }) => name) ?? [];
 function option(flag: string, text: string): string {
   const value = text.trim();
   if (value === '') return '';
-  return ` ${flag} ${shellWord(value)}`;
+  return ` ${flag} ${quote(value)}`;
 }
 
 function JoinDialog({ token }: { token: string }) {

@@ -4,11 +4,6 @@ import { Copy } from 'lucide-preact';
 import { Button } from '../../components/button.tsx';
 import { toast } from '../../components/toast.tsx';
 
-/** The text as one word of a shell. */
-export function shellWord(text: string): string {
-  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
-}
-
 export function Commands({ lines }: { lines: readonly string[] }) {
   const text = lines.join('\n');
   const copy = () => navigator.clipboard.writeText(text).then(() => toast('Copied'));

@@ -5,6 +5,7 @@ import { X } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import { quote } from 'shlex';
 import { mainDeviceName } from '../../../../src/model/device.ts';
 import { driveText } from '../../../../src/model/monitoring/device-text.ts';
 import type { Device, HostReply } from '../../../../src/schema/cluster/cluster.ts';
@@ -14,7 +15,7 @@ import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { Notice } from '../../components/states.tsx';
 import { AddCommands, DriveField, formatOption, pathsOf, RebalanceNote } from './add-device.tsx';
-import { Commands, shellWord } from './command.tsx';
+import { Commands } from './command.tsx';
 import { DrainButton, DrainProgress, RemoveButton } from './device-drain.tsx';
 import { MaintenanceButton } from './maintenance.tsx';
 
@@ -93,7 +94,7 @@ function DataSteps({ host, old, now }: Props) {
       <Step title="Swap the drive" isDone={isAdded}>
         <OldDrives old={old} />
         <p>Unmount it on {host.name} as root, and take it out:</p>
-        <Commands lines={[`umount ${shellWord(old.name)}`]} />
+        <Commands lines={[`umount ${quote(old.name)}`]} />
         <p>Then put the new drive in.</p>
       </Step>
       <Step title="Add the new drive" isDone={isAdded}>
@@ -118,10 +119,10 @@ function CopyDirectory({ host, hasFailed }: { host: HostReply; hasFailed: boolea
   const { configFile, dataDir } = pathsOf(host);
   const home = configFile.slice(0, configFile.lastIndexOf('/'));
   const folder = home !== '' && dataDir.startsWith(`${home}/`) ? home : dataDir;
-  const store = shellWord(`.${dataDir.slice(folder.length)}/store`);
+  const store = quote(`.${dataDir.slice(folder.length)}/store`);
   const copy = hasFailed
-    ? `tar -C ${shellWord(folder)} --exclude ${store} -cf - . | tar -C /mnt/new -xpf -`
-    : `cp -a --sparse=always ${shellWord(folder)}/. /mnt/new/`;
+    ? `tar -C ${quote(folder)} --exclude ${store} -cf - . | tar -C /mnt/new -xpf -`
+    : `cp -a --sparse=always ${quote(folder)}/. /mnt/new/`;
   return (
     <>
       <p>Mount the new drive at /mnt/new, and run this on {host.name} as root:</p>
