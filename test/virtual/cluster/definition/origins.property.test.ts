@@ -103,7 +103,7 @@ it.each(seeds)('each copy keeps what the manual says, seed %d', async (seed) => 
     site.result(
       site.manager.restores.asNewVm(
         backup.id,
-        { repository, name: 'restored' },
+        { repository, name: 'restored', ...(site === second && { identity: 'keep' }) },
         backupChecks,
         null,
       ),
