@@ -25,7 +25,7 @@ const commands = {
   readMetadata: '`vm metadata get`',
   setMetadata: '`vm metadata set`',
   discardVm: '`vm remove`',
-  removeVm: '`vm remove`, below feature level 7',
+  removeVm: '`share create`, when it removes a VM that does not start',
   addDisk: '`disk add`, without a file',
   copyDisk: '`disk add`, with `--copy` or `--backup`',
   moveDisk: '`disk move`',

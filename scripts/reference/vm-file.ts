@@ -1,7 +1,6 @@
 // docs/reference/vm-file.md: the YAML file of `vm create -f`.
 
 import { FilePolicySchema, VmFileSchema } from '../../src/cli/create/vm-file-schema.ts';
-import { features } from '../../src/model/older-releases.ts';
 import { builtInPolicies, hostsNeeded, replicaCount } from '../../src/model/policy.ts';
 import { checkSettings } from '../../src/model/vm/settings/checks.ts';
 import {
@@ -62,22 +61,21 @@ const effects = { now: 'at once', start: 'at the next start', off: 'only while t
 const growing = { effect: 'at the next start; growth up to the maximum at once' };
 const group = { inCopy: 'kept; in a clone only from a template' };
 
-type Cells = Partial<Record<'effect' | 'ifAbsent' | 'inCopy' | 'level', string>>;
+type Cells = Partial<Record<'effect' | 'ifAbsent' | 'inCopy', string>>;
 
 /** The cells for which the declaration alone would mislead. */
 const ownCells: Partial<Record<SettingKey, Cells>> = {
   cpus: growing,
   memoryBytes: { ...growing, ifAbsent: 'refused' },
-  separate: { ...group, level: '0; 2 for several groups' },
+  separate: group,
   separateRequired: group,
   separateBy: group,
   together: group,
-  affinity: { level: '0; 2 with ranks or failback; 6 with sites' },
 };
 
 function settingsTable(): string {
   const rows = settingKeys.map((key) => {
-    const { option, applies, isChosen, copy, feature } = settingOf(key);
+    const { option, applies, isChosen, copy } = settingOf(key);
     const own = ownCells[key] ?? {};
     return [
       code(fileKeyOf(key)),
@@ -85,7 +83,6 @@ function settingsTable(): string {
       own.effect ?? effects[applies],
       own.ifAbsent ?? (isChosen ? 'kept' : 'reset'),
       own.inCopy ?? (copy === 'kept' ? 'kept' : 'kept only with the identity'),
-      own.level ?? String(feature ? features[feature].level : 0),
     ];
   });
   const header = [
@@ -94,7 +91,6 @@ function settingsTable(): string {
     'A change takes effect',
     'If an applied file lacks the key',
     'In a clone or restored VM',
-    'Feature level',
   ];
   return table(header, rows);
 }
@@ -122,7 +118,7 @@ export function vmFilePage(): string {
     ]),
     "A guest's heartbeat is what it writes to its virtio port `org.holdfast.heartbeat`, or an answer of its QEMU guest agent, which is polled every 5 s. A guest with neither is never considered hung.",
     '## Changes and copies',
-    'For the settings below, the table says when a change reaches a running guest, what `holdfast apply` does if the file lacks the key, what a clone or a restored VM has, and which [feature level](feature-levels.md) the cluster needs. A snapshot records the firmware and the settings that apply at the next start, and a revert restores them. A clone is a template only if you ask for that. [What a VM keeps](vm-settings.md) covers the other keys, and the exceptions.',
+    'For the settings below, the table says when a change reaches a running guest, what `holdfast apply` does if the file lacks the key, and what a clone or a restored VM has. A snapshot records the firmware and the settings that apply at the next start, and a revert restores them. A clone is a template only if you ask for that. [What a VM keeps](vm-settings.md) covers the other keys, and the exceptions.',
     settingsTable(),
     '## Several VMs',
     'A file can hold several VMs: as documents separated by `---`, as a list, or as a list under `vms`. `-f` can also be repeated. For `holdfast apply`, a file can also hold [firewall groups](../operating/apply.md#firewall-groups).',

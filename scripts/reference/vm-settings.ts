@@ -90,10 +90,6 @@ const checks: Readonly<Record<Check, readonly [refusal: string, instead: string]
     'A card has `filter=ip` and no address, or less of a filter than its project requires.',
     'The card gets the required filter, and may have no address.',
   ],
-  labelLevel: [
-    'The feature level is too low for labels of devices, or the lock against removal.',
-    'It does without them.',
-  ],
   projectLimits: [
     'Its project has no quota left, or does not allow its networks or storages.',
     'The project exceeds its limits.',

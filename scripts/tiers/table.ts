@@ -47,7 +47,7 @@ const hostNetworks = [
 ];
 const api = ['src/api/', 'src/schema/'];
 const lab = ['src/lab/', 'src/process-guest/', 'native/process-guest/', 'guest/'];
-const formats = under('src/model', 'feature-level.ts', 'older-', 'version.ts', 'record.ts');
+const formats = under('src/model', 'feature-level.ts', 'features.ts', 'version.ts', 'record.ts');
 const packaging = [
   'packaging/',
   'bin/',

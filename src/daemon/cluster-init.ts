@@ -25,8 +25,6 @@ import {
 import type { HostKind } from '../model/host.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
-import { refusesHostName } from '../model/older-messages.ts';
-import { levelForHostName } from '../model/older-releases.ts';
 import { smallFile, writeFileDurably } from '../platform/disk/durable-file.ts';
 import { joinVersion, requestJoin } from '../platform/net/join-channel.ts';
 import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
@@ -170,18 +168,8 @@ async function askWithOwnKey(
     return { ...own, ...(await askIssuer(token, request)) };
   } catch (error) {
     if (!isKnown && !isError(error, 'outcome-unknown')) await rm(path, { force: true });
-    throw explainedRefusal(error, name, token);
+    throw error;
   }
-}
-
-function explainedRefusal(error: unknown, name: string, { issuer }: JoinToken): unknown {
-  const level = levelForHostName(name);
-  const isOfEntry = isError(error, 'bad-request') && refusesHostName(error.message, name);
-  if (level === 0 || !isOfEntry) return error;
-  const text = `The host name "${name}" needs feature level ${level}, and ${issuer} runs an older release`;
-  const hint =
-    'Upgrade all hosts and run `holdfast cluster upgrade finish`, or join under a name of lower-case letters, digits and hyphens.';
-  return new HoldfastError('upgrade-required', text, { hint, cause: error });
 }
 
 interface KeptRequest extends HostRequest {
@@ -264,7 +252,7 @@ export async function assertOwn(address: string): Promise<void> {
   }
 }
 
-/** The member list needs the ports, and so does a configuration that an older release is to read. */
+/** The member list needs the ports. */
 function withPorts<Host extends NewHost>(host: Host): Host {
   const read = (text: string, network: NetworkName): string => {
     const reading = readAddress(text, network);

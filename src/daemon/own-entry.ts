@@ -51,7 +51,7 @@ export function confirmCaKey(
 
 /** Returns the host's own entry as the configuration wants it. */
 function configured(config: HostConfig, own: Member, hasCaKey: boolean): Member {
-  // An issuer of an older release copies `joinVersion` from the request into the entry.
+  // An issuer of an older release may have copied `joinVersion` from the request into the entry.
   const {
     site: _,
     caKeySent: _sent,

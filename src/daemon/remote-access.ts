@@ -42,8 +42,6 @@ export function remoteOptions(
       ldapDirectory: createLdapDirectory(),
       transliterate: anyAscii,
       secrets: createSecrets(),
-      upgrade: host.manager.upgrade,
-      level: () => host.levels().level,
       addEvent: (event) => host.addEvent(event),
     }),
     hostUrls: (port) => hostUrls(members, host.settings, port),

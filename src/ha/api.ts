@@ -49,7 +49,7 @@ export interface HaHostView {
   readonly running: readonly RunningVm[];
   /** Of a host that has failed: what it reported last. Only for people, since it may be out of date. */
   readonly lastRunning?: readonly RunningVm[] | undefined;
-  /** Undefined for a witness, a host that has not been seen, and a host of feature level 0. */
+  /** Undefined for a witness, and for a host that has not been seen. */
   readonly offer?: Offer | undefined;
   readonly cpus: number;
   readonly memoryBytes: number;

@@ -39,8 +39,6 @@ export const haLimits = {
   /** Prestarted guests per target, and how long one is kept after the lease should have expired. */
   prestartsPerHost: 128,
   prestartKeptMs: 20_000,
-  /** Release 0.3.0 launches all its prestarted guests at once. */
-  unqueuedPrestartsPerHost: 16,
   /** For how many VMs the lock is queried at once. */
   lockQueriesInFlight: 64,
   /** Timeout of `ha.start`, unless the target reports that it is still starting the VM. */

@@ -97,7 +97,7 @@ function protectionChanged(ha: HaParts, vms: readonly VmId[]): void {
 function onHeartbeat(ha: HaParts, from: HostId, beat: Heartbeat): void {
   const nowMs = ha.clock.now();
   if (!ha.isListening(nowMs)) return;
-  if (beat.clock !== undefined) ha.clocks.receive(from, beat.clock, nowMs);
+  ha.clocks.receive(from, beat.clock, nowMs);
   if (ha.detector.receive(from, beat, nowMs)) ha.turns.schedule();
 }
 

@@ -24,7 +24,6 @@ export interface HaMessages {
   'ha.vms': Message<VmList>;
   /** Asks the receiver to send `ha.vms`. */
   'ha.wantVms': Message<null>;
-  /** Sent only to a host whose heartbeats have a `clock`. */
   'ha.clock': Message<null, ClockReport>;
 
   // From an agent to the master.
@@ -78,14 +77,13 @@ export interface Heartbeat {
   readonly memoryBytes: number;
   /** Version of the VM list that the sender sent last. */
   readonly listVersion: number;
-  /** Faults of the sender's storage link. Absent if it has none, and in heartbeats of older releases. */
+  /** Faults of the sender's storage link. Absent if it has none. */
   readonly link?: LinkHealth;
   /** Why the sender takes no VMs. Absent if it does. */
   readonly drain?: DrainReason;
   /** The sender's heartbeats come at the interval of the `fast` timing profile. */
   readonly isFast?: true;
-  /** Absent in heartbeats of older releases. */
-  readonly clock?: ClockReport;
+  readonly clock: ClockReport;
 }
 
 /** All VMs that run on the sender. */
@@ -95,7 +93,7 @@ export interface VmList {
   readonly vms: readonly RunningVm[];
   /** VMs that are migrating to the sender; absent: none. */
   readonly incoming?: readonly IncomingVm[];
-  /** What its guests were measured to leave unused. Absent if none was measured, and in lists of older releases. */
+  /** What its guests were measured to leave unused. Absent if none was measured. */
   readonly unused?: VmSize;
   /** Hosts of the storage network that the sender reaches, itself included. */
   readonly reaches: readonly HostId[];

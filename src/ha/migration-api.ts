@@ -13,7 +13,7 @@ export interface RuleViolation {
   readonly rule: string;
   /** Why it is not migrated. */
   readonly obstacle: string;
-  /** The other VMs that these sentences can name. An older master does not say. */
+  /** The other VMs that these sentences can name. */
   readonly subjects?: readonly Subject[];
 }
 
@@ -22,7 +22,6 @@ export interface NetworkStay {
   readonly cause:
     | 'opted-out'
     | 'everywhere'
-    | 'upgrade'
     | 'standstill'
     | 'delay'
     | 'flapping'

@@ -33,7 +33,5 @@ export interface HaOptions {
   readonly storage: HaStorage;
   readonly runner: VmRunner;
   readonly settings: ClusterSettings;
-  /** The cluster's feature level. */
-  readonly level: () => number;
   readonly emit: (event: ClusterEvent) => void;
 }

@@ -209,7 +209,6 @@ export class HaParts {
     const { self, peer, clock, random, probe, storage } = this.options;
     return new Master({
       disarm: () => this.disarm.current,
-      level: this.options.level,
       isStuck: ({ host, row }) =>
         this.handovers.stuck.of(row.vm, { holder: host, epoch: row.epoch }) !== null,
       isBeyondLink: (host) => this.links.seemsBeyond(host),
@@ -285,7 +284,7 @@ export class HaParts {
   }
 
   #createMigrations(instance: string): MigrationModule {
-    const { self, kind, clock, random, storage, runner, settings, level } = this.options;
+    const { self, kind, clock, random, storage, runner, settings } = this.options;
     return new MigrationModule({
       self,
       kind,
@@ -294,7 +293,6 @@ export class HaParts {
       storage,
       runner,
       settings,
-      level,
       peer: typedPeer<MigrationMessages>(this.options.peer),
       random: random.stream('moves'),
       failAfterMs: this.options.timings.failAfterMs,

@@ -4,7 +4,6 @@
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { wantedCaKeyHolders } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
-import { isFromOlderRelease } from '../model/older-releases.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import { siteMapOf, siteWithAllCopies } from '../storage/placement/sites.ts';
 import type { MemberMessages } from './messages.ts';
@@ -88,7 +87,7 @@ export class CaKeySharing {
         (holders.length + 1) * timeoutMs,
       );
     } catch (error) {
-      const { code, message } = explained(error, host);
+      const { code, message } = asHoldfastError(error);
       throw new HoldfastError(code, `Cannot give the CA key to ${host}: ${message}`, {
         cause: error,
       });
@@ -101,19 +100,11 @@ export class CaKeySharing {
       try {
         return await this.#peer.ask(holder, 'cluster.readCaKey', null, timeoutMs);
       } catch (error) {
-        failure = explained(error, holder);
+        failure = asHoldfastError(error);
       }
     }
     throw failure;
   }
-}
-
-function explained(error: unknown, host: HostId): HoldfastError {
-  if (!isFromOlderRelease(error)) return asHoldfastError(error);
-  return new HoldfastError(
-    'upgrade-required',
-    `${host} runs a release that cannot share the CA key`,
-  );
 }
 
 export function noCaKeyHolder(holders: readonly HostId[]): HoldfastError {

@@ -70,7 +70,6 @@ export class CaRotation {
   }
 
   async start(): Promise<CaRotationReply> {
-    this.#base.upgrade.require('caRotation');
     await this.#change(() => this.#store.start());
     return this.status();
   }

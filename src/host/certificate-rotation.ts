@@ -36,7 +36,6 @@ export class CertificateRotation {
     this.#peer.serve('cluster.signCertificate', ({ request, generation }, { from }) =>
       store.sign(from, request, generation),
     );
-    this.#peer.serve('cluster.rotateCertificate', () => this.#replace(store.version.generation));
     this.#peer.serve('cluster.nextCertificate', async () => {
       try {
         const certificateFingerprint = await this.#replace(store.version.generation + 1);
@@ -54,14 +53,9 @@ export class CertificateRotation {
       throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
     }
     try {
-      if (this.#base.upgrade.has('revocation')) {
-        const next = await this.#peer.ask(host, 'cluster.nextCertificate', null, rotateTimeoutMs);
-        this.#revokeBefore(host, next);
-        return { host, certificateFingerprint: next.certificateFingerprint, oldRevoked: true };
-      }
-      const type = 'cluster.rotateCertificate';
-      const certificateFingerprint = await this.#peer.ask(host, type, null, rotateTimeoutMs);
-      return { host, certificateFingerprint, oldRevoked: false };
+      const next = await this.#peer.ask(host, 'cluster.nextCertificate', null, rotateTimeoutMs);
+      this.#revokeBefore(host, next);
+      return { host, certificateFingerprint: next.certificateFingerprint, oldRevoked: true };
     } catch (cause) {
       const { code, message } = asHoldfastError(cause);
       const text = `Cannot rotate the certificate of ${host}: ${message}`;

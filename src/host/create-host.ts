@@ -117,7 +117,7 @@ export class Host {
     const { networks, ports } = this.#base;
     this.#enforceFloor();
     this.#base.upgrade.start();
-    this.#modules.history.checkLevel();
+    this.#modules.history.start();
     networks.storage.start();
     this.#applyMembers();
     this.#base.cephPools.start();
@@ -162,7 +162,6 @@ export class Host {
   levelChanged(): void {
     this.#enforceFloor();
     this.#broadcastMembers();
-    this.#modules.history.checkLevel();
   }
 
   /** For benchmarks, which fill the directory with made-up VMs. */
@@ -195,7 +194,6 @@ export class Host {
   async rotateCertificate(host: string): Promise<RotatedCertificate> {
     if (this.#certificateRotation === undefined)
       throw new HoldfastError('bad-request', 'The cluster has no CA');
-    this.#base.upgrade.require('certificateRotation');
     return this.#certificateRotation.rotate(host);
   }
 

@@ -14,9 +14,7 @@ export interface MemberMessages {
   'cluster.readCaKey': Message<null, string>;
   /** The receiver is to read the key from one of these hosts, and to keep it. */
   'cluster.fetchCaKey': Message<{ readonly holders: readonly HostId[] }>;
-  /** The receiver is to replace its key and certificate. The response is the new certificate's fingerprint. */
-  'cluster.rotateCertificate': Message<null, string>;
-  /** The same, with a certificate of the next generation. The sender then revokes the earlier ones. */
+  /** The receiver is to replace its key and certificate by those of the next generation. The sender then revokes the earlier ones. */
   'cluster.nextCertificate': Message<
     null,
     {

@@ -84,7 +84,6 @@ export async function openBase(ports: HostPorts, given: HostOptions, onLevelChan
     log: log.child('settings'),
     random: ports.random.stream('settings'),
     emit: events.emit,
-    requireLevel: (): void => upgrade.require('clusterSetting'),
   });
   const { members: sited, hostSites } = withAssignedSites(members, settings);
   const options: HostOptions = { ...given, members: sited };
@@ -125,17 +124,15 @@ export async function openBase(ports: HostPorts, given: HostOptions, onLevelChan
     isShuttingDown: () => shutdown.isUnderWay(),
     ...deviceOptions(ports, options, jobs),
     ...peerOptions(ports, options, networks),
-    images: createVmImages(cephPools, common, () => ({ storage, upgrade })),
+    images: createVmImages(cephPools, common, () => storage),
     floor: loaded.floor,
-    // The store asks while it is being opened, before `upgrade` exists.
-    level: (): number => (opened === null ? loaded : upgrade).level,
-    hasGrace: (): boolean => opened !== null && hasGrace(ports, { jobs, settings, upgrade }),
+    hasGrace: (): boolean => opened !== null && hasGrace(ports, { jobs, settings }),
     build,
     restart: (reason) => ports.restart(reason),
   });
   opened = storage;
   const images = new ImageIndex(storage, ports.clock);
-  const upgrade: Upgrade = new Upgrade({
+  const upgrade = new Upgrade({
     ...common,
     build,
     loaded,
@@ -218,14 +215,12 @@ export function createModules(
   parts: HostParts,
   host: Pick<HostContext, 'isStopping' | 'onStop' | 'removeHost' | 'upSinceMs'>,
 ) {
-  const { ports, options, networks, upgrade, random, log } = base;
+  const { ports, options, networks, random, log } = base;
   const { members } = options;
   const peers = [networks.ha, networks.storage];
-  const level = () => upgrade.level;
   const history: ClusterHistory = new ClusterHistory({
     ...base,
     peers,
-    level,
     files: ports.history ?? null,
     isWitness: (name) => members.list().some((it) => it.name === name && it.kind === 'witness'),
     vm: (nameOrId) => manager.vm(nameOrId),
@@ -251,7 +246,6 @@ export function createModules(
   const ha = (parts.createHa ?? createHa)({
     ...base,
     runner,
-    level,
     peer: networks.ha,
     storagePeer: networks.storage,
     log: log.child('ha'),
@@ -317,7 +311,6 @@ function probesOf(base: Base): NetworkProbes | undefined {
     peers: base.networks.peers,
     catalog: base.storage,
     bridges: () => guests.capabilities().bridges,
-    mayProbeMtus: () => base.upgrade.has('partialNetworkFaults'),
     log: base.log.child('network'),
   });
 }
@@ -344,7 +337,7 @@ function runnerOf(
   base: Base & Pick<RunnerContext, 'networkProbes'>,
   storage: HostContext['storage'],
 ): Runner {
-  const { ports, networks, upgrade, log } = base;
+  const { ports, networks, log } = base;
   return createRunner({
     ...base,
     storage,
@@ -357,8 +350,6 @@ function runnerOf(
     changeFiles: ports.changeFiles,
     guestConverter: ports.guestConverter,
     peer: networks.storage,
-    requireLevel: (feature) => upgrade.require(feature),
-    hasLevel: (feature) => upgrade.has(feature),
     log: log.child('runner'),
   });
 }

@@ -6,8 +6,8 @@ import { type HostId, hostId } from '../model/ids.ts';
 import { createPeer } from '../peer/peer.ts';
 import { type ClaimName, createNameClaims } from './name-claims.ts';
 
-/** The issuers `a` and `c`, which reach `b` but not each other. With `isOld`, `b` runs a release without claims. */
-async function issuers(isOld = false) {
+/** The issuers `a` and `c`, which reach `b` but not each other. */
+async function issuers() {
   const clock = new VirtualClock();
   const network = new TestNetwork(clock, new SeededRandom(1), { maxDelayMs: 5, giveUpMs: 100 });
   const reaches = { a: ['b'], b: ['a', 'c'], c: ['b'] };
@@ -22,7 +22,6 @@ async function issuers(isOld = false) {
     transports.set(name, transport);
     peer.start();
     transport.setPeers(new Map(others.map((other) => [other, ''])));
-    if (isOld && name === 'b') return null;
     return createNameClaims({ peer, clock, timeoutMs: 1000, reachableHosts });
   }) as [ClaimName, unknown, ClaimName];
   await clock.run(1000);
@@ -78,10 +77,5 @@ describe('a claim on a name', () => {
     expect(await clock.wait(refused.catch((error: Error) => error.message))).toBe('too few');
     await clock.run(100);
     expect(await clock.wait(join(c, 'new'))).toBe('admitted');
-  });
-
-  it('is not needed from an older release', async () => {
-    const { clock, a, join } = await issuers(true);
-    expect(await clock.wait(join(a, 'new'))).toBe('admitted');
   });
 });

@@ -5,7 +5,6 @@
 
 import { HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
-import { isFromOlderRelease } from '../model/older-releases.ts';
 import type { Peer } from '../peer/peer.ts';
 import { typedPeer } from '../peer/typed-peer.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -59,8 +58,6 @@ export function createNameClaims(options: {
     try {
       return { host, rival: await peer.ask(host, 'cluster.claimName', { name }, timeoutMs) };
     } catch (error) {
-      // Older releases keep no claims.
-      if (isFromOlderRelease(error)) return { host, rival: null };
       if (!reachableHosts().includes(host)) return null;
       const text = `${host} did not confirm that the name "${name}" is free. Try again`;
       throw new HoldfastError('conflict', text, { cause: error });

@@ -5,12 +5,9 @@
 // - it has known of the removal for a lease, so no guest of the old installation still runs on its promise when the new
 //   one releases the locks that bear its name;
 // - no other issuer is giving out the name.
-//
-// A release that cannot tell installations apart does not know the question, and so prevents the join.
 
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
-import { isFromOlderRelease } from '../model/older-releases.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import { pause } from '../ports/clock.ts';
 import type { MemberMessages } from './messages.ts';
@@ -64,10 +61,6 @@ export class NameReuse {
     } catch (error) {
       // The advice is part of the message, because a joining host is sent no hints.
       const what = `The name "${host}" belonged to a removed host`;
-      if (isFromOlderRelease(error)) {
-        const text = `${what}, and ${member} runs a release that cannot give it out again. Upgrade ${member}, or join under another name`;
-        throw new HoldfastError('upgrade-required', text);
-      }
       const text = `${what}, so all hosts must agree, and ${member} has not: ${asHoldfastError(error).message}. Try again when all hosts are online, or join under another name`;
       throw new HoldfastError('conflict', text, { cause: error });
     }

@@ -1,6 +1,5 @@
 // The warning about a thin disk that could never be filled, for the status and for the reply to its creation or resize.
 
-import { action, advise } from '../model/facts/action.ts';
 import { vmSubject } from '../model/facts/subject.ts';
 import type { VmId } from '../model/ids.ts';
 import { roundSize } from '../model/quantities.ts';
@@ -26,14 +25,13 @@ export function sizeWarnings(disks: readonly MisplacedDisk[]): Warning[] {
   const warnings = new Map<string, Warning>();
   for (const { vm, owner, tooLarge } of disks) {
     if (tooLarge === undefined) continue;
-    const { disk, sizeBytes, fillableBytes, awaitsLevel } = tooLarge;
+    const { disk, sizeBytes, fillableBytes } = tooLarge;
     const text = [
       `${owner}/${disk} can never be filled: it has ${roundSize(sizeBytes)}, and its stripes have room for ${roundSize(Math.floor(fillableBytes))} on their devices`,
       "Beyond that, its guest's writes wait for space",
     ];
-    const fix = awaitsLevel
-      ? advise`It gets more stripes after ${action('POST /v1/cluster/upgrade/finish')}.`
-      : 'Add devices to its hosts with `holdfast host add-device`; it is then striped over them.';
+    const fix =
+      'Add devices to its hosts with `holdfast host add-device`; it is then striped over them.';
     warnings.set(
       `${vm}/${disk}`,
       warning('disk-too-large', text, fix, vmSubject({ vm, name: owner })),

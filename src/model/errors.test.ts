@@ -37,14 +37,6 @@ it('keeps the code of a HoldfastError, and takes the code that the caller names 
   expect(asHoldfastError(new Error('x'), 'guest-failed').code).toBe('guest-failed');
 });
 
-it.each(['', 'VM web: ', 'Cannot migrate VM web: ', 'The migration of VM web failed: '])(
-  'finds the reason in the message "%s..." of an older host',
-  (subject) => {
-    const error = errorFrom({ code: 'conflict', message: `${subject}h1: it is full` });
-    expect(error.reason).toBe('h1: it is full');
-  },
-);
-
 const stop = action('POST /v1/vms/:vm/stop', { vm: 'web' });
 const data = {
   subjects: [vmSubject({ vm: '1', name: 'db' })],

@@ -1,12 +1,11 @@
 // The error catalogue. Code branches on an error's `code` and `details`; people read its message and its hint (`todo` in JSON).
 //
-// A host of an older release sends only code and message, so a default hint must fit every error with its code. Where
+// A default hint must fit every error with its code. Where
 // no hint does, the default is empty and the throw site passes its own.
 
 import { type Action, action, advise, type Hint } from './facts/action.ts';
 import { type Subject } from './facts/subject.ts';
 import { ownerText } from './names.ts';
-import { olderReason } from './older-messages.ts';
 
 export const errorCatalogue = {
   'unknown-vm': {
@@ -433,7 +432,7 @@ export function errorFrom(
 ): HoldfastError {
   // A code of a newer release. It must not become `bad-request`, which proves to a proposer that the voter did nothing.
   const code = data.code in errorCatalogue ? (data.code as ErrorCode) : 'internal';
-  const { message, todo: hint, reason = olderReason(message) } = data;
+  const { message, todo: hint, reason = message } = data;
   return new HoldfastError(code, { message, reason }, { ...data, hint, subjects: data.subjects });
 }
 

@@ -77,7 +77,7 @@ export const limits = {
   maxFrameBytes: 34 * 1024 * 1024,
   maxNbdRequestBytes: 32 * 1024 * 1024,
   maxRecordBytes: 256 * 1024,
-  /** Older releases let users fill a record. From feature level 7, HA and locks may exceed the limit by this much. */
+  /** Releases before 0.8.0 let users fill a record, so HA and locks may exceed the limit by this much. */
   recordOverdraftBytes: 16 * 1024,
   /** Number of VMs that one VM can be started after. */
   maxDependencies: 16,

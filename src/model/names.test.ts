@@ -1,20 +1,16 @@
 import { expect, it } from 'vitest';
 import { guestHostName, hostNameRule, labelRule, vmNameRule } from './names.ts';
-import { levelForHostName } from './older-releases.ts';
 
 const verdicts = (name: string) =>
   [labelRule, vmNameRule, hostNameRule].map((rule) => rule.allows(name));
 
-it.each(['a', '101', 'web-1', 'a'.repeat(63)])('every release takes %s for anything', (name) => {
-  expect([...verdicts(name), levelForHostName(name)]).toEqual([true, true, true, 0]);
+it.each(['a', '101', 'web-1', 'a'.repeat(63)])('%s names anything', (name) => {
+  expect(verdicts(name)).toEqual([true, true, true]);
 });
 
-it.each(['Web01', 'web_01', 'pve1.example.com'])(
-  '%s names a VM, and a host from level 2 on',
-  (name) => {
-    expect([...verdicts(name), levelForHostName(name)]).toEqual([false, true, true, 2]);
-  },
-);
+it.each(['Web01', 'web_01', 'pve1.example.com'])('%s names a VM or a host', (name) => {
+  expect(verdicts(name)).toEqual([false, true, true]);
+});
 
 it.each(['', '.', '..', '-f', '_a', 'a.', 'a/b', 'a,b', 'a b', 'a\n', 'a=b', 'é', 'a'.repeat(64)])(
   '%j names nothing',

@@ -18,7 +18,7 @@ export interface StoragePolicy {
   /** Components go only on devices of this class. Absent: on `large` data devices, then on `fast` ones, and last on
    * a system drive. */
   readonly deviceClass?: DeviceClass;
-  /** Limits of the guest's I/O on each hard disk. They do not affect the layout. From feature level 6 on. */
+  /** Limits of the guest's I/O on each hard disk. They do not affect the layout. */
   readonly limits?: DiskLimits;
 }
 

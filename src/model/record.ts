@@ -47,9 +47,9 @@ export interface Component {
   readonly host: HostId;
   readonly store: StoreId;
   readonly sizeBytes: number;
-  /** It was created smaller, and may still be: it grows when it is opened. From feature level 2. */
+  /** It was created smaller, and may still be: it grows when it is opened. */
   readonly grown?: true;
-  /** The devices that it was on before its files were found on an adopted drive, the oldest first. From feature level 6. */
+  /** The devices that it was on before its files were found on an adopted drive, the oldest first. */
   readonly formerStores?: readonly StoreId[];
 }
 
@@ -70,9 +70,9 @@ export interface Blueprint {
   readonly thick?: true;
   /** All components are on devices of this class. */
   readonly deviceClass?: DeviceClass;
-  /** The disk's size has needed more stripes than its policy asked for. From feature level 6. */
+  /** The disk's size has needed more stripes than its policy asked for. */
   readonly widened?: true;
-  /** From feature level 6, two of them may have all components but one in common: see `StripeMove`. */
+  /** Two of them may have all components but one in common: see `StripeMove`. */
   readonly mirrors: readonly { readonly stripes: readonly Component[] }[];
 }
 
@@ -141,9 +141,8 @@ interface RecordBase {
   /** The object has, or once had, other voters than those it was created with. Stores that this record does not name
    * may therefore still hold states of it. */
   readonly votersChanged?: true;
-  /** All stores that have ever been its voters. Absent: its voters never changed, or some are unknown. From feature level 6. */
+  /** All stores that have ever been its voters. Absent: its voters never changed, or some are unknown. */
   readonly everVoted?: readonly Seat[];
-  /** From feature level 6. */
   readonly retreat?: Retreat;
   /** Its creator chose hosts at fewer sites than it could be at, so it is never spread over more of them. */
   readonly gathered?: true;
@@ -184,9 +183,9 @@ export interface NamespaceRecord extends RecordBase {
   readonly disks: readonly ObjectId[];
   /** Disks that the VM can do without; `vm.json` says the same. */
   readonly optional?: readonly ObjectId[];
-  /** It tolerates no failure only because the cluster has shrunk. Releases before 0.5.0 keep it as it is. */
+  /** It tolerates no failure only because the cluster has shrunk. */
   readonly lowered?: true;
-  /** It is in the recycle bin, or is being purged from there. From feature level 7. */
+  /** It is in the recycle bin, or is being purged from there. */
   readonly binned?: BinMark;
 }
 
@@ -218,7 +217,7 @@ export interface RetiredReplica extends PlacedComponent {
   readonly isInTheWay?: true;
   /** It belonged to a target layout that was aborted, and so was never in sync. It is released first, even if the disk lacks a replica. */
   readonly isAbandoned?: true;
-  /** It was a partial replica, and holds only some sectors. From feature level 7. */
+  /** It was a partial replica, and holds only some sectors. */
   readonly partial?: PartialContent;
 }
 
@@ -272,21 +271,21 @@ export interface DiskRecord extends RecordBase {
    * opening makes it void. Nobody reads from it (docs/internals/protocols/policy.md). */
   readonly next?: Blueprint;
   readonly inSync: readonly ComponentId[];
-  /** The oldest first. From feature level 6. */
+  /** The oldest first. */
   readonly retired?: readonly RetiredReplica[];
-  /** An opening for a client removes this list before its first I/O. From feature level 6. */
+  /** An opening for a client removes this list before its first I/O. */
   readonly upToDate?: readonly UpToDate[];
-  /** At most one for each stripe. From feature level 6. */
+  /** At most one for each stripe. */
   readonly partials?: readonly PartialReplica[];
   /** The disk was larger than the free space when it was created, grown or rebuilt, and its later replicas may be too. */
   readonly overcommitted?: true;
-  /** Its creator chose its hosts, so balancing moves its replicas only within them. From feature level 2. */
+  /** Its creator chose its hosts, so balancing moves its replicas only within them. */
   readonly pinned?: true;
-  /** All components have format 2, which proves its content. From feature level 5. */
+  /** All components have format 2, which proves its content. */
   readonly format?: 2;
-  /** An operator has decided that the unreadable blocks are taken as this host has them. From feature level 5. */
+  /** An operator has decided that the unreadable blocks are taken as this host has them. */
   readonly acceptFrom?: HostId;
-  /** Only a report. Releases before 0.5.0 keep it as it is. */
+  /** Only a report. */
   readonly unreadable?: Unreadable;
   readonly fence: Fence;
 }

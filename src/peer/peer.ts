@@ -4,9 +4,8 @@
 // Delivery is at most once. A request whose session breaks fails at once with `unreachable`; whether the other host
 // carried it out is then unknown.
 
-import { asHoldfastError } from '../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
-import { unknownMessage } from '../model/older-releases.ts';
 import { releaseBuffer } from '../ports/buffers.ts';
 import type { Clock } from '../ports/clock.ts';
 import { isBug } from '../ports/job-failures.ts';
@@ -120,4 +119,9 @@ export function createPeer(options: {
     },
   };
   return peer;
+}
+
+/** Release 0.8.0 looks for these words. */
+function unknownMessage(self: HostId, type: string): HoldfastError {
+  return new HoldfastError('bad-request', `${self} knows no message "${type}"`);
 }

@@ -38,7 +38,7 @@ export function replyTo(to: HostId, request: Frame, links: Links, clock: Clock):
   };
 }
 
-/** The receiver knows the default hint of each code. An older release ignores any other. */
+/** The receiver knows the default hint of each code. */
 function encodeError(error: HoldfastError): JsonValue {
   const whole = errorData(error);
   const { todo, actions: _, ...short } = whole;

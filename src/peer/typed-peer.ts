@@ -1,8 +1,8 @@
 // Typed messages between hosts. Each protocol has one map from message name to request and response type, in its
 // `messages.ts`. Sender and receiver both use that map, so the compiler matches them.
 //
-// The types describe what the hosts of a cluster send; bodies are not validated when they arrive. A field that an
-// older release does not send is optional in the map.
+// The types describe what the hosts of a cluster send; bodies are not validated when they arrive. A field that the
+// last release does not send is optional in the map.
 
 import type { ErrorData, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';

@@ -52,11 +52,6 @@ export interface ImageDescription {
   readonly snapshotCount?: number;
 }
 
-export interface NewImageOptions {
-  /** True by default. */
-  readonly hasObjectMap?: boolean;
-}
-
 /** An image that the daemon itself has open, for import and export. It has a connection of its own, so that fencing it
  * harms nothing else. */
 export interface OpenImage {
@@ -109,7 +104,7 @@ export interface PoolUsage {
 /** One Ceph pool. It connects on first use, and again after a failure or after its own client was blocklisted. */
 export interface ImageProvider {
   /** The new image reads as zeros. */
-  create(image: string, sizeBytes: number, options?: NewImageOptions): Promise<void>;
+  create(image: string, sizeBytes: number): Promise<void>;
   /** Creates `image` as a linked clone of the parent's RBD snapshot, with an object map and without Holdfast's metadata. Only
    * an image for which this has resolved is complete. */
   clone(parent: string, snapshot: string, image: string): Promise<void>;

@@ -18,7 +18,6 @@ export interface DoctorFinding {
   readonly status: 'ok' | 'warning' | 'failed' | 'skipped';
   readonly text: string;
   readonly fix: string | null;
-  /** Absent in older releases. */
   readonly cause?: string;
 }
 

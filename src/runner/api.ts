@@ -62,7 +62,7 @@ export interface RunningVm extends Sizing {
   readonly wasHeard: boolean;
   /** The guest's heartbeats have stopped, and it does no disk I/O. */
   readonly hung: boolean;
-  /** The evidence for that, as a clause. Absent before release 0.6.0. */
+  /** The evidence for that, as a clause. */
   readonly hungBecause?: string;
   /** The guest has panicked, and has not come back yet. */
   readonly hasPanicked?: true;
@@ -86,7 +86,7 @@ export interface RunningVm extends Sizing {
   readonly addresses?: readonly string[];
   /** The target of its live migration, from the order until the migration has ended. */
   readonly migratingTo?: HostId;
-  /** The guest was powered off, and the VM's record may not say so yet. Absent before release 0.7.0. */
+  /** The guest was powered off, and the VM's record may not say so yet. */
   readonly isPoweredOff?: true;
   /** A drill is about to kill the guest, so its exit is no failure of its own. */
   readonly isDrilled?: true;

@@ -7,16 +7,12 @@ const firewall = { bridge: 'br0', cause: 'firewall' };
 const smallUplink = { bridge: 'br0', cause: 'mtu', mtu: 1501 };
 const unheard = { bridge: 'br0', vlan: 20, cause: 'unheard' };
 
-test('partial faults hide no lost probes, and are announced only once no host can misread them', () => {
-  let isUpgraded = false;
+test('partial faults hide no lost probes', () => {
   const capabilities = { networkFaults: [firewall, smallUplink] };
   const offer = createOffer({
     guests: { capabilities: () => capabilities },
     cephPools: { states: () => undefined },
     networkProbes: { faults: [unheard, { ...smallUplink, vlan: 0, mtu: 9000 }] },
-    hasLevel: () => isUpgraded,
   });
-  expect(offer().networkFaults).toEqual([unheard]);
-  isUpgraded = true;
   expect(offer().networkFaults).toEqual([firewall, smallUplink, unheard]);
 });

@@ -1,16 +1,14 @@
 // The capabilities that this host advertises to the others. A fallback from KVM to emulation is reported once.
 
 import { knownNeeds } from '../model/feature-level.ts';
-import { isPartial, type NetworkFault } from '../model/network/guest-networks.ts';
+import { type NetworkFault } from '../model/network/guest-networks.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { RunnerContext } from './context.ts';
 
-/** A fault that the links show explains the lost probes. Older releases would take a partial fault for a whole one, and
- * would pass for hosts without it. */
+/** A fault that the links show explains the lost probes. */
 function withProbed(
   { networkFaults: shown = [], ...own }: HostCapabilities,
   probed: readonly NetworkFault[] = [],
-  hasPartial: boolean,
 ): HostCapabilities {
   const explains = (one: NetworkFault, { bridge, vlan, mtu = 0 }: NetworkFault): boolean =>
     one.bridge === bridge &&
@@ -18,7 +16,7 @@ function withProbed(
     one.cause !== 'firewall' &&
     (one.mtu ?? 0) <= mtu;
   const added = probed.filter((fault) => !shown.some((one) => explains(one, fault)));
-  const networkFaults = [...shown, ...added].filter((one) => hasPartial || !isPartial(one));
+  const networkFaults = [...shown, ...added];
   return networkFaults.length === 0 ? own : { ...own, networkFaults };
 }
 
@@ -29,24 +27,21 @@ export function createOffer(
   const { self, kind, guests, cephPools, networkProbes, emit } = context;
   let known: HostCapabilities | undefined;
   let unheard = networkProbes?.faults;
-  let hadPartial = false;
   let offer: Offer | undefined;
   return () => {
     if (kind === 'witness') return undefined;
     const now = guests.capabilities();
     const states = cephPools.states();
-    const hasPartial = context.hasLevel('partialNetworkFaults');
-    const hasSameFaults = unheard === networkProbes?.faults && hasPartial === hadPartial;
+    const hasSameFaults = unheard === networkProbes?.faults;
     const unreachable = repositories?.unreachable;
     const hasSameAccess =
       states === offer?.storages && unreachable === offer?.unreachableRepositories;
     if (now === known && hasSameAccess && hasSameFaults) return offer;
-    hadPartial = hasPartial;
     const isFallback = now.fallbackReason !== undefined && known?.fallbackReason === undefined;
     known = now;
     unheard = networkProbes?.faults;
     offer = {
-      ...withProbed(now, unheard, hasPartial),
+      ...withProbed(now, unheard),
       features: knownNeeds,
       ...(states === undefined ? {} : { storages: states }),
       ...(unreachable && { unreachableRepositories: unreachable }),

@@ -6,7 +6,6 @@ import type { HostKind } from '../model/host.ts';
 import type { HostSites } from '../model/host-sites.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
-import type { Feature } from '../model/older-releases.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { BackupRepositories } from '../ports/backup-repositories.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -67,9 +66,6 @@ export interface RunnerContext {
   readonly changeFiles?: HistoryFiles | undefined;
   /** Connects to the other hosts over the storage network. */
   readonly peer: Peer;
-  /** Throws if the cluster's feature level is lower. */
-  readonly requireLevel: (feature: Feature) => void;
-  readonly hasLevel: (feature: Feature) => boolean;
   readonly clock: Clock;
   readonly jobs: Jobs;
   /** Until then a lapsed lease may be due to a stall of this daemon, and its keeper holds the lock. */

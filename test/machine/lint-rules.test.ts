@@ -31,7 +31,7 @@ const allowed = [
   "message.includes('grow NBD'); // oxlint-disable-line holdfast/no-message-matching -- QEMU's",
 ];
 
-it('reports code that matches on messages, except on those of older releases', () => {
+it('reports code that matches on messages', () => {
   const root = mkdtempSync(join(tmpdir(), 'holdfast-lint-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const write = (file: string, text: string): void => {
@@ -43,7 +43,7 @@ it('reports code that matches on messages, except on those of older releases', (
   cpSync('scripts/lint-rules.mjs', join(root, 'scripts/lint-rules.mjs'));
   const lines = ["import { imported } from './other.ts';", ...forbidden, ...allowed];
   const checked = ['src/manager/a.ts', 'web/src/b.tsx'];
-  for (const file of [...checked, 'src/model/older-messages.ts']) write(file, lines.join('\n'));
+  for (const file of checked) write(file, lines.join('\n'));
 
   const oxlint = [resolve('node_modules/oxlint/bin/oxlint'), '--format=unix', 'src', 'web'];
   const { stdout } = spawnSync(process.execPath, oxlint, { cwd: root, encoding: 'utf8' });

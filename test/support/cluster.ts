@@ -5,7 +5,7 @@ import { crc32 } from 'node:zlib';
 import { onTestFailed, onTestFinished } from 'vitest';
 import type { Host } from '../../src/host/create-host.ts';
 import type { VmRequest } from '../../src/manager/api.ts';
-import { firstRelease } from '../../src/model/feature-level.ts';
+import { type Build, formatLevelFile, oldestLevel } from '../../src/model/feature-level.ts';
 import { type HostId, hostId } from '../../src/model/ids.ts';
 import { type Timings, timings } from '../../src/model/limits.ts';
 import { isPathDisk } from '../../src/model/vm/vm.ts';
@@ -54,11 +54,13 @@ export interface ClusterOptions {
   readonly parts?: WorldOptions['parts'];
   /** Guests can open images on `world.ceph`, which has this shape; `true`: 3 OSDs, `size` 3 and `min_size` 2. */
   readonly ceph?: true | PoolShape;
-  /** The cluster was created by the first release, and its hosts run that until a test gives them another build. */
-  readonly isFirstRelease?: boolean;
+  /** The cluster is of the last release, and its hosts run that until a test gives them another build. */
+  readonly isLastRelease?: boolean;
   /** The pause between two writes of a guest. A longer one makes a long test faster. */
   readonly writeIntervalMs?: number;
 }
+
+export const lastRelease: Build = { version: '0.8.0', supportedLevel: oldestLevel };
 
 export class Cluster {
   readonly world: World;
@@ -108,9 +110,9 @@ export class Cluster {
       crc32,
       log: (line) => this.log.push(line),
     });
-    for (const machine of options.isFirstRelease === true ? this.world.machines : []) {
-      machine.build = firstRelease;
-      machine.config.levelFile = null;
+    for (const machine of options.isLastRelease === true ? this.world.machines : []) {
+      machine.build = lastRelease;
+      machine.config.levelFile = formatLevelFile({ floor: oldestLevel, level: oldestLevel });
     }
     if (options.keepers) for (const machine of this.world.machines) machine.installKeeper();
     this.machines = this.world.machines.map((machine) => new Machine(this, machine));

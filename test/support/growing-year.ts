@@ -417,7 +417,6 @@ class Year {
         goals: wanted,
         running,
         isImmediate: true,
-        mayMoveStripes: true,
       }),
     );
     for (const planned of plan) this.#begin(planned);

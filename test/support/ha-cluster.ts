@@ -323,7 +323,6 @@ export class HaCluster {
       storage: this.#storageOf(host),
       runner,
       settings: this.settings,
-      level: () => 0, // its guests do not migrate
       emit: (event) => void events.push(event),
     });
     peer.start();

@@ -105,7 +105,7 @@ export function providerConformance(setUp: () => Promise<ProviderUnderTest>): vo
   });
 
   it('changes the stamp of an image with a write, and not with a read', async () => {
-    const { provider, existing, missing, settle, using } = await withData();
+    const { provider, existing, settle, using } = await withData();
     const stamp = await settle(provider.stamp(existing));
     expect(stamp).not.toBeNull();
     const reader = await settle(provider.open(existing, { readOnly: true }));
@@ -124,9 +124,5 @@ export function providerConformance(setUp: () => Promise<ProviderUnderTest>): vo
       stamps.push(await settle(provider.stamp(existing)));
     }
     expect(new Set([...stamps, null]).size).toBe(4);
-
-    await settle(provider.create(missing, conformanceBytes, { hasObjectMap: false }));
-    expect(await settle(provider.stamp(missing))).toBeNull();
-    await settle(provider.remove(missing));
   });
 }

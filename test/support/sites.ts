@@ -14,7 +14,6 @@ export function sitesOf(sites: Readonly<Record<string, string>> = {}): Sites {
     clock: new VirtualClock(),
     members: () => members,
     isAvailable: () => true,
-    mayMoveForMajority: () => true,
     settledMs: 0,
     goneMs: 0,
   });

@@ -17,9 +17,9 @@ export async function install(cluster: Cluster, name: string, build: Build): Pro
   await cluster.run(3000);
 }
 
-/** A cluster of the first release whose hosts all run this build. The upgrade is not finished. */
+/** A cluster of the last release whose hosts all run this build. The upgrade is not finished. */
 export async function upgradedCluster({ hosts = 3, seed = 1 } = {}): Promise<Cluster> {
-  const cluster = new Cluster({ hosts, seed, isFirstRelease: true });
+  const cluster = new Cluster({ hosts, seed, isLastRelease: true });
   await cluster.start();
   for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
   return cluster;
@@ -27,7 +27,7 @@ export async function upgradedCluster({ hosts = 3, seed = 1 } = {}): Promise<Clu
 
 /** Like `upgradedCluster`, with a fourth machine that is no member yet. */
 export async function withLateHost(seed = 1) {
-  const cluster = new Cluster({ hosts: 4, seed, isFirstRelease: true });
+  const cluster = new Cluster({ hosts: 4, seed, isLastRelease: true });
   const late = cluster.machine('host-4');
   const members = cluster.machines.filter((machine) => machine !== late);
   for (const { virtual } of members) virtual.config.unheardOf.add(late.name);

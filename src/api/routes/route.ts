@@ -1,7 +1,7 @@
 // What the table says about a route. Its key there is its method and path: `POST /v1/vms/:vm/start`.
 
 import type { TObject, TSchema } from 'typebox';
-import type { Feature } from '../../model/older-releases.ts';
+import type { Feature } from '../../model/features.ts';
 import type { Role } from '../../model/settings/access.ts';
 import type { Mark } from '../../schema/marks.ts';
 
@@ -29,7 +29,7 @@ export interface RouteDefinition {
     /** The route is part of the import, removes the VM, or changes nothing. */
     readonly halfImported?: 'skip';
   };
-  /** The feature level that it needs, and what the refusal calls it. Leave it out where the manager checks the level,
+  /** For a route that the last release cannot serve. Leave it out where the manager checks the level,
    * as it does for every task and for what depends on the body. */
   readonly needs?: Feature;
 

@@ -6,7 +6,6 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
-import { features, hasFeature, levelForHostName } from '../../model/older-releases.ts';
 import { installationOf, type Member, type Members } from '../../platform/net/members.ts';
 import type { HostConfig } from '../config.ts';
 
@@ -30,17 +29,8 @@ export interface Issuer {
   readonly host: IssuerHost | null;
 }
 
-/** Older releases cannot tell two installations of a name apart, so no host may be rolled back to them afterwards. */
-/** Throws if some member may be unable to read this name, or if users could mistake it for that of a member. */
-export function assertUsableName(context: Issuer, name: HostId): void {
-  const { members, levels } = context;
-  const { level } = levels();
-  const needed = levelForHostName(name);
-  if (level < needed) {
-    // The advice is part of the message, because a joining host is sent no hints.
-    const text = `The host name "${name}" needs feature level ${needed}, and the cluster is at level ${level}. Upgrade all hosts and run \`holdfast cluster upgrade finish\`, or join under a name of lower-case letters, digits and hyphens`;
-    throw new HoldfastError('upgrade-required', text);
-  }
+/** Throws if users could mistake this name for that of a member. */
+export function assertUsableName({ members }: Issuer, name: HostId): void {
   if (members.list().some((member) => member.name === name)) return;
   const alike = members.list().find((other) => foldName(other.name) === foldName(name));
   if (alike === undefined) return;
@@ -49,12 +39,8 @@ export function assertUsableName(context: Issuer, name: HostId): void {
 }
 
 /** Returns the number of the installation that gets the name. Rejects if the name is not free for this request. */
-export async function claimName(
-  context: Issuer,
-  { name, joinedWith }: Member,
-  version: number,
-): Promise<number> {
-  const { members, levels, host } = context;
+export async function claimName(context: Issuer, { name, joinedWith }: Member): Promise<number> {
+  const { members, host } = context;
   const known = members.get(name);
   if (known === undefined) {
     // The host is not a member as far as is known here, but another issuer may have given its name since.
@@ -62,13 +48,9 @@ export async function claimName(
     // A host that was just cut off still seems reachable, so only those that answer count in the end.
     await host?.claimName(name, (answered) => assertNoRivalIssuer(context, 0, answered));
   } else if (known.removed === true) {
-    if (host === null || version < 2) {
-      const text = `The host "${name}" was removed from the cluster, and its name cannot be used again by this release. Upgrade Holdfast on the joining machine, or choose another name`;
+    if (host === null) {
+      const text = `The host "${name}" was removed from the cluster, and its name cannot be used again. Choose another name`;
       throw new HoldfastError('name-in-use', text);
-    }
-    if (!hasFeature(levels().level, 'hostNameReuse')) {
-      const text = `The host "${name}" was removed from the cluster, and using its name again needs feature level ${features.hostNameReuse.level}. Upgrade all hosts and run \`holdfast cluster upgrade finish\`, or choose another name`;
-      throw new HoldfastError('upgrade-required', text);
     }
     await host.agreeOnReuse(name);
   } else if (known.joinedWith !== joinedWith) {

@@ -102,7 +102,7 @@ function readRequest(request: JsonValue) {
   const {
     request: csr,
     supportedLevel,
-    joinVersion,
+    joinVersion: _version,
     // The issuer decides these.
     installation: _installation,
     generation: _generation,
@@ -119,8 +119,7 @@ function readRequest(request: JsonValue) {
   if (member.kind !== 'full' && member.kind !== 'witness') {
     throw new HoldfastError('bad-request', `"${member.kind}" is not a kind of host`);
   }
-  const version = typeof joinVersion === 'number' ? joinVersion : 1;
-  return { member, csr, version, supportedLevel: isLevel(supportedLevel) ? supportedLevel : 0 };
+  return { member, csr, supportedLevel: isLevel(supportedLevel) ? supportedLevel : 0 };
 }
 
 /** Whether the installation that this use admitted has been removed since. Its token must not undo the removal. */
@@ -157,7 +156,7 @@ async function admit(
   if (ticket.issuer !== config.name) {
     throw new HoldfastError('unauthorized', `This token is valid only at ${ticket.issuer}`);
   }
-  const { csr, supportedLevel, version, ...described } = readRequest(request);
+  const { csr, supportedLevel, ...described } = readRequest(request);
   levelsFor(context, described.member.name, supportedLevel);
   assertUsableName(context, described.member.name);
   const asked = fingerprint(JSON.stringify([described.member.name, csr]));
@@ -171,14 +170,10 @@ async function admit(
     const text = `The host "${name}" was removed from the cluster after it had used this token. Join with a new token`;
     throw new HoldfastError('name-in-use', text);
   }
-  const installation = await claimName(
-    context,
-    { ...described.member, joinedWith: asked },
-    version,
-  );
+  const installation = await claimName(context, { ...described.member, joinedWith: asked });
   const known = members.get(name);
   const numbered = installation > 1 ? { installation } : {};
-  const sendsKey = version >= 2 && needsCaKey(context, described.member);
+  const sendsKey = needsCaKey(context, described.member);
   const caMark = members.get(config.name)?.ca;
   const member: Member = {
     ...described.member,
@@ -234,7 +229,6 @@ function levelsFor(context: Issuer, name: HostId, supportedLevel: number): Level
   const { levels } = context;
   const { floor, level } = levels();
   if (supportedLevel >= floor) return { floor, level };
-  // The first release does not know this error code and shows only the message.
   const text = `The cluster requires feature level ${floor}, and the build on ${name} supports only level ${supportedLevel}. Upgrade Holdfast there and join again`;
   throw new HoldfastError('upgrade-required', text);
 }

@@ -1,7 +1,6 @@
 // Copies the master's wait list to its agents, so that any host can say why a VM waits.
 
 import type { HostId } from '../../model/ids.ts';
-import { olderRunsOn } from '../../model/older-messages.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Waiting } from '../api.ts';
 import type { HaMessages } from '../messages.ts';
@@ -32,11 +31,7 @@ export class WaitListCache {
   }
 
   receive(from: HostId, list: readonly Waiting[], atMs: number): void {
-    const completed = list.map((one) => {
-      const runsOn = one.runsOn ?? olderRunsOn(one.text);
-      return { ...one, ...(runsOn && { runsOn }) };
-    });
-    this.#received = { from, atMs, list: completed };
+    this.#received = { from, atMs, list };
   }
 
   /** For an agent: the last list of this master; empty if that is too old. */

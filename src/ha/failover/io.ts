@@ -33,8 +33,6 @@ export interface Disarm {
 export interface World {
   /** Null or absent: HA is armed. */
   disarm?(): Disarm | null;
-  /** The cluster's feature level; absent: 0. */
-  level?(): number;
   accessibility(vms: readonly VmId[]): ReadonlyMap<VmId, Accessibility>;
   /** The lock as the directory has it, which may lag. */
   lock(vm: VmId): LockView | null;

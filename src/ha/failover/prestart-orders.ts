@@ -2,7 +2,6 @@
 // prestarted guests. That only saves time: the start is ordered and checked as without them.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import { haLimits } from '../limits.ts';
 import { accessibilityOf, type FailoverContext } from './context.ts';
 import { isHeldByDisarm } from './disarm.ts';
@@ -25,13 +24,10 @@ export class PrestartOrders {
   }
 
   advance(nowMs: number, mayPlace: boolean): void {
-    const { world, entries } = this.#context;
+    const { entries } = this.#context;
     this.#withdraw();
     if (entries.size === 0) return this.#plan.discard();
-    const level = world.level?.() ?? 0;
-    if (!mayPlace || !hasFeature(level, 'prestartedGuest')) return;
-    const isQueued = hasFeature(level, 'prestartQueue');
-    const perHost = isQueued ? haLimits.prestartsPerHost : haLimits.unqueuedPrestartsPerHost;
+    if (!mayPlace) return;
     const due = entries.inOrder().filter((it) => awaitsExpiry(it) && !this.#considered.has(it));
     if (due.length === 0) return;
     const plan = this.#plan.current(this.#restartList.capacities(), nowMs);
@@ -42,7 +38,7 @@ export class PrestartOrders {
       const host = plan.hostOf(entry.vm);
       if (host === null) continue;
       const count = counts.get(host) ?? 0;
-      if (count >= perHost || !this.#couldStart(entry)) continue;
+      if (count >= haLimits.prestartsPerHost || !this.#couldStart(entry)) continue;
       counts.set(host, count + 1);
       this.#order(entry, host, nowMs);
     }

@@ -57,8 +57,6 @@ interface MasterOptions {
   readonly timings: () => FailoverTimings;
   /** Null: HA is armed. */
   readonly disarm: () => Disarm | null;
-  /** The cluster's feature level. */
-  readonly level: () => number;
   readonly isStuck: (guest: Report) => boolean;
   /** Whether other hosts report that the host is up, beyond a lost link between sites. */
   readonly isBeyondLink: (host: HostId) => boolean;
@@ -133,7 +131,6 @@ export class Master {
         accessibility: (vms) => this.#images.narrow(vmAccess.accessibility(vms)),
         lock: (vm) => this.#lock(vm),
         disarm: options.disarm,
-        level: () => options.level(),
         targets: () => targets.list(clock.now(), self),
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
         condition: (host) => this.#condition(host),

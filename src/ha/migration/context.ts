@@ -32,8 +32,6 @@ export interface MigrationContext {
   readonly membership: Membership;
   /** As configured. */
   readonly failAfterMs: number;
-  /** The cluster's feature level. */
-  readonly level: () => number;
   /** The master that this host follows; null if there is none, or if this host is stopped or has just stalled. */
   readonly master: () => HostId | null;
   /** The hosts of this partition, less the starts that are under way, but without regard to the queue. */

@@ -1,4 +1,4 @@
-// The messages that order and track migrations, on the HA network. None is sent below feature level 2.
+// The messages that order and track migrations, on the HA network.
 
 import type { Migration, MigrationReason, MigrationRequest } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
@@ -23,7 +23,7 @@ export interface MigrationMessages extends Pick<HaMessages, 'ha.canReach'> {
   /** The response only confirms that the source has received the order. Reports follow. */
   'moves.begin': Message<MigrationOrder>;
   'moves.abort': Message<{ readonly vm: VmId }>;
-  /** The guest of this migration is cut off from its network. Sent from feature level 4, for as long as it would help. */
+  /** The guest of this migration is cut off from its network. Sent for as long as it would help. */
   'moves.hasten': Message<{ readonly id: string }>;
 
   /** From the source to the target, after the migration: relocate replicas of the VM's disks to the receiver. */

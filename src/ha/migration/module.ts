@@ -10,7 +10,6 @@ import {
   type MigrationRequest,
 } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { features, hasFeature } from '../../model/older-releases.ts';
 import type { TypedReply } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { OrderedStart } from '../failover/io.ts';
@@ -84,14 +83,12 @@ export class MigrationModule implements HaMigrations {
     reason: MigrationReason,
     request: MigrationRequest = {},
   ): Promise<Migration[]> {
-    if (!hasFeature(this.#context.level(), 'migration')) throw this.#levelTooLow();
     const orders = await this.#askMaster('moves.request', { vm, reason, request });
     this.#copy(orders.filter(({ migration }) => this.#table.get(migration.id) === undefined));
     return orders.map(({ migration }) => migration);
   }
 
   refusal(vm: VmId, to?: HostId, reason: MigrationReason = 'maintenance'): string | null {
-    if (!hasFeature(this.#context.level(), 'migration')) return this.#levelTooLow().message;
     try {
       new MigrationPlanner(this.#context, this.#table.active()).plan(vm, {
         to,
@@ -114,7 +111,6 @@ export class MigrationModule implements HaMigrations {
   }
 
   async cancel(vm: VmId): Promise<void> {
-    if (!hasFeature(this.#context.level(), 'migration')) throw this.#levelTooLow();
     const orders = await this.#askMaster('moves.cancel', { vm });
     await Promise.all(orders.map((id) => this.wait(id)));
   }
@@ -199,7 +195,7 @@ export class MigrationModule implements HaMigrations {
     const mastership = this.#mastership;
     if (mastership === null || failovers === null) return this.#settleOrphans(nowMs);
     mastership.isReady = failovers.isReady;
-    if (!failovers.isReady || !hasFeature(this.#context.level(), 'migration')) return;
+    if (!failovers.isReady) return;
     mastership.busySinceMs = failovers.isBusy ? (mastership.busySinceMs ?? nowMs) : null;
     const isHeld =
       nowMs - (mastership.busySinceMs ?? Number.NEGATIVE_INFINITY) < migrationLimits.failoverHoldMs;
@@ -237,9 +233,9 @@ export class MigrationModule implements HaMigrations {
 
   /** Brings the copy up to date, if the master answers. */
   async #fetch(which: { readonly id?: string }): Promise<void> {
-    const { peer, level } = this.#context;
+    const { peer } = this.#context;
     const master = this.#context.master();
-    if (master === null || !hasFeature(level(), 'migration')) return;
+    if (master === null) return;
     this.#copy(
       await peer.ask(master, 'moves.list', which, migrationLimits.reachTimeoutMs).catch(() => []),
     );
@@ -298,10 +294,5 @@ export class MigrationModule implements HaMigrations {
       },
       (error: unknown) => reply.fail(asHoldfastError(error)),
     );
-  }
-
-  #levelTooLow(): HoldfastError {
-    const text = `Live migration requires feature level ${features.migration.level}, and the cluster is at level ${this.#context.level()}`;
-    return new HoldfastError('upgrade-required', text);
   }
 }

@@ -7,7 +7,6 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { cutOff, faultsOn, networksOf, partsOf } from '../../model/network/guest-networks.ts';
-import { features, hasFeature } from '../../model/older-releases.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { NetworkStay } from '../migration-api.ts';
@@ -89,12 +88,7 @@ export function escapeOf(
     : stay('no-target', 'no other host has all its networks in working order');
 }
 
-/** An older host reports no faults, so it would pass for a healthy one. */
 function holdOf(context: MigrationContext): NetworkStay | null {
-  if (!hasFeature(context.level(), 'networkMigration')) {
-    const { level } = features.networkMigration;
-    return stay('upgrade', `the cluster has not been upgraded to feature level ${level}`);
-  }
   const standstill = standstillOf(context);
   return standstill === null ? null : stay('standstill', standstill);
 }

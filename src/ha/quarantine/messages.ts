@@ -1,5 +1,4 @@
-// The message by which a host that is cut off from Ceph asks another whether it is too. A host of an older release does
-// not know it, and so is no refuge.
+// The message by which a host that is cut off from Ceph asks another whether it is too.
 
 import type { ImagesByStorage } from '../../model/storage-problem.ts';
 import type { Message } from '../../peer/typed-peer.ts';

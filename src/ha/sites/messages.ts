@@ -1,5 +1,4 @@
-// The messages by which a host asks the preferred site to take its guests. They travel on either network, and only from
-// feature level 6 on.
+// The messages by which a host asks the preferred site to take its guests. They travel on either network.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';

@@ -1,5 +1,4 @@
-// The message by which a host reports its stuck guests, and asks who could run them. It travels on either network. A host
-// of an older release does not know it, and counts as silent.
+// The message by which a host reports its stuck guests, and asks who could run them. It travels on either network.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';

@@ -17,14 +17,12 @@ interface PulseParts {
   readonly clock: Clock;
   readonly timings: Timings;
   readonly settings: Pick<ClusterSettings, 'get'>;
-  readonly upgrade: { has(feature: 'keeper'): boolean };
   readonly members: () => readonly HostId[];
   readonly storage: Pick<Store, 'leaseStanding' | 'isLeaseVoter'>;
   /** The pulse writes it; see `RunnerContext.lastStall`. */
   readonly lastStall: { regainByMs: number };
 }
 
-type GraceParts = Pick<PulseParts, 'settings' | 'upgrade'>;
 type Guests = Pick<Runner, 'running' | 'guest' | 'onChange'>;
 
 /** Call it once the guests of an earlier daemon are adopted: the keeper drops the locks that a pulse does not list. */
@@ -61,20 +59,17 @@ export function startPulse(keepers: Keepers, parts: PulseParts, guests: Guests):
 /** Whether ending the daemon is a cure that costs no guest. After a crash loop it has proved not to be one. */
 export function hasGrace(
   { keepers }: { readonly keepers?: Keepers | undefined },
-  parts: GraceParts & { readonly jobs: Pick<Jobs, 'skipsOptionalWork'> },
+  parts: Pick<PulseParts, 'settings'> & { readonly jobs: Pick<Jobs, 'skipsOptionalWork'> },
 ): boolean {
-  return keepers !== undefined && !parts.jobs.skipsOptionalWork && graceOf(parts) > 0;
-}
-
-/** Older releases refuse a keeper's connections. */
-function graceOf({ upgrade, settings }: GraceParts): number {
-  return upgrade.has('keeper') ? daemonGraceMs(settings) : 0;
+  return (
+    keepers !== undefined && !parts.jobs.skipsOptionalWork && daemonGraceMs(parts.settings) > 0
+  );
 }
 
 function pulseOf(parts: PulseParts, guests: Guests): Pulse {
   const { timings, settings, members, storage } = parts;
   const { heartbeatIntervalMs, leaseDurationMs } = timingsInForce(timings, settings);
-  const graceMs = graceOf(parts);
+  const graceMs = daemonGraceMs(settings);
   const locks = graceMs === 0 ? [] : intactLocks(parts, guests);
   return {
     locks,

@@ -9,7 +9,6 @@ export type Grant = {
   readonly counter: number;
 };
 
-/** Older releases do not know these. */
 export interface TurnMessages {
   /** With the turn's id. Answered when the turn has the receiver's lock, with the highest counter announced there. */
   'settings.takeTurn': Message<string, Grant>;

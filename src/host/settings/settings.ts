@@ -13,7 +13,6 @@ import { ancestryAfter, hasLost, reportLoss } from '../../model/settings/lost-ch
 import { reportEntry } from '../../model/settings/recorded-values.ts';
 import {
   type ClusterSettings,
-  type Editor,
   type SetSetting,
   type SettingKind,
   type SettingValues,
@@ -22,7 +21,7 @@ import {
 } from '../../model/settings/settings.ts';
 import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, inTime } from '../../ports/clock.ts';
 import type { Job, Jobs } from '../../ports/jobs.ts';
 import type { Log } from '../../ports/log.ts';
@@ -30,7 +29,7 @@ import type { Random } from '../../ports/random.ts';
 import { checksumOfEntry, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
 import { LocalCopy, type LocalCopyOptions } from './local-copy.ts';
 import type { SettingMessages } from './messages.ts';
-import { maxTurnMs, type Turn, Turns } from './turns.ts';
+import { Turns } from './turns.ts';
 
 const fetchTimeoutMs = 1000;
 const saveTimeoutMs = 3000;
@@ -45,8 +44,6 @@ export interface SettingsOptions extends LocalCopyOptions {
   readonly log: Log;
   readonly random: Pick<Random, 'id'>;
   readonly emit: Emit;
-  /** Throws if the cluster's feature level is too low for settings. */
-  readonly requireLevel: () => void;
 }
 
 type SettingsPeer = TypedPeer<SettingMessages>;
@@ -118,7 +115,6 @@ export class GossipedSettings implements ClusterSettings {
     key = '',
     above = 0,
   ): Promise<SettingWrite> {
-    this.#options.requireLevel();
     // The new version must exceed all that this host can learn of, even if it has just started or lost its file.
     await this.catchUp();
     return this.#write(kind, () => {
@@ -133,29 +129,16 @@ export class GossipedSettings implements ClusterSettings {
     work: (set: SetSetting, fenced: Fenced) => Promise<Result>,
     condition?: Precondition,
   ): Promise<Result> {
-    return this.#inTurn((set, { fenced }) => work(set, fenced), condition);
+    return this.#turns.run(async (fenced) => {
+      await this.catchUp();
+      const set = this.#setterOf(fenced);
+      await condition?.();
+      return work(set, fenced);
+    });
   }
 
   readonly change: ClusterSettings['change'] = (kind, changed, key, condition) =>
     this.edit((set) => set(kind, changed(this.get(kind, key)), key), condition);
-
-  editor<Request, Result>(
-    message: string,
-    work: (request: Request, set: SetSetting) => Promise<Result>,
-  ): Editor<Request, Result> {
-    const peers = this.#options.peers.map(typedPeer<Record<string, Message<Request, Result>>>);
-    for (const peer of peers)
-      peer.serve(message, (request) => this.edit((set) => work(request, set)));
-    return (request, condition) =>
-      this.#inTurn(async (set, { olderEditor }) => {
-        const peer = olderEditor && peers.find((one) => one.isConnected(olderEditor));
-        if (!peer) return work(request, set);
-        // On one network only: the request must not be repeated.
-        const result = await peer.ask(olderEditor, message, request, maxTurnMs);
-        await this.catchUp();
-        return result;
-      }, condition);
-  }
 
   /** A timed disarm keeps the time that it had left. Each host sees the step, so nothing is written. */
   timeStepped(byMs: number, wallTimeMs: number): void {
@@ -189,26 +172,13 @@ export class GossipedSettings implements ClusterSettings {
     return members.list().flatMap(({ name }) => (name === self ? [] : [name]));
   }
 
-  #inTurn<Result>(
-    work: (set: SetSetting, turn: Turn) => Promise<Result>,
-    condition: Precondition,
-  ): Promise<Result> {
-    return this.#turns.run(async (turn) => {
-      await this.catchUp();
-      const set = this.#setterOf(turn);
-      await condition?.();
-      return work(set, turn);
-    });
-  }
-
-  #setterOf({ fenced }: Turn): SetSetting {
+  #setterOf(fenced: Fenced): SetSetting {
     const read = new Map(this.#copy.entries);
     return async (kind, value, key = '', above = 0) => {
-      this.#options.requireLevel();
       const make = (counter: number): Entry => {
         const plain = this.#newEntry(kind, key, value, counter);
         const parent = this.#copy.entries.get(idOf(plain));
-        // An older host has written it, or it has come from the other side of a partition that has just ended.
+        // It has come from the other side of a partition that has just ended.
         if (parent !== read.get(idOf(plain))) throw changedMeanwhile('The setting');
         const entry = { ...plain, ancestry: ancestryAfter(parent) };
         read.set(idOf(entry), entry);

@@ -4,7 +4,6 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import type { Fenced } from '../../model/settings/editor.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
@@ -27,12 +26,6 @@ export interface TurnOptions {
   readonly hosts: () => readonly HostId[];
   readonly clock: Clock;
   readonly random: Pick<Random, 'id'>;
-}
-
-export interface Turn {
-  readonly fenced: Fenced;
-  /** The first reachable host by name, if its release knows no turns. */
-  readonly olderEditor: HostId | null;
 }
 
 export class Turns {
@@ -59,7 +52,7 @@ export class Turns {
     network.serve('settings.confirmTurn', (grant) => this.#confirm(grant));
   }
 
-  async run<Result>(work: (turn: Turn) => Promise<Result>): Promise<Result> {
+  async run<Result>(work: (fenced: Fenced) => Promise<Result>): Promise<Result> {
     const { clock, random } = this.#options;
     const id = random.id();
     let end = (): void => {};
@@ -68,10 +61,10 @@ export class Turns {
     const earlier = this.#queue.idle();
     void this.#queue.run(() => ended);
     await earlier;
-    const turn = await this.#take(id);
+    const fenced = await this.#take(id);
     const limit = clock.after(maxTurnMs, end);
     try {
-      return await work(turn);
+      return await work(fenced);
     } finally {
       limit.cancel();
       this.#ends.delete(id);
@@ -80,23 +73,19 @@ export class Turns {
   }
 
   /** Never rejects. */
-  async #take(id: string): Promise<Turn> {
+  async #take(id: string): Promise<Fenced> {
     const { self, hosts } = this.#options;
     const grants = new Map<HostId, Grant>();
-    let olderEditor: HostId | null = null;
     for (const host of [...new Set([self, ...hosts()])].sort()) {
-      try {
-        const grant =
-          host === self
-            ? this.#grant(self, id)
-            : this.#network.askOnAll(host, 'settings.takeTurn', id, grantTimeoutMs);
-        grants.set(host, await grant);
-      } catch (error) {
-        if (grants.size === 0 && isFromOlderRelease(error)) olderEditor ??= host;
-      }
+      const asked =
+        host === self
+          ? this.#grant(self, id)
+          : this.#network.askOnAll(host, 'settings.takeTurn', id, grantTimeoutMs);
+      const grant = await asked.catch(() => null);
+      if (grant !== null) grants.set(host, grant);
     }
     let highest = Math.max(...[...grants.values()].map(({ counter }) => counter));
-    const fenced: Fenced = async (atLeast, write) => {
+    return async (atLeast, write) => {
       const counter = Math.max(atLeast, highest + 1);
       highest = counter;
       if (!(await this.#isHeld(grants, counter))) throw lostTurn(self);
@@ -104,7 +93,6 @@ export class Turns {
       if (!(await this.#isHeld(grants, counter))) throw lostTurn(self);
       return result;
     };
-    return { fenced, olderEditor };
   }
 
   /** Announces the counter of a write. If all other hosts have fallen silent, this one may have stalled. */

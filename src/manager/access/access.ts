@@ -4,7 +4,7 @@ import { defaultHttpsPort } from '../../model/settings/access.ts';
 import type { Precondition } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { createAudit } from './audit.ts';
-import { type AccessContext, assertWritable } from './context.ts';
+import { type AccessContext, assertIntact } from './context.ts';
 import { createLdap } from './ldap/ldap.ts';
 import { LoginLinks } from './login-links.ts';
 import { Logins } from './logins.ts';
@@ -38,7 +38,7 @@ export function createAccess(context: AccessContext) {
       wanted?: number,
       condition?: Precondition,
     ): Promise<SettingWrite> {
-      assertWritable(context);
+      assertIntact(context);
       const changed = () => (enabled ? { port: wanted ?? port() ?? defaultHttpsPort } : null);
       return settings.change('remoteAccess', changed, '', condition);
     },

@@ -2,7 +2,6 @@
 // the bounded history.
 
 import type { AuditRecord, ClusterEvent, EventType } from '../../model/events.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { AccessContext } from './context.ts';
 import { RateLimit } from './rate-limit.ts';
@@ -20,11 +19,10 @@ export type AuditedVm = Required<Pick<ClusterEvent, 'vm' | 'vmName'>>;
 
 export type Audit = (kind: AuditKind, record: AuditRecord, text: string, vm?: AuditedVm) => void;
 
-export function createAudit({ self, clock, level, addEvent }: AccessContext): Audit {
+export function createAudit({ self, clock, addEvent }: AccessContext): Audit {
   const refusals = new RateLimit(clock, refusalsPerMinute);
   const repeats = new RateLimit(clock, 1, repeatIntervalMs);
   return (kind, audit, text, vm) => {
-    if (!hasFeature(level(), 'remoteAccess')) return;
     const { userId, tokenId, source, path, result } = audit;
     const isDone = result === 'ok' || result === 'opened';
     const isOpenToAll = kind === 'login' || kind === 'account';

@@ -10,7 +10,6 @@ import type { LdapDirectory } from '../../ports/ldap.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Secrets } from '../../ports/secrets.ts';
 import type { IdentityProvider, Totp } from '../../ports/sign-in.ts';
-import type { Upgrade } from '../context/upgrade/upgrade.ts';
 
 export interface AccessContext {
   readonly self: HostId;
@@ -23,8 +22,6 @@ export interface AccessContext {
   readonly transliterate: (text: string) => string;
   readonly random: Pick<Random, 'id'>;
   readonly clock: Pick<Clock, 'now' | 'wallTime'>;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-  readonly level: () => number;
   readonly addEvent: (event: ClusterEvent) => void;
 }
 
@@ -34,11 +31,6 @@ export function assertIntact({ settings, self }: AccessContext): void {
   throw new HoldfastError('inaccessible', `The settings of ${self} are damaged`, {
     hint: advise`Use another host. On this one, ${action('GET /v1/cluster')} says how to restore them.`,
   });
-}
-
-export function assertWritable(context: AccessContext): void {
-  context.upgrade.require('remoteAccess');
-  assertIntact(context);
 }
 
 /** 64 random bits: hosts cannot agree on unique numbers without a quorum. */

@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { accessLimits } from '../../model/settings/access.ts';
-import { type AccessContext, assertWritable } from './context.ts';
+import { type AccessContext, assertIntact } from './context.ts';
 import { isFactorRequired, secondFactorOf } from './credentials.ts';
 import type { Caller, IssuedToken, Tokens } from './tokens.ts';
 import type { User, Users } from './users.ts';
@@ -42,7 +42,7 @@ export class LoginLinks {
   async create(caller: Caller, named?: string): Promise<LoginLink> {
     const { secrets, settings, clock } = this.#context;
     const { loginLinkLifetimeMs, maxLoginLinksPerUser } = accessLimits;
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     const isDefault = caller === null && named === undefined;
     const userCreated = isDefault && this.#users.named(socketUser).length === 0;
     if (userCreated) {
@@ -73,7 +73,7 @@ export class LoginLinks {
   }
 
   async redeem(secret: string, source: string): Promise<IssuedToken> {
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     const digest = this.#context.secrets.digest(secret);
     const link = this.#pending.get(digest);
     this.#pending.delete(digest);

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { foldName } from '../../model/names.ts';
 import { accessLimits, clusterRoles } from '../../model/settings/access.ts';
 import type { LoginProof } from '../../schema/access/access.ts';
-import { type AccessContext, assertWritable } from './context.ts';
+import { type AccessContext, assertIntact } from './context.ts';
 import type { LdapPasswords } from './ldap/passwords.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { SecondFactors } from './second-factors.ts';
@@ -132,7 +132,7 @@ export class Logins {
   }
 
   #admit(name: string, source: string): void {
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     if (this.#bySource.take(source) && this.#byName.take(foldName(name))) return;
     throw new HoldfastError('rate-limited', 'There were too many login attempts');
   }

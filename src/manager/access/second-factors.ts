@@ -8,7 +8,7 @@ import type { Totp } from '../../ports/sign-in.ts';
 import type { LoginProof, UserReply } from '../../schema/access/access.ts';
 import type { OwnSecondFactorReply } from '../../schema/access/sign-in.ts';
 import { CodeUses, plainCode, wrongCode } from './code-uses.ts';
-import { type AccessContext, assertWritable, newId } from './context.ts';
+import { type AccessContext, assertIntact, newId } from './context.ts';
 import { factorStamp, isFactorRequired, secondFactorOf } from './credentials.ts';
 import { assertLocal, type Users } from './users.ts';
 
@@ -130,7 +130,6 @@ export class SecondFactors {
   }
 
   #assertAvailable(): void {
-    assertWritable(this.#context);
-    this.#context.upgrade.require('secondFactor');
+    assertIntact(this.#context);
   }
 }

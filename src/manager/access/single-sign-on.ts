@@ -16,7 +16,7 @@ import {
 } from '../../model/settings/sign-in.ts';
 import type { Claims, CodeFlow, DeviceFlow, IdentityProvider } from '../../ports/sign-in.ts';
 import type { SsoReply, SsoRequestBody } from '../../schema/access/sign-in.ts';
-import { type AccessContext, assertWritable, newId } from './context.ts';
+import { type AccessContext, assertIntact, newId } from './context.ts';
 import { RateLimit } from './rate-limit.ts';
 import { SsoUsers } from './sso-users.ts';
 import type { IssuedToken, Tokens } from './tokens.ts';
@@ -75,10 +75,8 @@ export class SingleSignOn {
 
   /** Only a new issuer or CA is checked with the provider: roles can be taken away while it is down. */
   async configure(change: SsoRequestBody, condition?: Precondition): Promise<SettingWrite> {
-    const { settings, upgrade } = this.#context;
-    assertWritable(this.#context);
-    upgrade.require('singleSignOn');
-    if (change.deviceClient) upgrade.require('ssoDeviceClient');
+    const { settings } = this.#context;
+    assertIntact(this.#context);
     const before = settings.get('singleSignOn');
     const wanted = this.#changed(change);
     if (wanted.issuer === before?.issuer && wanted.ca === before.ca)
@@ -97,7 +95,7 @@ export class SingleSignOn {
   }
 
   async turnOff(condition?: Precondition): Promise<SettingWrite> {
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     return this.#context.settings.change('singleSignOn', () => null, '', condition);
   }
 
@@ -149,7 +147,7 @@ export class SingleSignOn {
       // A secret is never sent to another provider than the one that it was given for.
       clientSecret: isSameClient ? before.clientSecret : null,
       ...change,
-      // Hosts of an older release compare it letter by letter with that of each user.
+      // The spelling that the users' identities have stays.
       issuer: isSameProvider ? before.issuer : issuer,
       clientId,
       deviceClient: deviceClient ? { clientSecret: null, ...deviceClient } : null,
@@ -168,7 +166,7 @@ export class SingleSignOn {
   }
 
   async #step<Result>(source: string, run: (sso: SsoSetting) => Promise<Result>): Promise<Result> {
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     const sso = this.#context.settings.get('singleSignOn');
     if (sso === null) {
       throw new HoldfastError('conflict', 'Single sign-on is off', {

@@ -11,7 +11,7 @@ import {
 import type { ClusterSettings, SettingWrite } from '../../model/settings/settings.ts';
 import { isExternal } from '../../model/settings/sign-in.ts';
 import type { ApiTokenReply, TokenRequestBody } from '../../schema/access/access.ts';
-import { type AccessContext, assertIntact, assertWritable, newId } from './context.ts';
+import { type AccessContext, assertIntact, newId } from './context.ts';
 import { isConfirmed, ldapAccountOf } from './ldap/confirmation.ts';
 import { membershipsOf } from './memberships.ts';
 import { RateLimit } from './rate-limit.ts';
@@ -99,7 +99,7 @@ export class Tokens {
 
   async create(caller: Caller, request: TokenRequestBody): Promise<IssuedToken> {
     const { name, role = null, lifetimeMs = accessLimits.defaultTokenLifetimeMs } = request;
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     const user = this.ownerFor(caller, request.user);
     if (request.project !== undefined) {
       const project = this.#projectFor(user, request.project, role);
@@ -144,7 +144,7 @@ export class Tokens {
 
   async revoke(caller: Caller, id: string): Promise<TokenInfo & SettingWrite> {
     const { settings } = this.#context;
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     const stored = settings.get('apiToken', id);
     const user = stored && this.#users.byId(stored.user);
     // Whatever its dates say: if the cluster's time is wrong, it may become valid later.

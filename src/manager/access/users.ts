@@ -11,7 +11,7 @@ import { ldapPrefix } from '../../model/settings/ldap.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { isExternal, isSameIssuer, roleOfGroups } from '../../model/settings/sign-in.ts';
 import type { UserReply } from '../../schema/access/access.ts';
-import { type AccessContext, assertWritable, newId } from './context.ts';
+import { type AccessContext, assertIntact, newId } from './context.ts';
 import { factorStamp, secondFactorOf } from './credentials.ts';
 import { ldapAccountOf } from './ldap/confirmation.ts';
 
@@ -129,8 +129,7 @@ export class Users {
   }): Promise<UserChange> {
     const { name, role, password } = request;
     const { settings, clock } = this.#context;
-    assertWritable(this.#context);
-    if (role === 'none') this.#context.upgrade.require('userWithoutRole');
+    assertIntact(this.#context);
     const hashed = await this.#hashed(password);
     return settings.edit(async (set) => {
       if (this.named(name).length > 0) {
@@ -149,17 +148,16 @@ export class Users {
   }
 
   async setRole(nameOrId: string, role: ClusterRole): Promise<UserChange> {
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     const user = this.find(nameOrId);
     assertLocal(user, 'role');
-    if (role === 'none') this.#context.upgrade.require('userWithoutRole');
     const written = await this.#context.settings.change('userRole', () => ({ role }), user.id);
     return { ...this.info({ ...user, role }), ...written };
   }
 
   /** Ends the user's logins. API tokens stay valid. `replaces` is the id of the password that the caller has shown. */
   async setPassword(nameOrId: string, password: string, replaces?: string): Promise<UserChange> {
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     const user = this.find(nameOrId);
     assertLocal(user, 'password');
     const { settings } = this.#context;
@@ -175,7 +173,7 @@ export class Users {
   /** The removal is final, and ends all tokens of the user. */
   async remove(nameOrId: string): Promise<UserChange> {
     const { settings } = this.#context;
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     return settings.edit(async (set) => {
       const user = this.info(this.find(nameOrId));
       const written = await set('user', null, user.id);

@@ -21,7 +21,6 @@ export function planGroups(
   const present = [...context.settings.all('firewallGroup').values()];
   const added = new Map<string, StoredGroup>();
   for (const [at, request] of wanted.entries()) {
-    context.upgrade.require('firewall');
     try {
       const group = { ...request, rules: checkedRules('rules', request.rules ?? []) };
       const namesake = present.find(({ name }) => name === group.name);

@@ -76,8 +76,7 @@ function* withRulesCompared(
     } catch (error) {
       return { ...plan, action: 'refuse', refusals: [errorData(error, 'internal')] };
     }
-    const skips =
-      hasDetour && context.upgrade.has('advancedPlacement') && hasLabels(definitions[index] ?? {});
+    const skips = hasDetour && hasLabels(definitions[index] ?? {});
     return skips ? { ...plan, change: { ...plan.change, skipRuleCheck: true } } : plan;
   };
   return yield* flatMapOf(plans.entries(), ([index, plan]) => [compared(plan, index)]);
@@ -154,8 +153,7 @@ class Planner {
       refusals.push(errorData(error, 'internal'));
     }
     const verb = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
-    const isTagged = verb === 'update' && this.#context.upgrade.has('ifMatch');
-    const etag = isTagged ? { etag: vmEntityTag(id, spec) } : {};
+    const etag = verb === 'update' ? { etag: vmEntityTag(id, spec) } : {};
     return {
       name,
       id,

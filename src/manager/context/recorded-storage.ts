@@ -65,13 +65,9 @@ export function recordedStorage(store: Storage, emit: Emit): Storage {
 }
 
 /** What the store makes of a patch. */
-function patched(patch: SpecPatch): SpecEditor {
-  return (spec) => {
-    if ('boot' in patch) return { ...spec, ...patch };
-    const { disk, required } = patch;
-    return {
-      ...spec,
-      disks: spec.disks.map((it) => (it.name === disk ? { ...it, required } : it)),
-    };
-  };
+function patched({ disk, required }: SpecPatch): SpecEditor {
+  return (spec) => ({
+    ...spec,
+    disks: spec.disks.map((it) => (it.name === disk ? { ...it, required } : it)),
+  });
 }

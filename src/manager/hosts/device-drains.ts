@@ -49,8 +49,7 @@ export class DeviceDrains {
   /** Resolves when the drain is saved; the replicas move afterwards. Unless forced, rejects with `conflict` if one of
    * them could not. */
   async start(host: string, device: string, { force }: Request = {}): Promise<DeviceDrainReply> {
-    const { settings, storage, upgrade, clock, events } = this.#context;
-    upgrade.require('deviceDrain');
+    const { settings, storage, clock, events } = this.#context;
     await storage.caughtUp();
     const found = findDevice(this.#context, host, device);
     const store = idOf(found);
@@ -58,13 +57,6 @@ export class DeviceDrains {
       if (settings.get('deviceDrain', store) !== null) return;
       if (force !== true) await this.#assertDrainable(found);
       await set('deviceDrain', { host: found.host, since: clock.wallTime() }, store);
-      // Older hosts take no turns. Of two drains that count on each other's device, at least one sees the other by now.
-      if (force !== true) {
-        await this.#assertDrainable(found).catch(async (error: unknown) => {
-          await set('deviceDrain', null, store);
-          throw error;
-        });
-      }
       events.emit('storage.drainStarted', `${titleOf(found)} is being drained`);
     });
     return this.#status(found);
@@ -82,8 +74,7 @@ export class DeviceDrains {
   }
 
   async remove(host: string, device: string, { force = false }: Request = {}): Promise<void> {
-    const { settings, storage, upgrade } = this.#context;
-    upgrade.require('deviceRemoval');
+    const { settings, storage } = this.#context;
     const found = findDevice(this.#context, host, device);
     const { name, store } = found;
     if (name === mainDeviceName) {

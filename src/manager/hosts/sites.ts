@@ -48,10 +48,9 @@ export async function setHostSite(
   name: string,
   { site, otherHosts = [], force = false }: HostSiteBody,
 ): Promise<HostSiteReply> {
-  const { settings, storage, upgrade, clock, hostSites, emit } = context;
+  const { settings, storage, clock, hostSites, emit } = context;
   const host = findHost(context, name);
   const hosts = new Set([host, ...otherHosts.map((other) => findHost(context, other))]);
-  upgrade.require('siteChange');
   await storage.caughtUp();
   const warnings: string[] = [];
   await settings.edit(async (set) => {

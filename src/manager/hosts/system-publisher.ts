@@ -39,8 +39,7 @@ export class SystemPublisher {
   }
 
   async #check(): Promise<void> {
-    const { self, clock, storage, settings, upgrade } = this.#context;
-    if (!upgrade.has('clusterSetting')) return;
+    const { self, clock, storage, settings } = this.#context;
     const all = storage.hosts().find(({ host }) => host === self)?.devices ?? [];
     if (all.length === 0) return;
     const devices = all.map(({ store, problem }) => `${store} ${problem === null}`).join();

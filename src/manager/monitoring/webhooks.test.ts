@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 import { memorySettings } from '../../../test/support/memory-settings.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { maxReceivers } from '../../model/monitoring/webhook.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -12,7 +11,7 @@ import { maxQueuedEvents, retryDelaysMs, Webhooks } from './webhooks.ts';
 
 const url = 'https://user:pass@receiver.invalid:8443/secret-path';
 
-function fixture(require: () => void = () => {}) {
+function fixture() {
   const timers = new Set<() => void>();
   const delays: number[] = [];
   const clock: Clock = {
@@ -36,7 +35,6 @@ function fixture(require: () => void = () => {}) {
     clock,
     log,
     events,
-    upgrade: { require },
     // The real settings notify in a later turn, and a webhook must work before that.
     settings: { ...memorySettings(), onChange: () => () => {} },
     webhookSender: {
@@ -111,14 +109,9 @@ it('posts nothing more to a webhook that was removed', async () => {
   expect(texts()).toEqual(['a']);
 });
 
-it('refuses too many webhooks, and any below feature level 2', async () => {
+it('refuses too many webhooks', async () => {
   const { webhooks } = fixture();
   const create = (name: string) => webhooks.create({ name, url, events: ['*'] });
   for (let index = 0; index < maxReceivers; index++) await create(`w${index}`);
   await expect(create('more')).rejects.toThrow(/at most/);
-  const old = fixture(() => {
-    throw new HoldfastError('upgrade-required', 'level 1');
-  });
-  await expect(old.webhooks.create({ name: 'w', url, events: ['*'] })).rejects.toThrow('level 1');
-  expect(old.webhooks.list()).toEqual([]);
 });

@@ -42,8 +42,7 @@ export class Webhooks {
 
   /** `url` must be normalised. Rejects with `name-in-use`, `bad-request`. */
   async create({ name, url, events }: WebhookRequestBody): Promise<WebhookReply & SettingWrite> {
-    const { upgrade, clock } = this.#context;
-    upgrade.require('webhook');
+    const { clock } = this.#context;
     const webhook = { url, events: [...new Set(events)], createdAt: Math.round(clock.wallTime()) };
     const written = await this.#channel.create(name, webhook);
     return { ...this.#info(name, webhook), ...written };

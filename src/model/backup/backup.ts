@@ -72,7 +72,7 @@ export type BackupHeader = {
   readonly cluster: string;
   /** Absent before release 0.5.0. */
   readonly clusterId?: string;
-  /** Its place among the backups of its lineage. Absent below feature level 4. */
+  /** Its place among the backups of its lineage. Absent before release 0.5.0. */
   readonly position?: Position;
   /** The entry that `position` names, so that a log which has lost it is noticed. */
   readonly heldUnder?: Handover;

@@ -57,7 +57,7 @@ export function withTest(
   return { ...status, lastTest, tested: isNewest ? { id: lastTest.backup, createdAt } : before };
 }
 
-/** Hosts of release 0.3.0 record a backup only in its schedule. */
+/** Release 0.3.0 recorded a backup only in its schedule. */
 export function lastGoodAt(status: BackupStatus, schedules: readonly Schedule[]): number | null {
   const unrecorded = schedules.flatMap(({ repositoryId, lastSuccessAt: at }) =>
     at !== null && at > (statusIn(status, repositoryId)?.asOf ?? 0) ? at : [],

@@ -2,7 +2,7 @@
 
 import { effectiveFlags } from './flags.ts';
 
-/** The models below feature level 3. `host` passes the host's processor through; the others run on every vendor. */
+/** The models that every host offers. `host` passes the host's processor through; the others run on every vendor. */
 export const basicCpuModels: readonly string[] = [
   'qemu64',
   'x86-64-v2',
@@ -31,7 +31,7 @@ export type HostCpu = {
   readonly vendor: string;
   /** The models that it can run besides the basic ones. */
   readonly models: readonly string[];
-  /** By a model that it could almost run: the flags that it lacks. Absent before release 0.8.0. */
+  /** By a model that it could almost run: the flags that it lacks. */
   readonly modelGaps?: Readonly<Record<string, readonly string[]>>;
   readonly flags: readonly string[];
   /** The part of `flags` that the processor lacks, but that the host shows to guests. See `synthetic-flags.ts`. */
@@ -44,7 +44,7 @@ export type HostCpu = {
 export type CpuOffer = {
   /** The basic models that it can run. */
   readonly cpuModels: readonly string[];
-  /** Absent before release 0.4.0, and if its guests are not virtual machines. */
+  /** Absent if its guests are not virtual machines. */
   readonly cpu?: HostCpu;
 };
 

@@ -34,8 +34,7 @@ export interface HoldRequest {
 
 /** The wait for a silent daemon, as users see it on its host and on each guest that is paused meanwhile. */
 export interface Grace {
-  /** Null: only voters of an older release report the grace. */
-  readonly leftMs: number | null;
+  readonly leftMs: number;
 }
 
 /** From a voter to all hosts, in its heartbeats. It is only shown to people. */

@@ -88,7 +88,7 @@ export interface MigrationOrder extends MigrationLimits {
   readonly vm: VmId;
   readonly to: HostId;
   readonly reason: MigrationReason;
-  /** Who has asked for it over HTTPS. An older host drops it. */
+  /** Who has asked for it over HTTPS. */
   readonly user?: string;
 }
 
@@ -108,14 +108,14 @@ export interface Migration extends MigrationOrder {
   readonly downtimeMs: number | null;
   /** Why it did not complete. */
   readonly error: string | null;
-  /** The other VMs that `error` names. An older host does not say. */
+  /** The other VMs that `error` names. */
   readonly subjects?: readonly Subject[];
 }
 
 export interface MigrationRequest extends MigrationLimits {
   /** Absent: the best other host. */
   readonly to?: HostId;
-  /** Without `to`: the target is in another site than the source. From feature level 6. */
+  /** Without `to`: the target is in another site than the source. */
   readonly leavesSite?: true;
   /** Afterwards, move a replica of each disk to the target, so that reads are local. */
   readonly moveReplicas?: boolean;

@@ -48,7 +48,7 @@ export function isOfType(type: string, typeOrGroup: string): boolean {
   return type === typeOrGroup || type.startsWith(`${typeOrGroup}.`);
 }
 
-export const gapReasons = ['unreachable', 'olderRelease', 'upgradePending', 'incomplete'] as const;
+export const gapReasons = ['unreachable', 'incomplete'] as const;
 
 export const timelinePartNames = [
   'detection',

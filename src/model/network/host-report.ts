@@ -36,7 +36,7 @@ export interface HostLink {
   readonly vlans: readonly string[];
   /** From LLDP. Whatever is at the other end of the cable has written these texts. */
   readonly neighbour: { readonly name: string; readonly port: string } | null;
-  /** What the kernel has of a bond. Release 0.6.0 does not report it. */
+  /** What the kernel has of a bond. */
   readonly bond?: BondSettings & { readonly activePort?: string };
   /** Null: it is not in use. */
   readonly managedBy: NetworkManager | null;

@@ -6,7 +6,7 @@ import type { ProjectRole } from './projects.ts';
 export const roles = ['viewer', 'operator', 'admin'] as const;
 export type Role = (typeof roles)[number];
 
-/** With `none`, a user has only roles in projects. Older releases know no such role, and let nobody in with it. */
+/** With `none`, a user has only roles in projects. */
 export const clusterRoles = ['none', ...roles] as const;
 export type ClusterRole = (typeof clusterRoles)[number];
 

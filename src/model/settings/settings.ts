@@ -135,7 +135,7 @@ export interface SettingValues {
     readonly name: string;
     readonly createdAt: number;
     readonly identity?: Identity;
-    /** The id of an account in the LDAP directory. Such a user has no `userRole`, so older releases let nobody in. */
+    /** The id of an account in the LDAP directory. Such a user has no `userRole`. */
     readonly ldapId?: string;
   };
   readonly userRole: { readonly role: ClusterRole };
@@ -256,11 +256,6 @@ export type SetSetting<Allowed extends SettingKind = SettingKind> = <Kind extend
   above?: number,
 ) => Promise<SettingWrite>;
 
-export type Editor<Request, Result> = (
-  request: Request,
-  condition?: Precondition,
-) => Promise<Result>;
-
 /** Kinds with one value for the whole cluster have no key. */
 export interface ClusterSettings {
   /** Null: not set. */
@@ -285,12 +280,6 @@ export interface ClusterSettings {
     key?: string,
     condition?: Precondition,
   ): Promise<SettingWrite>;
-  /** An `edit` that older releases send to the first reachable host by name. This serves their message, and sends it
-   * while that host is an older one. */
-  editor<Request, Result>(
-    message: 'firewall.edit' | 'pool.edit',
-    work: (request: Request, set: SetSetting) => Promise<Result>,
-  ): Editor<Request, Result>;
   /** Whether this host's file was damaged, and no other host has refilled it yet. "Not set" then means "unknown". */
   isDamaged(): boolean;
   /** Returns a function that removes the listener. */
@@ -305,12 +294,9 @@ export function isDisarmed(settings: Pick<ClusterSettings, 'get'>, wallTimeMs: n
   return leftMs > 0 && leftMs < 1.1 * maxDisarmMs;
 }
 
-/** Automatic balancing of disks is on by default once the cluster's feature level lets it go by used space. */
-export function balancesDisks(
-  settings: Pick<ClusterSettings, 'get'> | undefined,
-  goesByUse: boolean,
-): boolean {
-  return settings?.get('balancing')?.disks ?? goesByUse;
+/** Automatic balancing of disks is on by default. */
+export function balancesDisks(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {
+  return settings?.get('balancing')?.disks ?? true;
 }
 
 /** How long the recycle bin keeps what is removed now. 0: it is off. */

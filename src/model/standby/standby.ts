@@ -1,5 +1,5 @@
-// A standby VM is a stopped copy of another cluster's VM, which follows that VM's backups. It exists from feature level 3
-// on. Like a template, it is marked only while it is off, and a start reads the mark under the lock. See
+// A standby VM is a stopped copy of another cluster's VM, which follows that VM's backups.
+// Like a template, it is marked only while it is off, and a start reads the mark under the lock. See
 // docs/internals/protocols/standby.md.
 
 import { momentOf } from '../backup/handover.ts';

@@ -26,7 +26,7 @@ export interface SpareDisk {
   /** Of the move that has made or left it; unique within the VM. */
   readonly id: string;
   /** Only `garbage` may be deleted, and it never becomes a disk. `former`: a live restore has replaced it, and can still be
-   * cancelled; from feature level 6 on. `binned`: it is in the recycle bin; from feature level 7 on. */
+   * cancelled. `binned`: it is in the recycle bin. */
   readonly role: 'target' | 'garbage' | 'former' | 'binned';
   /** The id of the item of the recycle bin that it is part of, or was until its purge. */
   readonly item?: string;
@@ -88,7 +88,7 @@ export type DiskItem = RemovedDiskItem | RestoreItem | RevertItem;
 
 export interface MoveState {
   readonly spares: readonly SpareDisk[];
-  /** The oldest first. From feature level 7 on. */
+  /** The oldest first. */
   readonly items?: readonly DiskItem[];
   /** With `former`: those disks go to the recycle bin when the restore has ended. */
   readonly formerMark?: DiskMark;

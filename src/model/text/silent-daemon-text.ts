@@ -3,16 +3,16 @@
 import { namesText } from './names-text.ts';
 import { roughDuration } from './rough-duration.ts';
 
-type Grace = { readonly leftMs: number | null };
+type Grace = { readonly leftMs: number };
 
 /** Such as `the grace ends in 30 s`. */
 export function graceEndText({ leftMs }: Grace): string {
-  return `the grace ends ${leftMs === null ? 'shortly' : `in ${roughDuration(leftMs)}`}`;
+  return `the grace ends in ${roughDuration(leftMs)}`;
 }
 
 /** For a badge, such as `30 s of grace left`. */
 export function graceLeftText({ leftMs }: Grace): string {
-  return leftMs === null ? 'in grace' : `${roughDuration(leftMs)} of grace left`;
+  return `${roughDuration(leftMs)} of grace left`;
 }
 
 export const silentDaemonText = {

@@ -1,7 +1,5 @@
 // What people read in place of the API's values. The CLI, the web UI and the daemon's sentences share these words.
 
-import { saysPoweredOff } from '../older-messages.ts';
-
 const hostStates: Readonly<Record<string, string>> = {
   connectedToMaster: 'connected',
   networkPartitionedFromMaster: 'network partitioned',
@@ -40,12 +38,9 @@ export function stateOfHostText(
 
 interface Protection {
   readonly status: string;
-  readonly reason?: string;
   readonly isOff?: true;
 }
 
-const isOnlyOff = ({ isOff, reason }: Protection): boolean => isOff ?? saysPoweredOff(reason);
-
 export function protectionWords(protection: Protection): string {
-  return isOnlyOff(protection) ? 'protected when it runs' : protection.status;
+  return protection.isOff ? 'protected when it runs' : protection.status;
 }

@@ -27,7 +27,7 @@ export type HostCapabilities = CpuOffer & {
   readonly qemuVersion?: string;
   /** Versioned q35 machine types. Empty if the host's guests are not virtual machines. */
   readonly machineTypes: readonly string[];
-  /** The names of its boot images. Only for warnings: release 0.2.0 does not announce them. */
+  /** The names of its boot images. Only for warnings. */
   readonly bootImages?: readonly string[];
   /** Its guests can open RBD images. QEMU needs the package `qemu-block-extra` for that. */
   readonly hasRbdDriver?: boolean;

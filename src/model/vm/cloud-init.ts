@@ -18,11 +18,11 @@ export interface CloudInit {
   readonly ip?: Readonly<Record<string, IpConfig>>;
   /** Handed to the guest unchanged. */
   readonly userData?: string;
-  /** Absent: derived from the VM's id. Each copy but a clone keeps that of its original. From feature level 2. */
+  /** Absent: derived from the VM's id. Each copy but a clone keeps that of its original. */
   readonly instanceId?: string;
-  /** Counts the changes of the user data. Each makes a new instance. From feature level 3. */
+  /** Counts the changes of the user data. Each makes a new instance. */
   readonly userDataRevision?: number;
-  /** The `keySuffix` of each key that the guest must drop. Present once keys or user data have changed. From level 3. */
+  /** The `keySuffix` of each key that the guest must drop. Present once keys or user data have changed. */
   readonly removedKeys?: readonly string[];
 }
 

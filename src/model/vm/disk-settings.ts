@@ -18,7 +18,6 @@ export type DiskAttachment = {
   readonly serial?: string;
 };
 
-/** From feature level 2 on, and the label from level 4. */
 export interface DiskSettings extends DiskAttachment, Labelled {
   readonly limits?: DiskLimits;
 }

@@ -18,7 +18,7 @@ export const firmwareNeed = 'firmware';
 export const efivarsBytes = { '4m': 540_672, '2m': 131_072 } as const;
 export const tpmStateBytes = 4 * 2 ** 20;
 
-/** As a definition stores them: a default is left out. They exist from feature level 2 on. */
+/** As a definition stores them: a default is left out. */
 export interface FirmwareSettings {
   readonly firmware?: 'uefi';
   readonly secureBoot?: true;

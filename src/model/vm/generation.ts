@@ -1,5 +1,4 @@
-// The VM generation id tells a guest that it runs from a copy of its disks. It exists from feature level 3 on, and a revert
-// does not restore it.
+// The VM generation id tells a guest that it runs from a copy of its disks. A revert does not restore it.
 
 export interface Generation {
   /** Grows with each revert. The guest's VM generation id is derived from it and from the VM's id, so every copy of the VM

@@ -57,7 +57,7 @@ export function newHardware(
   return { machineType, cpuModel, physicalBlockBytes: 4096, pci };
 }
 
-/** The hardware that a VM has whose definition records none: it was created at feature level 0. */
+/** The hardware that a VM has whose definition records none: it was created by release 0.1.0. */
 export function legacyHardware(machineType: string, disks: readonly string[]): Hardware {
   const places = disks.map((name, index) => [name, { address: address(firstDiskSlot + index, 0) }]);
   return {
@@ -108,7 +108,7 @@ export function diskPortAddress(number: number): string {
   return address(firstDiskSlot + Math.floor(number / functionsPerSlot), number % functionsPerSlot);
 }
 
-/** The VM is from feature level 0, and has its disks on the root bus. */
+/** The VM is from release 0.1.0, and has its disks on the root bus. */
 function hasLegacyDisks({ physicalBlockBytes }: Hardware): boolean {
   return physicalBlockBytes === 512;
 }

@@ -12,6 +12,6 @@ export type Position = {
 export type Moment = {
   readonly vm: string;
   readonly createdAt: number;
-  /** Absent below feature level 4. */
+  /** Absent before release 0.5.0. */
   readonly position?: Position;
 };

@@ -12,7 +12,7 @@ export interface RbdDisk extends DiskSettings {
   readonly sizeBytes: number;
   /** The image existed before the VM, and is not removed with it. */
   readonly adopted?: true;
-  /** The image is an RBD clone, and had this many ancestors when it was created. From feature level 7 on. */
+  /** The image is an RBD clone, and had this many ancestors when it was created. */
   readonly linkDepth?: number;
   /** The image has the content of a library image, and is the parent of the disks that are made from it. */
   readonly isBase?: true;

@@ -1,5 +1,5 @@
-// Service checks tell whether a VM does its job, which a running guest alone does not prove. They exist from feature
-// level 3 on. See docs/internals/protocols/service-checks.md.
+// Service checks tell whether a VM does its job, which a running guest alone does not prove.
+// See docs/internals/protocols/service-checks.md.
 
 import { ipVersion } from '../network/ip.ts';
 

@@ -36,23 +36,22 @@ export interface Snapshot<Settings> {
   /** The guest's memory is in the snapshot's object with the media `memory`. */
   readonly hasMemory?: true;
   /** The size of each hard disk that the VM had; null for an optional one that was missing, and is skipped. Absent: as the
-   * VM has them now. From feature level 3 on. */
+   * VM has them now. */
   readonly disks?: Readonly<Record<string, number | null>>;
   /** Why its removal was stopped. It stays `removing`, and nothing is merged until a user asks again. */
   readonly stopped?: string;
-  /** Marks the temporary snapshot from which a linked clone is made. It never becomes `ready`, and needs feature level 7. */
+  /** Marks the temporary snapshot from which a linked clone is made. It never becomes `ready`. */
   readonly isForClone?: true;
-  /** While it is `reverting`: the present state is to go to the recycle bin, and nothing of it has been changed yet. From
-   * feature level 7 on. */
+  /** While it is `reverting`: the present state is to go to the recycle bin, and nothing of it has been changed yet. */
   readonly keeps?: KeptByRevert<Settings>;
   /** Marks the temporary snapshot by which RBD images get their content from before a revert back. It goes from `reverting`
-   * to `removing`, and needs feature level 7. */
+   * to `removing`. */
   readonly isForUndo?: true;
   /** The backup whose content it has, if it was taken of a standby VM. */
   readonly recovery?: RecoveryPoint;
-  /** Its content is still being copied from this backup. From feature level 5 on. */
+  /** Its content is still being copied from this backup. */
   readonly restore?: RestoreSource;
-  /** The former `restore`, if a disk is on Ceph: the restore then lasts until the snapshot is merged. From feature level 7 on. */
+  /** The former `restore`, if a disk is on Ceph: the restore then lasts until the snapshot is merged. */
   readonly restored?: RestoreSource;
 }
 
@@ -71,7 +70,7 @@ export interface RestoreSource {
   readonly backup: string;
   /** The sizes of the hard disks and ISO images that are filled from it. */
   readonly disks: Readonly<Record<string, number>>;
-  /** The restore has given an existing VM the disks and firmware state of these names. From feature level 6 on. */
+  /** The restore has given an existing VM the disks and firmware state of these names. */
   readonly replaces?: readonly string[];
   /** By this much the replaced disks and snapshots are larger. It counts against the quota, because a cancellation brings them back. */
   readonly reservedBytes?: number;

@@ -1,4 +1,4 @@
-// A template is a VM that is only cloned, and never started. It exists from feature level 2 on. The mark and the lock are
+// A template is a VM that is only cloned, and never started. The mark and the lock are
 // in one record: a VM is marked only while nobody holds its lock to run it, and a start reads the mark under the lock.
 
 import { HoldfastError } from '../errors.ts';

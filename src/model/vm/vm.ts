@@ -48,7 +48,7 @@ export interface ObjectDisk extends DiskSettings, SnapshotPart {
   /** The object holds an ISO image, which the guest sees read-only in a CD-ROM drive, or the state of the firmware
    * or the TPM, or the guest's swap, or a part of a snapshot. */
   readonly media?: 'cdrom' | 'swap' | FirmwareMedia | SnapshotMedia;
-  /** It has one replica, is not required, and is replaced by an empty one at each start. From feature level 2 on. */
+  /** It has one replica, is not required, and is replaced by an empty one at each start. */
   readonly scratch?: true;
   /** The drive is empty. The image stays in the store. */
   readonly ejected?: boolean;
@@ -69,7 +69,7 @@ export interface SavedMemory {
 /** Name of the disk object in a VM's CD-ROM drive. */
 export const cdromName = 'cdrom';
 
-/** The drives, and the disk objects in them. The second one exists from feature level 2 on. */
+/** The drives, and the disk objects in them. */
 export const cdromNames = [cdromName, 'cdrom2'] as const;
 export type CdromName = (typeof cdromNames)[number];
 
@@ -192,8 +192,7 @@ export interface VmSpec extends CompleteSettings, StandbyMark, ImageMark, Addres
   readonly name: string;
   readonly boot: Boot;
   readonly disks: readonly DiskSpec[];
-  // The fields below exist from feature level 1 on.
-  /** Absent: the VM has the hardware of level 0 (`legacyHardware`), on the host's newest machine type. */
+  /** Absent: the VM has the hardware of release 0.1.0 (`legacyHardware`), on the host's newest machine type. */
   readonly hardware?: Hardware;
   readonly nics?: readonly Nic[];
   /** Copies of the groups that its cards name, by id. Its host needs nothing else to filter for it. */
@@ -203,15 +202,15 @@ export interface VmSpec extends CompleteSettings, StandbyMark, ImageMark, Addres
   readonly cloudInit?: CloudInit;
   /** Counts the changes of `cloudInit`, which is too large and too secret to be among the `startFields` itself. */
   readonly cloudInitRevision?: number;
-  /** The CD-ROM drives that it has even without an image. From feature level 3 on. */
+  /** The CD-ROM drives that it has even without an image. */
   readonly drives?: readonly CdromName[];
   /** Counts the changes that HA must know of; absent: 0. */
   readonly version?: number;
-  /** From feature level 2 on, if the VM was created with an idempotency key. */
+  /** Only if the VM was created with an idempotency key. */
   readonly idempotency?: Idempotency;
-  /** From feature level 6 on, if the VM comes from a move file. */
+  /** Only if the VM comes from a move file. */
   readonly imported?: ImportMark;
-  /** The oldest first; absent if there is none. From feature level 2 on. */
+  /** The oldest first; absent if there is none. */
   readonly snapshots?: readonly VmSnapshot[];
 }
 

@@ -10,7 +10,7 @@ export interface Piece {
 }
 
 export interface DetourMessages {
-  /** Asks for an `alive` marker, and then for `detour.here`. An older release ignores it, and so gets no detour. */
+  /** Asks for an `alive` marker, and then for `detour.here`. */
   readonly 'detour.ask': Message<null>;
   readonly 'detour.here': Message<null>;
   /** Each end has an id of its own for the detour. */

@@ -30,8 +30,7 @@ export interface JoinTicket {
 /** Answers a request to join. A rejection is sent as the answer, too; a HoldfastError arrives as such. */
 export type JoinHandler = (request: JsonValue, ticket: JoinTicket) => Promise<JsonValue>;
 
-/** Sent with a request. From 2 on the joining host keeps a CA key that it is sent, and can be a later installation of
- * its name. */
+/** Sent with a request. Without it, an issuer of release 0.8.0 sends no CA key and reuses no name. */
 export const joinVersion = 2;
 
 const greeting = 'holdfast join 1\n';

@@ -5,7 +5,7 @@
 // The source sends the one-time token that the target has issued for it. The target answers with one byte if it admits
 // the stream, and closes the connection if not. After that only the source sends.
 //
-// Such a stream passes through the control thread. It serves older releases and guests whose hypervisor cannot encrypt;
+// Such a stream passes through the control thread. It serves guests whose hypervisor cannot encrypt;
 // all others use `channels`.
 
 import { randomBytes } from 'node:crypto';

@@ -21,7 +21,6 @@ import {
 import { supportedLevel } from '../../model/feature-level.ts';
 import { type HoldRequest, isHoldRequest } from '../../model/ha/keeper.ts';
 import type { HostId } from '../../model/ids.ts';
-import { allowsSmallSegments } from '../../model/older-releases.ts';
 import { type CertificateVersion, isOlder } from '../../model/revocation.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -50,7 +49,7 @@ export interface TlsTransportOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-  /** Once no older release is admitted, this host's new connections have small segments, so that they pass any tunnel. */
+  /** A witness's connections have small segments, so that they pass any tunnel. */
   readonly isWitness?: boolean;
   /** Serves peers that present a join token. Default: they are refused. */
   readonly onJoin?: JoinHandler;
@@ -152,7 +151,6 @@ class MutualTlsTransport implements TlsTransport {
   #isStopped = false;
   #isOffline = false;
   #isAdmitted: (host: HostId, level: number) => boolean = () => true;
-  #hasSmallSegments = false;
   #refusalLoggedAt = Number.NEGATIVE_INFINITY;
   #peers: Addresses = new Map();
   #former: Addresses = new Map();
@@ -175,7 +173,7 @@ class MutualTlsTransport implements TlsTransport {
       isStopped: () => this.#isStopped,
       isFar: (host) => this.#isFar(host),
       openSession: (host, socket) => {
-        if (this.#hasSmallSegments) dialSmallSegments(socket);
+        if (options.isWitness) dialSmallSegments(socket);
         this.#track(socket);
         return this.#openSession(host, socket);
       },
@@ -202,6 +200,7 @@ class MutualTlsTransport implements TlsTransport {
             tls: (socket) => this.#server.emit('connection', socket),
           });
     this.#listener.maxConnections = maxConnections;
+    if (options.isWitness) acceptSmallSegments(this.#listener);
     this.#listener.on('connection', (socket: Socket) => {
       if (this.#isRunning()) this.#track(socket);
       else socket.destroy();
@@ -261,11 +260,6 @@ class MutualTlsTransport implements TlsTransport {
 
   admit(isAdmitted: (host: HostId, level: number) => boolean): void {
     this.#isAdmitted = isAdmitted;
-    const { self, isWitness = false } = this.#options;
-    if (isWitness && !this.#hasSmallSegments && allowsSmallSegments(self, isAdmitted)) {
-      this.#hasSmallSegments = true;
-      acceptSmallSegments(this.#listener);
-    }
     for (const session of [...this.#sessions.values()]) {
       if (this.#isTooOld(session.host, session.socket)) session.close(tooOld);
     }

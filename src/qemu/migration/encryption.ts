@@ -1,5 +1,5 @@
 // Has QEMU encrypt a migration itself, with a one-time pre-shared key (TLS-PSK) and on several channels (multifd). The
-// source offers that with its machine, and the target accepts with its endpoint. An older release ignores the offer.
+// source offers that with its machine, and the target accepts with its endpoint.
 
 import { getDiffieHellman, randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
@@ -116,7 +116,7 @@ export async function enableEncryption(
   await setCapabilities(qmp(), { multifd: multifdChannels > 0 });
 }
 
-/** Returns QEMU to one plain channel, which saved memory and older releases expect. */
+/** Returns QEMU to one plain channel, which saved memory expects. */
 export async function disableEncryption(guest: GuestAccess): Promise<void> {
   const { files, qmp } = guest;
   await untilCleanedUp(guest);

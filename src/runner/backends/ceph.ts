@@ -64,8 +64,7 @@ export class CephBackend implements DiskBackend {
   ): Promise<void> {
     const { image, adopted } = this.#disk;
     if (adopted) return claimImage(this.#pool, image, vm, name);
-    const hasObjectMap = this.#context.hasLevel('objectMaps');
-    return createImage(this.#pool, this.#disk, { hasObjectMap, parent });
+    return createImage(this.#pool, this.#disk, parent);
   }
 
   async remove(vm: VmId, spare: SpareDisk, isIdle: boolean): Promise<void> {

@@ -74,8 +74,7 @@ export class Captures {
   }
 
   #admit(vm: VmId, name: string, { purpose }: CaptureRequest): void {
-    const { self, requireLevel } = this.#context;
-    requireLevel('capture');
+    const { self } = this.#context;
     const guest = this.#parts.vms.get(vm)?.guest;
     if (!guest || (guest.layers && guest.copyBeforeWrite)) return;
     const text = `VM ${name} cannot be ${purpose} while it runs: the guests of ${self} do not support that`;

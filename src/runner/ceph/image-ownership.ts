@@ -43,8 +43,8 @@ export async function ownMetadata(provider: ImageProvider, image: string): Promi
   return (await readMetadata(provider, image)).own;
 }
 
-/** Like `ownMetadata`, and removes the inherited keys. Call it before a claim: a host of release 0.7.0 would take an
- * inherited claim for the owner's. */
+/** Like `ownMetadata`, and removes the inherited keys. Call it before a claim: a cluster of release 0.7.0 that shares the
+ * pool would take an inherited claim for the owner's. */
 export async function dropInherited(
   provider: ImageProvider,
   image: string,

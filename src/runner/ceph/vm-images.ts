@@ -27,15 +27,11 @@ const lateCreationPollMs = 30_000;
 const lateCreationRemovals = 3;
 
 /** These exist only once the store is open. */
-interface LaterParts {
-  readonly storage: VmRecords;
-  readonly upgrade: { has(feature: 'objectMaps'): boolean };
-}
 
 export function createVmImages(
   cephPools: CephPools,
   host: { readonly cluster: string; readonly jobs: Jobs; readonly log: Log },
-  later: () => LaterParts,
+  storage: () => VmRecords,
 ): VmImages {
   const { cluster, jobs } = host;
   const log = host.log.child('ceph');
@@ -56,7 +52,7 @@ export function createVmImages(
   });
 
   const removeSpare = (vm: VmId, spare: SpareDisk) =>
-    removeSpareImage({ cephPools, clock: jobs.clock, log, storage: later().storage }, vm, spare);
+    removeSpareImage({ cephPools, clock: jobs.clock, log, storage: storage() }, vm, spare);
 
   return {
     removeSpare,
@@ -69,9 +65,7 @@ export function createVmImages(
       }
       for (const disk of owned(record)) {
         try {
-          const hasObjectMap = later().upgrade.has('objectMaps');
-          const options = { hasObjectMap, parent: parents[disk.name] };
-          await createImage(cephPools.provider(disk.storage), disk, options);
+          await createImage(cephPools.provider(disk.storage), disk, parents[disk.name]);
         } catch (error) {
           const lead = `Cannot create ${disk.name} in storage ${disk.storage}`;
           const failure = reworded(error, (why) => `${lead}: ${why}`);
@@ -99,7 +93,7 @@ export function createVmImages(
         if (isKept(disk)) continue;
         const provider = cephPools.provider(disk.storage);
         if (disk.linkDepth !== undefined)
-          await assertParentGuestWatches(later().storage, provider, disk.image);
+          await assertParentGuestWatches(storage(), provider, disk.image);
         await releaseImage(provider, disk, vm, snapshots);
       }
     },

@@ -59,7 +59,7 @@ export class CaptureChanges {
     const object = objects.find((one) => one.kind === 'disk' && one.name === name)?.object ?? null;
     const sizeBytes = (await guest?.diskSizes?.sizeOf(name)) ?? readerBytes;
     const { context } = this.#tracker;
-    const isStamped = isRbdDisk(disk) && context.hasLevel('imageStamps');
+    const isStamped = isRbdDisk(disk);
     const stamp = isStamped && guest === null ? await stampOf(context, vm, name) : null;
     this.#disks[name] = { object, sizeBytes, ...(isStamped && { stamp }) };
 
@@ -87,7 +87,7 @@ export class CaptureChanges {
     const track = { consumer, since, acceptances: this.#acceptances, disks: this.#disks };
     try {
       if (guest?.bitmaps !== undefined) await this.#keepIn(guest.bitmaps, track);
-      else if (guest === null && this.#tracker.context.hasLevel('storedChanges')) {
+      else if (guest === null) {
         const tracks = withTrack(this.#tracks(), withDisks(track, outlastsGuest));
         await this.#tracker.saveIdleTracks(vm, epoch, { epoch, tracks });
       }

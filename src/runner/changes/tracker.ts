@@ -95,7 +95,7 @@ export class ChangeTracker {
   /** The bitmaps of these tracks must exist. */
   async saveIn(bitmaps: DirtyBitmaps, tracks: readonly Track[]): Promise<void> {
     await bitmaps.save(tracks);
-    if (this.#storable(tracks).length > 0) await bitmaps.lingerAtPowerOff();
+    if (lasting(tracks).length > 0) await bitmaps.lingerAtPowerOff();
   }
 
   /** For a guest that has come from another host, which may be shut down next. */
@@ -109,7 +109,7 @@ export class ChangeTracker {
     const { epoch } = entry;
     const { self: host, clock, storage } = this.context;
     const { vm, bitmaps } = guest;
-    const tracks = this.#storable(bitmaps?.tracks ?? []);
+    const tracks = lasting(bitmaps?.tracks ?? []);
     if (bitmaps === undefined || tracks.length === 0) return;
     const reader = this.readerOf(vm, bitmaps);
     const file = { host, epoch, id: endFileId };
@@ -147,10 +147,6 @@ export class ChangeTracker {
   warn({ vm, name }: Pick<Guest, 'vm' | 'name'>, error: unknown): void {
     const text = `${name}: its changes since the last backup are lost: ${asHoldfastError(error).message}`;
     this.context.log.warn(text, { vm });
-  }
-
-  #storable(tracks: readonly Track[]): Track[] {
-    return this.context.hasLevel('storedChanges') ? lasting(tracks) : [];
   }
 }
 

@@ -225,9 +225,6 @@ export class DiskChanges implements DiskChanger {
   async #withHotplug<T>(operation: Operation, work: (held: Held) => Promise<T>): Promise<T> {
     const { vms, disks } = this.#parts;
     const { running } = operation;
-    if (viewOf(this.#context, operation.vm).spec.snapshots !== undefined) {
-      this.#context.requireLevel('diskChangeWithSnapshots');
-    }
     if (running === null) return work({ ...operation, running });
     const { entry, guest } = running;
     if (guest.hotplug === undefined) {

@@ -67,7 +67,6 @@ export class Resizer {
     }
     const { spec } = locked.objects;
     if (spec.snapshots !== undefined && !isScratch(disk)) {
-      this.#context.requireLevel('diskChangeWithSnapshots');
       assertNotReverting(spec);
       await locked.objects.edit(withDisksNoted);
     }

@@ -41,7 +41,7 @@ export interface Preparation extends Attempt {
   readonly accelerator: string;
   /** The source's directory entries for the VM. */
   readonly knowledge: JsonValue;
-  /** For the target's guest to continue. Releases before 0.7.0 ignore them. */
+  /** For the target's guest to continue. */
   readonly tracks?: readonly Track[];
 }
 

@@ -155,8 +155,7 @@ export class OutgoingMigrations implements Migrations {
 
   /** Returns the VM's name. */
   #check({ vm, to, bandwidthBytesPerSecond = 1 }: MigrationOrder): string {
-    const { self, storage, requireLevel } = this.#context;
-    requireLevel('migration');
+    const { self, storage } = this.#context;
     if (this.#isStopping) throw new HoldfastError('stopped', 'The daemon is stopping');
     if (!(bandwidthBytesPerSecond > 0)) {
       throw new HoldfastError('bad-request', 'The bandwidth limit must be greater than 0');

@@ -47,7 +47,7 @@ export class BridgeProber {
   readonly #segments = new Map<number, Segment>();
   /** The hosts that have not been tried in this turn. */
   #untried: HostId[] = [];
-  /** Hosts that did not take part, such as those of older releases, and when they are asked again. */
+  /** Hosts that did not take part, and when they are asked again. */
   readonly #absent = new Map<HostId, { readonly times: number; readonly untilMs: number }>();
   #isProbing = false;
 

@@ -39,7 +39,6 @@ class Segments {
       peers: [this.#peer(name, host)],
       catalog: { vmIds: () => ['vm'], vm: () => ({ spec, activeSpec: spec }) },
       bridges: () => [this.bridge],
-      mayProbeMtus: () => this.mtu !== undefined,
       timings: { heartbeatIntervalMs: 500, suspectAfterMs: 1500 },
       clock: this.clock,
       jobs: new Jobs({ clock: this.clock, log: new SilentLog() }),
@@ -168,7 +167,7 @@ test('a host is not blamed when only a host that was cut off earlier is left to 
 
 test.each([
   ['is stalled', { refusal: 'timeout', hasLink: false }],
-  ['has an older release', { refusal: 'bad-request', hasLink: false }],
+  ['refuses to take part', { refusal: 'bad-request', hasLink: false }],
   ['knows that its uplink is dead', { hasLink: false }],
 ])('the silence of a peer that %s proves nothing', async (_, state) => {
   const world = await working(2);

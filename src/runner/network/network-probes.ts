@@ -29,8 +29,6 @@ export interface NetworkProbesOptions {
   readonly catalog: Pick<StorageCatalog, 'vmIds' | 'vm'>;
   /** The bridges of this host. */
   readonly bridges: () => readonly string[];
-  /** False while hosts of older releases may be there, which would answer with small frames. */
-  readonly mayProbeMtus: () => boolean;
   readonly timings: Pick<Timings, 'heartbeatIntervalMs' | 'suspectAfterMs'>;
   readonly clock: Clock;
   readonly jobs: Jobs;
@@ -120,7 +118,7 @@ export class NetworkProbes {
   }
 
   #want(vlans: ReadonlyMap<string, readonly number[]>): void {
-    const { ports, mayProbeMtus } = this.#options;
+    const { ports } = this.#options;
     ports.want(vlans);
     for (const [bridge, { all }] of this.#probers) {
       if (vlans.has(bridge)) continue;
@@ -132,7 +130,7 @@ export class NetworkProbes {
         this.#probers.get(bridge) ?? new MtuProbers(new BridgeProber(bridge, this.#context));
       this.#probers.set(bridge, probers);
       probers.small.setVlans(list);
-      if (mayProbeMtus()) probers.want(this.#used.byMtu(bridge), ports.mtuOf(bridge));
+      probers.want(this.#used.byMtu(bridge), ports.mtuOf(bridge));
     }
     this.#collect();
   }

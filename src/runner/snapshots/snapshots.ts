@@ -11,12 +11,6 @@ import {
 } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
-import {
-  cancelledRemoval,
-  unsafeRemoval,
-  wasCancelled,
-  wasUnsafe,
-} from '../../model/older-messages.ts';
 import type { OperationKind } from '../../model/operations/conflicts.ts';
 import { Control, hasVmMoved } from '../../model/operations/control.ts';
 import {
@@ -67,6 +61,7 @@ import { mergesOf } from './merge.ts';
 import { VmObjects } from './objects.ts';
 import type { HoldVm, SnapshotParticipant, SnapshotVm } from './participant.ts';
 import { type Readers, SnapshotReaders } from './readers.ts';
+import { cancelledRemoval, unsafeRemoval, wasCancelled, wasUnsafe } from './removal-reasons.ts';
 import { SnapshotSteps } from './steps.ts';
 
 const followMs = 500;
@@ -376,7 +371,6 @@ export class Snapshots implements Snapshotter {
   #skippedDisks({ objects, running }: SnapshotVm): Pick<VmSnapshot, 'disks'> {
     const { spec } = objects;
     const optional = objectDisks(coveredDisks(spec)).filter(({ required }) => required === false);
-    if (optional.length > 0) this.#context.requireLevel('optionalDiskWithSnapshots');
     const missing = optional.filter(({ name }) =>
       running === null ? objects.lossOf(chainOf(spec, name)) !== null : !objects.isInGuest(name),
     );

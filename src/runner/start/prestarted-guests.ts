@@ -216,7 +216,6 @@ export class PrestartedGuests {
 
   #admitted(vm: VmId): VmView | null {
     try {
-      this.#context.requireLevel('prestartedGuest');
       return this.#parts.admission.admit(vm);
     } catch (error) {
       this.#context.log.debug(`no prestarted guest: ${String(error)}`, { vm });

@@ -8,7 +8,7 @@ export const Gap = closed({
   host: text('Name of the host.'),
   reason: field(
     Type.Enum([...gapReasons]),
-    '`olderRelease`: it keeps no history. `upgradePending`: it was not asked, because the cluster is below feature level 2. `incomplete`: it answered, but cannot use all its files.',
+    '`incomplete`: it answered, but cannot use all its files.',
   ),
   copiesOn: texts('The hosts whose copies of its events were searched.'),
   copiedUntil: numberOrNull('The time of the last event in those copies.'),

@@ -20,8 +20,7 @@ export function createDaemon(site: DaemonSite, process: Process): Promise<Host> 
   const { name, kind } = machine.member;
   const isWitness = kind === 'witness';
   const parts: HostParts = world.options.parts?.(machine, process) ?? {};
-  const hasWorkers = machine.workerCount > 0 && machine.build.supportedLevel >= 2;
-  machine.threads = hasWorkers ? threadsOf(site, process) : null;
+  machine.threads = machine.workerCount > 0 ? threadsOf(site, process) : null;
   return createHost(
     {
       clock: process,
@@ -70,7 +69,7 @@ export function createDaemon(site: DaemonSite, process: Process): Promise<Host> 
       clusterId: `seed-${world.options.seed}`,
       name,
       kind,
-      ...machine.config.attach(process, machine.build),
+      ...machine.config.attach(process),
       build: machine.build,
       timings: world.options.timings,
       socketPath: (vm, disk) => `${vm}/${disk}`,

@@ -2,12 +2,11 @@
 // order, or breaks. So a lost packet is a late frame that delays all frames behind it. A cut link is silent until both
 // ends time out, and what was sent on it is then lost. Links are cut and healed per direction. A frame that is
 // too large for a link blocks its direction of the session in the same way, but new sessions can be opened. The sessions
-// of a witness have small segments from feature level 6 on, so no frame is too large for them.
+// of a witness have small segments, so no frame is too large for them.
 
 import { sinkPayload } from '../../manager/hosts/qualification/participant/link-meter.ts';
 import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
-import { allowsSmallSegments } from '../../model/older-releases.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import type { SessionEnd, Transport, TransportEvents } from '../../ports/transport.ts';
 import type { DataConnection } from '../../ports/workers.ts';
@@ -91,14 +90,19 @@ interface Endpoint {
   readonly sessions: Map<HostId, Session>;
 }
 
-function newEndpoint(host: HostId, receiver: Listener, level: number): Endpoint {
+function newEndpoint(
+  host: HostId,
+  receiver: Listener,
+  level: number,
+  isWitness: boolean,
+): Endpoint {
   return {
     host,
     receiver,
     level,
     isAdmitted: () => true,
     isOffline: false,
-    hasSmallSegments: false,
+    hasSmallSegments: isWitness,
     events: null,
     peers: new Set(),
     former: new Set(),
@@ -190,7 +194,7 @@ export class VirtualNetwork {
 
   /** The transport of one run of a host's daemon; `receiver` is that run, and `level` what its build supports. */
   attach(host: HostId, receiver: Listener, level = supportedLevel, isWitness = false): Transport {
-    const endpoint = newEndpoint(host, receiver, level);
+    const endpoint = newEndpoint(host, receiver, level, isWitness);
     return {
       start: (events) => {
         endpoint.events = events;
@@ -218,7 +222,6 @@ export class VirtualNetwork {
       },
       admit: (isAdmitted) => {
         endpoint.isAdmitted = isAdmitted;
-        endpoint.hasSmallSegments ||= isWitness && allowsSmallSegments(host, isAdmitted);
         for (const session of [...endpoint.sessions.values()]) {
           if (!admitEachOther(session.a, session.b)) this.#breakSession(session, 'closed');
         }
@@ -244,7 +247,7 @@ export class VirtualNetwork {
   connectWorkers(
     ...ends: [[HostId, Listener], [HostId, Listener]]
   ): [DataConnection, DataConnection] | null {
-    const [a, b] = ends.map(([host, receiver]) => newEndpoint(host, receiver, 0)) as [
+    const [a, b] = ends.map(([host, receiver]) => newEndpoint(host, receiver, 0, false)) as [
       Endpoint,
       Endpoint,
     ];

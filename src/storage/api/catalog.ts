@@ -8,7 +8,7 @@ import { type SpareDisk } from '../../model/storage/disk-move.ts';
 import { type LinkParents } from '../../model/storage/links.ts';
 import type { RecordWriter } from '../../model/storage/record-room.ts';
 import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
-import type { Boot, VmSpec } from '../../model/vm/vm.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility } from './access.ts';
 
 /** A VM as the directory of this host knows it. */
@@ -97,7 +97,7 @@ export interface VmImages {
 export type TrialPlacement = (spec: VmSpec, placement: VmPlacement) => void;
 
 /** Returns the changed specification, or throws to refuse. It may be called several times, must be pure and must keep
- * the list of disks. Needs feature level 1. */
+ * the list of disks. */
 export type SpecEditor = (current: VmSpec) => VmSpec;
 
 /** Throws to refuse a change. It runs in the same step as the change, may be called several times and must be pure. */
@@ -106,13 +106,9 @@ export type SpecCheck = (current: VmSpec) => void;
 /** The same, for a caller that does not know the result beforehand. */
 export type ChangeCheck = (before: VmSpec, after: VmSpec) => void;
 
-/** The changes that every release supports. They work at feature level 0, so they leave the specification's version
- * and the protection state alone. */
-export type SpecPatch =
-  /** Takes effect at the VM's next start. */
-  | { readonly boot: Boot }
-  /** Whether the VM needs this disk to be accessible and to start. An unknown disk is a `bad-request`. */
-  | { readonly disk: string; readonly required: boolean };
+/** Sets whether the VM needs this disk to be accessible and to start. An unknown disk is a `bad-request`. Unlike an
+ * editor, it leaves the specification's version and the protection state alone. */
+export type SpecPatch = { readonly disk: string; readonly required: boolean };
 
 export interface StorageCatalog {
   /** All owners of objects, so also the images of the library and the cluster address. */

@@ -113,7 +113,7 @@ export interface DeviceView {
   readonly totalBytes: number;
   readonly freeBytes: number;
   readonly fill: 'ok' | 'nearFull' | 'full';
-  /** Null: there is too little history, or its host runs an older release. */
+  /** Null: there is too little history. */
   readonly forecast: SpaceForecast | null;
   /** Null unless it runs out of space. */
   readonly usage: SpaceUsage | null;
@@ -277,8 +277,6 @@ export interface MisplacedDisk {
     readonly disk: string;
     readonly sizeBytes: number;
     readonly fillableBytes: number;
-    /** More stripes would hold all of it, and the cluster's feature level does not allow them yet. */
-    readonly awaitsLevel: boolean;
   };
 }
 

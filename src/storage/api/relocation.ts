@@ -13,9 +13,8 @@ export type ReplicaRelocation = {
   readonly fromDevices: readonly string[];
   readonly to: HostId;
   readonly toDevices: readonly string[];
-  /** Absent: the plan comes from an older release. */
-  readonly reason?: MoveReason;
-  /** Only for `withPlan`: it is made without a request. Absent also if the plan comes from an older release. */
+  readonly reason: MoveReason;
+  /** Only for `withPlan`: it is made without a request. */
   readonly isAutomatic?: true;
 };
 
@@ -92,8 +91,8 @@ export interface StorageRelocation {
 
 export interface BalanceRequest {
   readonly apply: boolean;
-  /** Drops the relocations that have not begun. From feature level 3. */
+  /** Drops the relocations that have not begun. */
   readonly cancel?: true;
-  /** While automatic moves run, also lists those that could follow. Older releases ignore it. */
+  /** While automatic moves run, also lists those that could follow. */
   readonly withPlan?: true;
 }

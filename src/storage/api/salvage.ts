@@ -55,8 +55,6 @@ export interface VmSurvey {
   /** The newest that a reachable host or an adopted drive has. */
   readonly namespace: NamespaceRecord;
   readonly disks: readonly SurvivingDisk[];
-  /** Hosts that have a component of a stripe without a source, and run a release that cannot read it for a recovery. */
-  readonly outdatedHosts: readonly HostId[];
 }
 
 /** The objects of a disk with snapshots, the raw base first. */

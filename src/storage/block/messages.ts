@@ -12,14 +12,12 @@ export interface ComponentMessages {
   'component.abandon': Message<AbandonComponent>;
   /** Opens the component and fences off older writers. */
   'component.take': Message<FenceComponent, FenceResponse>;
-  /** From feature level 2. */
   'component.reserve': Message<ReserveComponent>;
   /** The payload of the response is the data. */
   'component.read': Message<ReadComponent>;
-  /** The response is the number of bytes at the start of the range that are known to be empty. Releases up to 0.2.0
-   * answer `bad-request`. */
+  /** The response is the number of bytes at the start of the range that are known to be empty. */
   'component.empty': Message<QueryEmpty, number>;
-  /** The response's payload is the pieces; see `encodePieces`. Releases up to 0.4.0 answer `bad-request`. */
+  /** The response's payload is the pieces; see `encodePieces`. */
   'component.pieces': Message<QueryPieces>;
   /** The response is the send window: how many bytes the writer may have unanswered. Null: any number. */
   'component.write': Message<WriteComponent, number | null>;
@@ -30,16 +28,15 @@ export interface ComponentMessages {
   'component.digests': Message<QueryPieces>;
   /** The response's payload is the entries of one page of the checksum table. Only for format 2. */
   'component.entries': Message<QueryEntries>;
-  /** The response's payload is `GrainHashes`. The request's may be too: unsettled grains that agree with it are adopted.
-   * Releases up to 0.6.0 answer `bad-request`. */
+  /** The response's payload is `GrainHashes`. The request's may be too: unsettled grains that agree with it are adopted. */
   'component.hash': Message<HashComponent>;
-  /** Checks the component's files. It needs no token. Releases up to 0.5.0 answer `bad-request`. */
+  /** Checks the component's files. It needs no token. */
   'component.inspect': Message<{ readonly component: ComponentId }, ComponentState>;
-  /** Gives the component format 2, which invalidates the token. From feature level 5. */
+  /** Gives the component format 2, which invalidates the token. */
   'component.convert': Message<ConvertComponent>;
   /** One-way. */
   'component.clear': Message<ClearIntent>;
-  /** One-way. Older releases ignore it. */
+  /** One-way. */
   'component.equal': Message<MarkEqual>;
   /** The response says whether the receiver still has the disk open, and so will repair the block. If not, the block
    * goes to the host that repairs the idle VM, without a response. */
@@ -91,13 +88,13 @@ export interface CreateComponent {
   readonly component: ComponentId;
   readonly object: ObjectId;
   readonly sizeBytes: number;
-  /** The device on which the component is created. Absent: the host's main device. */
-  readonly store?: StoreId;
+  /** The device on which the component is created. */
+  readonly store: StoreId;
   /** Allocate all space of the component before responding. */
   readonly thick?: true;
   /** The component is a new replica of existing data, so it starts with all write-intent bits set. */
   readonly mustCopyAll?: true;
-  /** Absent: format 1. From feature level 5. */
+  /** Absent: format 1. */
   readonly format?: 2;
 }
 
@@ -109,15 +106,15 @@ export interface AbandonComponent {
 export interface FenceComponent {
   readonly component: ComponentId;
   readonly fence: Fence;
-  /** The component's size by the record. It grows first if it is smaller. From feature level 2. */
+  /** The component's size by the record. It grows first if it is smaller. */
   readonly growth?: Pick<ReserveComponent, 'sizeBytes' | 'thick'>;
-  /** The writer understands `activeAt`. */
+  /** Without it, release 0.8.0 sends no `activeAt`. */
   readonly withActive?: true;
   /** No undamaged replica is in sync, so damaged files are to be mended. */
   readonly isLast?: true;
-  /** The component is about to be resynchronised, so damaged files are to be mended. Releases up to 0.6.0 ignore this. */
+  /** The component is about to be resynchronised, so damaged files are to be mended. */
   readonly mendAs?: 'thin' | 'thick';
-  /** With `isLast`: files that cannot be mended are to be taken as they are. Releases up to 0.6.0 ignore this. */
+  /** With `isLast`: files that cannot be mended are to be taken as they are. */
   readonly accepted?: ComponentShape;
 }
 
@@ -146,13 +143,12 @@ export interface FenceResponse extends Partial<Versions> {
   readonly isUnsettled: boolean;
   /** A sync has failed, and none has succeeded since. The writer that asked for it may have timed out. */
   readonly hasFailedSync?: boolean;
-  /** From this offset on, the payload has a second set: the regions that are active. Absent: all of the first are. */
-  readonly activeAt?: number;
+  /** From this offset on, the payload has a second set: the regions that are active. */
+  readonly activeAt: number;
   /** What was wrong with the files, if they had to be mended. */
   readonly mended?: string;
 }
 
-/** Older releases ignore this. */
 export interface MayBeRepair {
   /** The request is part of a resync. */
   readonly isRepair?: true;
@@ -167,7 +163,7 @@ export interface ReadComponent extends MayBeRepair {
   readonly length: number;
   /** Accept blocks that a crash may have torn as they are, and update their checksums. */
   readonly adopt?: boolean;
-  /** Return the bytes whatever their checksums say. From feature level 5. */
+  /** Return the bytes whatever their checksums say. */
   readonly isUnchecked?: true;
   /** No further replica can be asked for this one block. If it is corrupt, the component lists it as bad. */
   readonly isLast?: true;
@@ -211,7 +207,7 @@ export interface WriteComponent extends MayBeRepair, Partial<Stamp> {
   readonly offset: number;
   readonly fua: boolean;
   /** Mark this many bytes (whole blocks) as bad, because no replica has their content. For a single block, the payload and
-   * `entry` may be its `Remains`; releases up to 0.6.0 ignore both. */
+   * `entry` may be its `Remains`. */
   readonly badBytes?: number;
   readonly entry?: number;
 }
@@ -235,8 +231,7 @@ export interface ZeroComponent extends MayBeRepair, Partial<Stamp> {
   readonly length: number;
   readonly fua: boolean;
   readonly unmap: boolean;
-  /** Sets the range's write-intent marks, and leaves its data unchanged. Only partial replicas get this flag, because an
-   * older release would ignore it and zero the range. */
+  /** Sets the range's write-intent marks, and leaves its data unchanged. Only partial replicas get this flag. */
   readonly isOnlyMark?: true;
 }
 
@@ -251,7 +246,7 @@ export interface FlushComponent extends Partial<Stamp> {
 export interface ClearIntent extends Partial<Pick<Versions, 'confirmed'>> {
   readonly component: ComponentId;
   readonly token: string;
-  /** Older releases otherwise store the change only with the next bits that they set. */
+  /** The change is to be stored soon, and not only with the next bits that are set. */
   readonly isSoon: boolean;
 }
 

@@ -12,15 +12,15 @@ export interface ComponentMeta {
   readonly component: ComponentId;
   readonly object: ObjectId;
   readonly sizeBytes: number;
-  /** The sizes that it had before it grew, ascending. They give the layout of the data file. From feature level 2. */
+  /** The sizes that it had before it grew, ascending. They give the layout of the data file. */
   readonly formerSizes?: readonly number[];
   readonly fence: Fence;
   /** `LocalDisk.incarnation` when all acknowledged writes were last there for certain. If the disk has another one now,
    * writes that were not flushed may be lost. Empty: a sync has failed. */
   readonly incarnation: string;
-  /** The sequence number of the last slot that a release with a piece log wrote. Older releases keep it as it is. */
+  /** The sequence number of the last slot that a release with a piece log wrote. */
   readonly logSequence?: number;
-  /** Format 2 has both of these, and format 1 neither. From feature level 5. */
+  /** Format 2 has both of these, and format 1 neither. */
   readonly log?: LogArea;
   readonly proof?: Proof;
   /** The data file has lost blocks, and not all of them are marked as bad yet. */

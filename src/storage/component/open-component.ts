@@ -12,7 +12,7 @@ import type { ComponentMeta } from './meta.ts';
 import type { Summary } from './table/summary.ts';
 
 export interface FenceResult {
-  readonly response: FenceResponse;
+  readonly response: Omit<FenceResponse, 'activeAt'>;
   /** The regions whose write-intent bits are set. */
   readonly regions: RegionSet;
   /** Those of them in which the in-sync replicas may differ. */

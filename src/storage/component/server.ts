@@ -298,7 +298,6 @@ export class ComponentServer {
       log.debug(`${from} opened and fenced component ${id}`, { mayHaveLost: response.mayHaveLost });
       const answer = open.failedSyncs.has(id) ? { ...response, hasFailedSync: true } : response;
       const marked = encodeRegions(regions);
-      if (request.withActive !== true) return [answer, marked];
       const second = encodeRegions(active);
       const both = new Uint8Array(marked.length + second.length);
       both.set(marked);

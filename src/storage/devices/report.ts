@@ -13,7 +13,6 @@ import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { ScrubReport } from '../api/inventory.ts';
 import type { FullnessThresholds } from './fullness.ts';
 
-/** A host of an older release sends no outlook. */
 export interface DeviceReport extends SpaceOutlook {
   /** Null: unknown, because the device could never be read and the configuration does not name its id. */
   readonly id: StoreId | null;
@@ -33,19 +32,19 @@ export interface DeviceReport extends SpaceOutlook {
   readonly retiredBytes?: number;
   /** A configured capacity limits what is provisioned, so the device cannot be overcommitted. */
   readonly isCapped?: true;
-  /** With `isCapped`: what is free in its file system. Older releases do not say. */
+  /** With `isCapped`: what is free in its file system. */
   readonly unusedBytes?: number;
   /** Absent: the default class. */
   readonly class?: DeviceClass;
-  /** Absent: it is unknown, the device is not used, or the host runs an older release. */
+  /** Absent: it is unknown, or the device is not used. */
   readonly encryption?: Exclude<Encryption, 'unknown'>;
   /** Absent: the main device. */
   readonly name?: string;
-  /** Absent: the device is not used, or the host runs an older release. */
+  /** Absent: the device is not used. */
   readonly scrub?: ScrubReport;
   /** Recent average of a small write plus its sync; absent: there was none. */
   readonly latencyMs?: number;
-  /** What a probe takes, corrected for load; absent: none has succeeded yet, or the host runs an older release. */
+  /** What a probe takes, corrected for load; absent: none has succeeded yet. */
   readonly probeMs?: number;
   /** The device is much slower than its peers. `avoid`: it is the last choice for new replicas. `evacuate`: it has been
    * slow for so long that its replicas move, too. Absent: it is not slow. */
@@ -64,13 +63,13 @@ export interface StoreReport extends DeviceReport {
   readonly reservedBytes?: Readonly<Record<string, number>>;
   /** The VMs whose items of the recycle bin this host is copying; absent: there are none. */
   readonly binHolds?: readonly VmId[];
-  /** Absent: there are none, or the host runs an older release. */
+  /** Absent: there are none. */
   readonly hostFaults?: HostFaults;
   /** The host is shutting down, so its votes retreat at once. */
   readonly isShuttingDown?: true;
-  /** The hosts whose keeper asks this voter to wait for their daemon; absent: there are none. */
+  /** The hosts of `graces`. Release 0.8.0 reads those only if this is there. */
   readonly awaitedDaemons?: readonly HostId[];
-  /** One for each of `awaitedDaemons`, unless the host runs an older release. */
+  /** For each host whose keeper asks this voter to wait for its daemon; absent: there are none. */
   readonly graces?: readonly GraceReport[];
   /** On all devices; absent: no device has files of a former store. */
   readonly foundReplicas?: number;

@@ -38,7 +38,7 @@ it.each<[string, number, Partial<StoreReport>[]]>([
   ['like most of its peers', 600, [fast, { probeMs: 500 }, { probeMs: 700 }]],
   ['of another class than the quick ones', 600, [{ ...fast, class: 'fast' }]],
   ['whose quick peer has failed', 600, [{ ...fast, problem: 'gone' }]],
-  ['whose peers run an older release', 600, [{}, {}]],
+  ['whose peers have no probes yet', 600, [{}, {}]],
 ])('does not report a device %s', async (_, probeMs, peers) => {
   expect(await judged(() => probeMs, peers)).toEqual({ mark: undefined, events: [] });
 });

@@ -90,7 +90,7 @@ export class SlowDevices {
     if (suspect.slowMs >= evacuateAfter * slowAfterMs) suspect.verdict = 'evacuate';
   }
 
-  /** Null: the device has no peers. Hosts of an older release report no probes, and are left out. */
+  /** Null: the device has no peers. Devices without a probe are left out. */
   #medianOfPeers(device: DeviceReport): number | null {
     const isPeer = (one: DeviceReport) =>
       one.id !== device.id && one.problem === null && classOf(one) === classOf(device);

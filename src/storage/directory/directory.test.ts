@@ -10,7 +10,7 @@ import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.t
 import { hostId, objectId, revision, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { NamespaceRecord, ObjectRecord } from '../../model/record.ts';
-import { createPeer, type Peer } from '../../peer/peer.ts';
+import { createPeer } from '../../peer/peer.ts';
 import { createDirectory, type Directory, type DirectoryEntry } from './directory.ts';
 import { DirectorySync } from './sync.ts';
 
@@ -102,8 +102,6 @@ describe('two hosts with different directories', () => {
     fill: (one: Directory, two: Directory) => void,
     loss = 0,
     isFar = false,
-    /** The second host ignores pages, and never begins a comparison because it is asked all the time. */
-    isSecondOlder = false,
   ): Promise<number> {
     const clock = new VirtualClock();
     const network = new TestNetwork(clock, new SeededRandom(1), { drop: loss, giveUpMs: 50 });
@@ -113,12 +111,8 @@ describe('two hosts with different directories', () => {
       const log = new SilentLog();
       const peer = createPeer({ self, network: 'storage', transport, clock, log });
       const directory = createDirectory();
-      const unpaged: Peer['serve'] = (type, service) =>
-        peer.serve(type, (body, caller) =>
-          service(type === 'directory.compare' ? null : body, caller),
-        );
       const sync = new DirectorySync({
-        peer: isSecondOlder && self === hosts[1] ? { ...peer, serve: unpaged } : peer,
+        peer,
         clock,
         log,
         timings,
@@ -135,7 +129,7 @@ describe('two hosts with different directories', () => {
     await clock.run(10);
     for (let beats = 1; beats < 60; beats += 1) {
       one.sync.onDigest(hosts[1] as never, two.directory.digest());
-      if (!isSecondOlder) two.sync.onDigest(hosts[0] as never, one.directory.digest());
+      two.sync.onDigest(hosts[0] as never, one.directory.digest());
       await clock.run(timings.heartbeatIntervalMs);
       if (contents(one.directory).join() === contents(two.directory).join()) return beats;
     }
@@ -185,11 +179,6 @@ describe('two hosts with different directories', () => {
       }
     };
     expect(await converge(fill, 0, true)).toBeLessThan(5);
-  });
-
-  it("become equal on a witness's line if an older release lacks a large record", async () => {
-    const fill = (one: Directory) => void one.update(entry('large', 1, 100_000));
-    expect(await converge(fill, 0, true, true)).toBeLessThan(5);
   });
 
   it('become equal although messages are lost', async () => {

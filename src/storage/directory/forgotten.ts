@@ -33,7 +33,6 @@ interface ForgottenOptions {
   readonly timings: Timings;
   readonly directory: Directory;
   readonly registers: Registers;
-  readonly mayForgetDisks: () => boolean;
 }
 
 export function createForgotten(options: ForgottenOptions): Forgotten {
@@ -63,7 +62,7 @@ export function createForgotten(options: ForgottenOptions): Forgotten {
   deleteAll(has);
 
   peer.on('tombstones.forgotten', (_from, request, _payload, reply) =>
-    reply.ok(differingIds(registers.forgotten[request.set ?? 'mixed'], request)),
+    reply.ok(differingIds(registers.forgotten[request.set], request)),
   );
   peer.on('tombstones.offer', createFetcher(options, 'mixed', deleteAll));
   peer.on('tombstones.offerVms', createFetcher(options, 'vms', deleteAll));
@@ -72,8 +71,7 @@ export function createForgotten(options: ForgottenOptions): Forgotten {
     const others = hosts.filter((host) => host !== peer.self);
     const [ofMixed, ofVms] = [mixed.digest(), vms.digest()];
     if (ofMixed !== null) peer.sendAll(others, 'tombstones.offer', ofMixed);
-    if (ofVms !== null && options.mayForgetDisks())
-      peer.sendAll(others, 'tombstones.offerVms', ofVms);
+    if (ofVms !== null) peer.sendAll(others, 'tombstones.offerVms', ofVms);
   }
 
   peer.onSession((host, up) => {

@@ -21,7 +21,7 @@ export interface DirectoryMessages {
   'tombstones.forget': Message<readonly ObjectVersion[]>;
   /** One-way. The digest of the sender's mixed ids; not sent if there are none. */
   'tombstones.offer': Message<string>;
-  /** Likewise for the ids of removed VMs. From feature level 7. */
+  /** Likewise for the ids of removed VMs. */
   'tombstones.offerVms': Message<string>;
   /** Fetches ids from a host that has offered them. */
   'tombstones.forgotten': Message<ForgottenRequest, ForgottenAnswer>;
@@ -30,7 +30,7 @@ export interface DirectoryMessages {
 /** An object and the ballot of its record. */
 export type ObjectVersion = readonly [ObjectId, Ballot];
 
-/** Limits a comparison. Releases before 0.7.0 neither send nor read it. */
+/** Limits a comparison. */
 export interface ComparePage {
   /** The first bucket to compare. */
   readonly from: number;
@@ -53,8 +53,7 @@ export interface ConfirmRequest {
 }
 
 export interface ForgottenRequest {
-  /** Absent: the mixed ids. */
-  readonly set?: ForgottenSet;
+  readonly set: ForgottenSet;
   /** The sender's digest of each bucket. */
   readonly digests: readonly number[];
   /** The first bucket to compare. */

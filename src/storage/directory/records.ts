@@ -34,8 +34,6 @@ interface RecordsOptions {
   readonly self: HostId;
   /** Why this host must not change the object now; null if it may. */
   readonly refusal?: (known: ObjectRecord) => HoldfastError | null;
-  /** Whether new voters get the mark of feature level 7. */
-  readonly marksVoters?: () => boolean;
 }
 
 export class Records {
@@ -102,7 +100,7 @@ export class Records {
   }
 
   #withMarks({ voters }: Voting, step: VotingStep): VotingStep {
-    if (step.nextVoters === undefined || this.#options.marksVoters?.() !== true) return step;
+    if (step.nextVoters === undefined) return step;
     const nextVoters = step.nextVoters.map(
       (voter) => voters.find((one) => sameVoter(one, voter)) ?? markedVoter(voter),
     );
@@ -113,7 +111,7 @@ export class Records {
   async writeTombstone(object: ObjectId, vm: VmId, named: Voting): Promise<void> {
     this.#assertRemovable(object);
     // Without the mark, a store that has shed its mixed ids would not vote on an object that was never created.
-    const needsMark = this.#options.directory.get(object) === null && this.#options.marksVoters?.();
+    const needsMark = this.#options.directory.get(object) === null;
     const voting = needsMark ? { ...named, voters: named.voters.map(markedVoter) } : named;
     await this.#run({ object, voting, create: true }, (current) => {
       if (current?.kind === 'tombstone') return { write: current };
@@ -204,7 +202,7 @@ function withVoting<Kind extends ObjectRecord>(current: Kind, step: VotingStep):
     delete next.nextVoters;
     if (sameHosts(next.voters, homeVoters(next))) delete next.retreat;
   }
-  // Only a retreat begins the list, because older releases would not continue it.
+  // Only a retreat begins the list.
   const before = current.everVoted ?? (step.retreat && !current.votersChanged ? [] : null);
   if (before === null) return next;
   const seats = [...before, ...votersOf(next)].map(({ host, store }) => ({ host, store }));

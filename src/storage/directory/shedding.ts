@@ -17,12 +17,12 @@ interface SheddingOptions {
   readonly registers: Registers;
   readonly sync: DirectorySync;
   readonly members: () => readonly HostId[];
-  readonly mayForgetDisks: () => boolean;
 }
 
 export class Shedding {
   readonly #options: SheddingOptions;
-  #wasAtLevel = false;
+  /** The first look sheds nothing: changes that have named a voter without the mark must have ended. */
+  #hasLooked = false;
   #isBusy = false;
 
   constructor(options: SheddingOptions) {
@@ -31,12 +31,12 @@ export class Shedding {
 
   /** To be called once in each `tombstoneInterval`. */
   look(): void {
-    const { self, log, registers, sync, members, mayForgetDisks } = this.#options;
+    const { self, log, registers, sync, members } = this.#options;
     const { vms, mixed } = registers.forgotten;
-    const wasAtLevel = this.#wasAtLevel;
-    this.#wasAtLevel = mayForgetDisks();
+    const isFirstLook = !this.#hasLooked;
+    this.#hasLooked = true;
     if (mixed.isShed) return this.#tellOthers();
-    if (!wasAtLevel || this.#isBusy || (mixed.size <= maxMixedIds && !vms.has(notice))) return;
+    if (isFirstLook || this.#isBusy || (mixed.size <= maxMixedIds && !vms.has(notice))) return;
     if (!members().every((host) => host === self || sync.isCaughtUp(host))) return;
     const count = mixed.size;
     this.#isBusy = true;

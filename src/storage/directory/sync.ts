@@ -261,16 +261,11 @@ export class DirectorySync {
     for (let from = 0; from < bucketCount;) {
       const answer = await this.#compare(host, { from, objects: far.objectsPerPage });
       if (answer.buckets.length === 0) return;
-      const isOlder = answer.sizes === undefined;
-      // An older release begins each answer at the first bucket that differs, so only sending gets past that bucket.
-      const sends = mode === 'exchange' || isOlder;
+      const sends = mode === 'exchange';
       const most = sends ? far.objectsPerPage : Number.POSITIVE_INFINITY;
       const { wanted, lastBucket, ...news } = this.#news(answer, most);
-      // Many hosts may find the same. A large record is left to the other host, which fetches it from one. An older
-      // release sends no sizes, and would not: it begins no comparison with a host that keeps asking it.
-      const newer = news.newer.filter(
-        (entry) => sends && (isOlder || sizeOf(entry) <= far.characters),
-      );
+      // Many hosts may find the same. A large record is left to the other host, which fetches it from one.
+      const newer = news.newer.filter((entry) => sends && sizeOf(entry) <= far.characters);
       const sizes = new Map(answer.ballots.map(([object], at) => [object, answer.sizes?.[at]]));
       while (newer.length + wanted.length > 0) {
         const sent = newer.splice(0, fitting(newer, far.characters, sizeOf).length);

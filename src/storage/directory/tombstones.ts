@@ -42,8 +42,6 @@ interface TombstonesOptions {
   readonly registers: Registers;
   readonly records: Records;
   readonly sync: DirectorySync;
-  /** Whether the cluster's feature level allows a removed disk to leave no id. */
-  readonly mayForgetDisks: () => boolean;
   readonly members: () => readonly HostId[];
   readonly isReachable: (host: HostId) => boolean;
   /** Objects that have components on this host. Rejects if that cannot be found out. */
@@ -154,15 +152,14 @@ export class Tombstones {
   }
 
   #forget(versions: readonly ObjectVersion[]): void {
-    const { directory, registers, mayForgetDisks } = this.#options;
-    const how = mayForgetDisks() ? ({ dropped: true } as const) : ({ forgotten: true } as const);
+    const { directory, registers } = this.#options;
     for (const version of versions) {
       const tombstone = this.#known(version);
       if (tombstone === null) continue;
       const { id: object, vm, endsVm } = tombstone;
       directory.remove(object);
       this.#knownSinceMs.delete(object);
-      registers.forget({ object, ...how, ...(endsVm && { vm }) }, (error) => {
+      registers.forget({ object, dropped: true, ...(endsVm && { vm }) }, (error) => {
         if (error !== null)
           this.#log.debug(`${object} keeps its tombstone until the next start: ${error.message}`);
       });
@@ -219,7 +216,7 @@ export class Tombstones {
     const all = this.#members();
     if (all[0] !== this.#peer.self || !all.every(this.#options.isReachable))
       return this.#strays.reset();
-    if (this.#options.mayForgetDisks()) this.#strays.look();
+    this.#strays.look();
     if (!this.#isCollecting) void this.#collectAll(all);
   }
 }

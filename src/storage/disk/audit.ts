@@ -32,13 +32,13 @@ export class DiskAudit {
   }
 
   /** See `OpenDisk.audit`. */
-  run(mayConvert: boolean, acceptFrom?: HostId): Promise<void> {
+  run(acceptFrom?: HostId): Promise<void> {
     // Requests of a closed disk, or of a layout that has been replaced, never call back.
     if (this.#layout !== this.#state.layout) this.#end();
     this.#layout = this.#state.layout;
     this.#running ??= new Promise<void>((resolve, reject) => {
       this.#end = resolve;
-      const work = acceptFrom === undefined ? this.#audit(mayConvert) : this.#accept(acceptFrom);
+      const work = acceptFrom === undefined ? this.#audit() : this.#accept(acceptFrom);
       work.then(resolve, reject);
     }).finally(() => {
       this.#running = null;
@@ -56,7 +56,7 @@ export class DiskAudit {
     if (acceptFrom !== undefined) await this.#endAcceptance(acceptFrom).catch(() => undefined);
   }
 
-  async #audit(mayConvert: boolean): Promise<void> {
+  async #audit(): Promise<void> {
     const state = this.#state;
     const { layout } = state;
     const isOpen = (): boolean => !state.isClosed && !state.isSuspended && state.layout === layout;
@@ -64,7 +64,7 @@ export class DiskAudit {
     for (const replica of state.replicas) {
       const isSound = isOpen() && isServing(replica) && (await this.#inspect(replica));
       // One at a time, because each keeps the guest waiting for a moment.
-      if (isSound && isOpen() && isServing(replica) && mayConvert && !replica.opening.isProven)
+      if (isSound && isOpen() && isServing(replica) && !replica.opening.isProven)
         failure = (await replica.upkeep.convert()) ?? failure;
     }
     let isCompared = true;
@@ -73,7 +73,7 @@ export class DiskAudit {
     if (failure !== null) throw failure;
     const isWhole = (): boolean =>
       state.replicas.every((one) => isServing(one) && one.opening.isProven);
-    if (!mayConvert || state.isProven || !isCompared || !isWhole()) return;
+    if (state.isProven || !isCompared || !isWhole()) return;
     // From now on versions are compared, so each replica needs one.
     await new Promise<void>((resolve) =>
       toAll(layout.mirrors, (mirror, next) => mirror.flush(next), resolve),

@@ -271,8 +271,8 @@ class Disk implements OpenDisk {
     this.partials.onBadBlock(component);
   }
 
-  async audit(mayConvert: boolean, acceptFrom?: HostId): Promise<void> {
-    if (!this.state.isClosed) await this.audits.run(mayConvert, acceptFrom);
+  async audit(acceptFrom?: HostId): Promise<void> {
+    if (!this.state.isClosed) await this.audits.run(acceptFrom);
   }
 
   reviewRetired(review: RetiredReview): Promise<void> {

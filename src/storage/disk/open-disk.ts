@@ -80,9 +80,9 @@ export interface OpenDisk extends BlockDevice {
   readonly fence: Fence;
   /** Checks a block that was reported as bad in this component, and replaces it from another replica if it is. */
   verify(component: ComponentId, offset: number): void;
-  /** Checks the files of the in-sync replicas, and compares them. With `mayConvert` it gives them format 2 first, and rejects
+  /** Checks the files of the in-sync replicas, and compares them. It gives them format 2 first, and rejects
    * if that fails. `acceptFrom`: see `DiskRecord`. */
-  audit(mayConvert: boolean, acceptFrom?: HostId): Promise<void>;
+  audit(acceptFrom?: HostId): Promise<void>;
   /** Verifies the disk, restores blocks from retired replicas, and releases these. Rejects if it was interrupted. */
   reviewRetired(review: RetiredReview): Promise<void>;
   /** Progress of the running resyncs and of the copy to a target layout. Null: there are none. */

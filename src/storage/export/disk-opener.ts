@@ -60,9 +60,6 @@ export interface DiskOpenerOptions {
   readonly deviceName: (component: Component) => string | null;
   readonly ownLink: OwnLink;
   readonly evictionDelays: EvictionDelays;
-  /** Whether the cluster's feature level allows retired replicas. */
-  readonly mayRetire: () => boolean;
-  readonly mayRetirePartials: () => boolean;
 }
 
 export interface OpenRequest extends OpenDisksOptions {
@@ -142,13 +139,12 @@ export class DiskOpener {
       failingReplicas: options.failingReplicas,
       ownLink: options.evictionDelays.linkFor(record.vm),
       ...options.presence,
-      isOnlyRepair: request.isOnlyRepair === true && options.mayRetire(),
+      isOnlyRepair: request.isOnlyRepair === true,
       // Every change by a writer passes here, so none can drop a replica without retiring it.
       change: (id, change) =>
-        records.changeDisk(id, (current) => {
-          const next = options.mayRetire() ? retaining(current, change(current)) : change(current);
-          return options.mayRetirePartials() ? retainingPartials(current, next) : next;
-        }),
+        records.changeDisk(id, (current) =>
+          retainingPartials(current, retaining(current, change(current))),
+        ),
       peer,
       clock,
       timings,

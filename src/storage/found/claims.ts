@@ -48,8 +48,6 @@ interface ClaimsOptions extends Witnesses {
   readonly disks: ServedDisks;
   readonly devices: HostDevices;
   readonly components: ComponentStore;
-  /** Whether the cluster's feature level allows it. */
-  readonly mayMove: () => boolean;
   readonly emit: (type: EventType, text: string, vm?: NamespaceRecord) => void;
 }
 
@@ -152,12 +150,11 @@ export class Claims {
   }
 
   #obstacle(old: Component, record: DiskRecord, vm: NamespaceRecord): string | null {
-    const { self, devices, components, isReachable, mayMove, reachableHosts } = this.#options;
+    const { self, devices, components, isReachable, reachableHosts } = this.#options;
     const works = (one: { host: HostId; store: StoreId }) => isReachable(one.host, one.store);
     if (works(old)) return `It is a copy, and ${old.host} still has the original`;
     if (!isQuorum(record, works) || !isQuorum(vm, works))
       return 'Its VM lacks a majority of voters';
-    if (!mayMove()) return "The cluster's upgrade is not finished";
     const hasFiles = components.has(old.id) && old.host !== self;
     // A host finds a component by its id alone.
     if (hasFiles || deviceWith(devices.report(), old.store) !== null)

@@ -136,7 +136,7 @@ export class FoundSearch implements StorageFound {
     return (await Promise.all(this.#hosts().map(ask))).flat();
   }
 
-  /** Asks all reachable hosts. One without a former store need not answer: it may run an older release. */
+  /** Asks all reachable hosts. One without a former store need not answer. */
   async #fromVoters<T>(ask: (host: HostId) => Promise<readonly T[]>): Promise<T[]> {
     const needed = this.#hosts();
     const answers = this.#options

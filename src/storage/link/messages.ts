@@ -1,4 +1,4 @@
-// The messages with which hosts check their links to the storage network. Older releases answer those that they do not know with `bad-request`.
+// The messages with which hosts check their links to the storage network.
 
 import type { HostId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';

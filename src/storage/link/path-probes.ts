@@ -10,7 +10,6 @@
 import type { EventType } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -201,7 +200,6 @@ export class PathProbes implements OwnLink {
     path.isProbing = true;
     this.#peer.request(witness, 'link.reached', null, noPayload, probeTimeoutMs, (error, hosts) => {
       path.isProbing = false;
-      if (isFromOlderRelease(error)) return this.#probe(witness); // its segments have the full size
       if (error !== null || hosts.filter(isInTouch).length > 1) return;
       this.#excusedAtMs = Math.max(this.#excusedAtMs, sentAtMs);
       this.#releaseWaiters();
@@ -234,8 +232,7 @@ export class PathProbes implements OwnLink {
     path.probedAtMs = sentAtMs;
     this.#peer.request(host, 'link.probe', null, probePayload, probeTimeoutMs, (error) => {
       path.isProbing = false;
-      // An older release refuses the probe, so it has received it.
-      if (error === null || error.code === 'bad-request') this.#passed(host, sentAtMs);
+      if (error === null) this.#passed(host, sentAtMs);
       else if (error.code === 'unreachable') this.#lost(host, sentAtMs, isNewSession);
     });
   }

@@ -231,7 +231,7 @@ export class Heartbeats {
     if (typeof store !== 'object' || store === null) {
       throw new HoldfastError('bad-request', `The heartbeat of ${from} has no store report`);
     }
-    const suspectAfterMs = Math.max(inForce().suspectAfterMs, heartbeat.suspectAfterMs ?? 0);
+    const suspectAfterMs = Math.max(inForce().suspectAfterMs, heartbeat.suspectAfterMs);
     if (known === undefined) {
       this.#hosts.set(from, {
         incarnation,

@@ -12,7 +12,7 @@ export interface LockMessages {
   'lease.status': Message<{ readonly object: ObjectId }, StatusAnswer>;
   /** Asks a host to release a lock that it holds for repair. Answered when the lock is free. */
   'lock.yield': Message<{ readonly vm: VmId }>;
-  /** The same for an offline repair only, which may decline. From feature level 3 on. */
+  /** The same for an offline repair only, which may decline. */
   'lock.pauseRepair': Message<{ readonly vm: VmId }>;
 }
 
@@ -25,11 +25,11 @@ export interface Heartbeat {
   readonly leaseDurationMs: number;
   /** The lease is for a planned restart of the sender's daemon. This only explains the wait to users. */
   readonly isForRestart?: true;
-  /** The receiver votes on none of the sender's leases. Older releases acknowledge all the same. */
+  /** The receiver votes on none of the sender's leases. */
   readonly needsNoAck?: true;
   /** Silence after which the sender would suspect another host. Its own heartbeats may be as far apart as its
-   * configuration allows. Absent in heartbeats of older versions. */
-  readonly suspectAfterMs?: number;
+   * configuration allows. */
+  readonly suspectAfterMs: number;
   /** VMs that the sender does not run, although some record may name it as their holder. Their guests are paused or do
    * not exist, and the sender does not rely on the receiver's protection. */
   readonly lapsed: readonly VmId[];
@@ -86,6 +86,6 @@ export interface StatusAnswer {
   readonly voting: Voting;
   /** Whether HA may start the VM. */
   readonly isProtected: boolean;
-  /** Recent duration of a batch in the voter's journal. Absent if it is short, and in answers of older releases. */
+  /** Recent duration of a batch in the voter's journal. Absent if it is short. */
   readonly commitMs?: number;
 }

@@ -13,7 +13,7 @@ export interface Marks {
 
 export function marksOf({ activeAt, isUnsettled }: FenceResponse, payload: Uint8Array): Marks {
   const regions = decodeRegions(payload.subarray(0, activeAt));
-  const active = activeAt === undefined ? regions : decodeRegions(payload.subarray(activeAt));
+  const active = decodeRegions(payload.subarray(activeAt));
   return { regions, active, isUnsettled };
 }
 

@@ -58,8 +58,8 @@ export class ReplicaUpkeep {
     );
   }
 
-  /** Asks which pieces of so many regions were written. Always calls back, with null after any error: the host may run
-   * an older release. A real fault shows in the ordinary request that follows. */
+  /** Asks which pieces of so many regions were written. Always calls back, with null after any error.
+   * A real fault shows in the ordinary request that follows. */
   pieces(first: number, count: number, done: (masks: Uint16Array | null) => void): void {
     if (!this.link.isReady()) return done(null);
     this.link.peer.request(

@@ -515,7 +515,7 @@ export class Replica {
   }
 
   /** Asks how many bytes at the start of the range are empty. Always calls back, with 0 after any error: the host may
-   * run an older release, or seek slowly. A real fault shows in the ordinary request that follows. */
+   * seek slowly. A real fault shows in the ordinary request that follows. */
   emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {
     const { token } = this;
     this.peer.request(

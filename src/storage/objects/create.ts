@@ -46,11 +46,6 @@ interface VmCreatorOptions {
   readonly absentVoters?: () => PlanContext['hosts'];
   readonly exclusions?: Exclusions;
   readonly members: () => PlanContext['members'];
-  readonly marksPins?: () => boolean;
-  readonly marksVoters?: () => boolean;
-  /** Whether the cluster's feature level allows format 2 of replicas. */
-  readonly mayConvert?: () => boolean;
-  readonly mayAddStripes?: () => boolean;
   readonly sites: Sites;
 }
 
@@ -201,10 +196,6 @@ export class VmCreator {
       hosts: placementHosts(),
       absent: this.#options.absentVoters?.() ?? [],
       members: members(),
-      marksPins: this.#options.marksPins?.() ?? false,
-      marksVoters: this.#options.marksVoters?.() ?? false,
-      isProven: this.#options.mayConvert?.() ?? false,
-      mayAddStripes: this.#options.mayAddStripes?.() ?? false,
       sites,
       preferred,
       pendingDisks: [...this.#disks.values(), planned]
@@ -243,10 +234,16 @@ export class VmCreator {
   async #createComponents(disk: DiskRecord): Promise<void> {
     const peer = typedPeer<ComponentMessages>(this.#options.peer);
     const thick = disk.policy.thick === true ? { thick: true as const } : {};
-    const format = disk.format && { format: disk.format };
     await Promise.all(
       components(disk.blueprint).map(({ id, host, sizeBytes, store }) => {
-        const request = { component: id, object: disk.id, sizeBytes, store, ...thick, ...format };
+        const request = {
+          component: id,
+          object: disk.id,
+          sizeBytes,
+          store,
+          ...thick,
+          format: 2,
+        } as const;
         return peer.ask(host, 'component.create', request, createTimeoutMs);
       }),
     ).catch((error: unknown) => {

@@ -19,7 +19,6 @@ export function createDiskSizes(parts: {
   readonly directory: Directory;
   readonly locks: Locks;
   readonly hostViews: HostViews;
-  readonly mayAddStripes: () => boolean;
   readonly partialRepair: { assertReplaceable(record: DiskRecord): void };
 }): DiskSizes {
   const { self, directory, locks, hostViews } = parts;
@@ -31,7 +30,7 @@ export function createDiskSizes(parts: {
       if (record === null)
         throw new HoldfastError('inaccessible', `${self} has no record of ${name}`);
       if (sizeBytes > record.sizeBytes) parts.partialRepair.assertReplaceable(record);
-      const known = parts.mayAddStripes() ? hostViews.reportedHosts() : [];
+      const known = hostViews.reportedHosts();
       const refitHosts = hostsForRefit(record, namespace, known);
       return checkGrowth(record, sizeBytes, hostViews.workingHosts(), refitHosts);
     },

@@ -86,12 +86,9 @@ export class HostViews {
   graces(): Map<HostId, GraceReport> {
     const reports = this.#members().flatMap(({ host: voter }): readonly GraceReport[] => {
       const store = this.#heartbeats.lastFrom(voter)?.store;
-      if (store?.awaitedDaemons === undefined || !this.#heartbeats.isReachable(voter)) return [];
-      return (
-        store.graces ?? store.awaitedDaemons.map((host) => ({ host, leftMs: null, except: [] }))
-      );
+      return this.#heartbeats.isReachable(voter) ? (store?.graces ?? []) : [];
     });
-    reports.sort((a, b) => (b.leftMs ?? Number.MAX_VALUE) - (a.leftMs ?? Number.MAX_VALUE));
+    reports.sort((a, b) => b.leftMs - a.leftMs);
     return new Map(reports.map((report) => [report.host, report]));
   }
 

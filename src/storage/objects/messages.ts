@@ -7,7 +7,7 @@ import type { Progress } from '../api/progress.ts';
 export interface ObjectMessages {
   /** One-way. All resyncs that the sender runs; an empty list says that the last one has ended. */
   'storage.resync': Message<readonly ObjectResync[]>;
-  /** One-way. Why the sender's repairs fail. Older releases ignore it. */
+  /** One-way. Why the sender's repairs fail. */
   'storage.obstacles': Message<readonly RepairObstacle[]>;
 }
 

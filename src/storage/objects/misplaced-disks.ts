@@ -21,7 +21,6 @@ import type { HostViews } from './host-views.ts';
 interface Parts {
   readonly directory: Directory;
   readonly hostViews: HostViews;
-  readonly mayAddStripes: () => boolean;
 }
 
 export function* misplacedDisks(parts: Parts, vm?: VmId): Work<MisplacedDisk[]> {
@@ -67,7 +66,7 @@ function systemDrivesOf(record: DiskRecord, relief: ReadonlyMap<StoreId, Placeme
 
 /** Judges the layout that the disk is about to get, if it is being restriped or repair has a better one. */
 function excessOf(
-  { hostViews, mayAddStripes }: Parts,
+  { hostViews }: Parts,
   record: DiskRecord,
   vm: NamespaceRecord,
   hosts: readonly PlacementHost[],
@@ -82,8 +81,7 @@ function excessOf(
   if (presentBytes >= sizeBytes) return undefined;
   const refit = bestLayout(record, hostsForRefit(record, vm, hosts));
   const isBetter = refit !== null && isGain(record, refit, presentBytes);
-  const bestBytes = isBetter ? refit.fillableBytes : presentBytes;
-  const fillableBytes = mayAddStripes() ? bestBytes : presentBytes;
+  const fillableBytes = isBetter ? refit.fillableBytes : presentBytes;
   if (fillableBytes >= sizeBytes) return undefined;
-  return { disk, sizeBytes, fillableBytes, awaitsLevel: bestBytes >= sizeBytes };
+  return { disk, sizeBytes, fillableBytes };
 }

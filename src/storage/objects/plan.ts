@@ -20,7 +20,6 @@ import {
   type DiskRecord,
   markedVoter,
   type NamespaceRecord,
-  type Voter,
 } from '../../model/record.ts';
 import { withinRoom } from '../../model/storage/record-room.ts';
 import { isObjectDisk, isScratch, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
@@ -59,14 +58,6 @@ export interface PlanContext {
   readonly sites: Sites;
   /** Hosts that get the first disk if they can. */
   readonly preferred?: readonly HostId[];
-  /** All hosts are of a release that knows the field `pinned`. */
-  readonly marksPins?: boolean;
-  /** Voters get the mark of feature level 7. */
-  readonly marksVoters?: boolean;
-  /** A disk may get more stripes than its policy has. */
-  readonly mayAddStripes?: boolean;
-  /** New replicas get format 2. */
-  readonly isProven?: boolean;
   /** Disks that are being created and are not in the directory yet. Their space counts as used, so that VMs created at
    * the same time are placed elsewhere. */
   readonly pendingDisks: readonly DiskRecord[];
@@ -147,14 +138,14 @@ class Planner {
       name,
       revision: revision(0),
       policy,
-      voters: this.#marked(placed.voters),
+      voters: placed.voters.map(markedVoter),
       sizeBytes,
       blueprint: layout,
       inSync: components(layout).map((component) => component.id),
       fence: { epoch: epoch(0), open: 0 },
-      ...(this.#context.isProven === true && { format: 2 }),
+      format: 2,
       ...(isOvercommitted ? { overcommitted: true } : {}),
-      ...(this.#context.marksPins === true && this.#pinOf(name) !== null ? { pinned: true } : {}),
+      ...(this.#pinOf(name) !== null ? { pinned: true } : {}),
       ...this.#gathered(name, policy, placed),
     };
   }
@@ -186,7 +177,7 @@ class Planner {
       name: spec.name,
       revision: revision(0),
       policy,
-      voters: this.#marked(placed.voters),
+      voters: placed.voters.map(markedVoter),
       ...(needs.length === 0 ? {} : { needs }),
       lifecycle: 'creating',
       lock: { holder: self, epoch: epoch(1) },
@@ -199,10 +190,6 @@ class Planner {
       ...(optional.length === 0 ? {} : { optional }),
       ...this.#gathered(namespaceName, policy, { ...placed, dataHosts: [] }),
     };
-  }
-
-  #marked(voters: readonly Voter[]): readonly Voter[] {
-    return this.#context.marksVoters === true ? voters.map(markedVoter) : voters;
   }
 
   /** Overcommits only a thin disk that fits nowhere else, or an empty one that would go to a system drive or to too few sites. */
@@ -233,7 +220,6 @@ class Planner {
   }
 
   #stripes(name: string, shape: DiskShape, sizeBytes: number): number {
-    if (this.#context.mayAddStripes !== true) return shape.stripes;
     const chosen = this.#pinOf(name)?.hosts.slice(0, replicaCount(shape));
     const hosts = this.#hosts().filter(({ host }) => chosen?.includes(host) ?? true);
     return stripesFor(shape, sizeBytes, hosts);

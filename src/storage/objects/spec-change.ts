@@ -28,7 +28,6 @@ import {
   startedWithKey,
   startFields,
   type VmSpec,
-  withSpec,
 } from '../../model/vm/vm.ts';
 import type { SpecEditor, SpecPatch } from '../api/catalog.ts';
 import { withFormerKept } from './binned-disks.ts';
@@ -76,7 +75,6 @@ export function changedSpec(
 ): NamespaceRecord {
   if (typeof change === 'function')
     return keepingItems(record, withOptional(edited(record, change)), mayPurge);
-  if ('boot' in change) return bootable(record, withSpec(record, { boot: change.boot }));
   return bootable(record, withRequired(record, change.disk, change.required));
 }
 

@@ -23,8 +23,6 @@ interface SiteWatchOptions {
   readonly settledMs: number;
   /** After an absence this long, repair has moved the host's replicas and votes elsewhere. */
   readonly goneMs: number;
-  /** A replica may move only for the majority of the prevailing site. Older releases would balance it away again. */
-  readonly mayMoveForMajority: () => boolean;
 }
 
 export function createSites(options: SiteWatchOptions): Sites {
@@ -37,7 +35,7 @@ export function createSites(options: SiteWatchOptions): Sites {
   let current = siteMapOf(members);
   let steady: ReadonlySet<HostId> = new Set();
   /** What `canSpread` depended on at the last refresh, besides `steady`. */
-  let seen = { map: current, mayMove: false };
+  let seen = current;
 
   function map(): SiteMap {
     const now = options.members();
@@ -51,8 +49,7 @@ export function createSites(options: SiteWatchOptions): Sites {
     const { policy, replicas, voters } = placement;
     const hosts = part === 'votes' ? voters : replicas;
     if (!isNamed || bySite.size < 2 || new Set(hosts.map(of)).size === hosts.length) return false;
-    const ofReplicas = options.mayMoveForMajority() ? replicaRole(policy) : 'replicas';
-    const role = part === 'votes' ? part : ofReplicas;
+    const role = part === 'votes' ? part : replicaRole(policy);
     const movable = part === 'votes' ? voters.filter((host) => !replicas.includes(host)) : hosts;
     const isFree = ({ host, kind }: SiteMember): boolean =>
       (part === 'votes' || kind === 'full') && !hosts.includes(host) && isAble(host);
@@ -85,27 +82,26 @@ export function createSites(options: SiteWatchOptions): Sites {
   }
 
   function refresh(): void {
-    const before = { ...seen, steady };
-    seen = { map: map(), mayMove: options.mayMoveForMajority() };
+    const before = { map: seen, steady };
+    seen = map();
     const all = [...before.map.members.values()].flat();
     const isRenamed = ({ host }: SiteMember): boolean =>
-      members.some((one) => one.host === host) && before.map.of(host) !== seen.map.of(host);
-    const isNewMap = before.map !== seen.map;
+      members.some((one) => one.host === host) && before.map.of(host) !== seen.of(host);
+    const isNewMap = before.map !== seen;
     // Hosts get their sites one by one.
     if (isNewMap && all.some(isRenamed)) {
       availableSinceMs.clear();
       leftAtMs.clear();
       steady = new Set();
     }
-    if (seen.map.members.size < 2) return;
+    if (seen.members.size < 2) return;
     for (const { host } of members) {
       if (!options.isAvailable(host)) noteAbsent(host);
       else if (!availableSinceMs.has(host)) availableSinceMs.set(host, clock.now());
     }
-    steady = new Set([...seen.map.members.values()].flatMap(steadyOf));
+    steady = new Set([...seen.members.values()].flatMap(steadyOf));
     const hasMore = [...steady].some((host) => !before.steady.has(host));
-    if (hasMore || isNewMap || seen.mayMove !== before.mayMove)
-      for (const listener of listeners) listener();
+    if (hasMore || isNewMap) for (const listener of listeners) listener();
   }
 
   const sites: Sites = {

@@ -48,7 +48,7 @@ it('wants a copy of a file at a second site only if that has a full host', () =>
   expect(siteOf('a1 a2 a3 w', 'a1 a2 a3')).toBeNull();
 });
 
-function watched(names: string, mayMoveForMajority = true) {
+function watched(names: string) {
   const clock = new VirtualClock();
   const state = { members: membersOf(names), away: [] as string[], nowMs: 0 };
   clock.now = () => state.nowMs;
@@ -58,7 +58,6 @@ function watched(names: string, mayMoveForMajority = true) {
     isAvailable: (host) => !state.away.includes(host),
     settledMs: 10,
     goneMs: 100,
-    mayMoveForMajority: () => mayMoveForMajority,
   });
   const pass = (ms: number, ...away: string[]): void => {
     state.away = away;
@@ -110,15 +109,15 @@ it('waits until most hosts have a site, and none has got one lately', () => {
   expect(sites.canSpread(atOneSite, 'replicas')).toBe(true);
 });
 
-it.each([true, false])('moves a replica for the majority only beside no older host: %s', (may) => {
-  const { sites } = watched('a1 a2 b1 b2 w-b', may);
+it('moves a replica for the majority', () => {
+  const { sites } = watched('a1 a2 b1 b2 w-b');
   const all = hosts('a1 a2 b1');
   const placement = { policy: { ...mirror, replicas: 3 }, replicas: all, voters: all };
-  expect(sites.couldSpread(placement, 'replicas')).toBe(may);
+  expect(sites.couldSpread(placement, 'replicas')).toBe(true);
   expect(sites.couldSpread(placement, 'votes')).toBe(false);
 });
 
-it('places objects and moves votes to where neither this release nor an older one moves them again', async () => {
+it('places objects and moves votes to where nothing moves them again', async () => {
   const layouts = fc.array(
     fc.tuple(fc.constantFrom('a', 'a', 'b', 'b', 'c'), fc.nat(4), fc.nat(99)),
     {
@@ -158,12 +157,6 @@ it('places objects and moves votes to where neither this release nor an older on
       const placement = { policy, replicas, voters: group.map(({ host }) => host) };
       expect(sites.couldSpread(placement, 'replicas')).toBe(false);
       expect(sites.couldSpread(placement, 'votes')).toBe(false);
-      // Release 0.6.0 moves a vote to a site that has at least two fewer.
-      const beside = (host: HostId): number =>
-        group.filter((one) => sites.of(one.host) === sites.of(host)).length;
-      const movable = placement.voters.filter((host) => !replicas.includes(host));
-      for (const { host } of others.filter((one) => !placement.voters.includes(one.host)))
-        expect(Math.max(0, ...movable.map(beside))).toBeLessThan(beside(host) + 2);
     }
   });
   await fc.assert(property, { numRuns: 300 });

@@ -38,7 +38,7 @@ type Entry =
   /** The whole state. */
   | { readonly object: ObjectId; readonly state: AcceptorState }
   | { readonly head: JournaledHead; readonly changes: readonly unknown[] }
-  /** Older releases ignore the lists of ids, and would reject an entry of a new kind. `forgottenIds` are mixed ids. */
+  /** `forgottenIds` are mixed ids. */
   | {
       readonly committed: readonly Committed[];
       readonly forgottenIds?: readonly ForgottenId[];
@@ -46,7 +46,7 @@ type Entry =
     }
   | Dropped;
 
-/** Drops a register. `forgotten` keeps its id among the mixed ids, and `dropped` needs feature level 7. */
+/** Drops a register. Only releases before 0.8.0 wrote `forgotten`, which keeps its id among the mixed ids. */
 export type Dropped = {
   readonly object: ObjectId;
   /** The VM that has ended with the object. Both ids are kept. */

@@ -93,7 +93,7 @@ export interface Acceptor {
     ids: readonly ForgottenId[],
     done: (error: HoldfastError | null) => void,
   ): void;
-  /** Drops the mixed ids for good. From then on, no state is created for a voter that was named below feature level 7. */
+  /** Drops the mixed ids for good. From then on, no state is created for a voter without the mark of release 0.8.0. */
   shedMixedIds(): Promise<void>;
 }
 

@@ -5,6 +5,7 @@
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import {
   groupsOf,
@@ -310,7 +311,7 @@ export class Change {
     if (!isVotingStep(current ?? this.#voting, record))
       return `Invalid change of the voters of ${nameOf(this.#target)}`;
     if (fromMemory && current !== null) this.#patch = patchBetween(current, record);
-    const limitBytes = this.#context.maxRecordBytes();
+    const limitBytes = limits.maxRecordBytes + limits.recordOverdraftBytes;
     const grown = (found.maxBytes ?? Number.POSITIVE_INFINITY) + maxGrowth(this.#patch);
     this.#maxBytes =
       this.#patch !== null && grown <= limitBytes

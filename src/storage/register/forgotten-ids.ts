@@ -10,8 +10,8 @@ const idsPerEntry = 10_000;
 
 export type ForgottenId = ObjectId | VmId;
 
-/** `vms`: the ids of removed VMs and of their namespace objects. `mixed`: those of all objects that were forgotten below
- * feature level 7. */
+/** `vms`: the ids of removed VMs and of their namespace objects. `mixed`: those of all objects that were forgotten before
+ * release 0.8.0. */
 export type ForgottenSet = 'vms' | 'mixed';
 
 export type ReadonlyForgottenIds = Omit<ForgottenIds, 'add' | 'shed'>;

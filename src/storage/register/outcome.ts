@@ -83,7 +83,6 @@ export interface ChangeContext {
   readonly timeouts: VoterTimeouts;
   /** Returns a number that identifies a change within this run. */
   newCall(): number;
-  maxRecordBytes(): number;
   newBallot(): Ballot;
   /** Makes all later ballots of this host higher than this one. */
   saw(ballot: Ballot | null): void;

@@ -32,6 +32,8 @@ import type { ChangeOptions, Decide, Outcome } from './outcome.ts';
 import { Proposer } from './proposer.ts';
 import { VoterTimeouts } from './timeouts.ts';
 
+const largestRecordBytes = limits.maxRecordBytes + limits.recordOverdraftBytes;
+
 const object = objectId('object-1');
 const self = hostId('me');
 const voters: Voter[] = ['1', '2', '3'].map((name) => ({
@@ -318,7 +320,7 @@ describe('a change', () => {
   it('goes as a whole where the voters change, and is refused where it would grow too large', () => {
     appendTo('');
     bench.answer('accept', { 1: accepted, 2: accepted });
-    const piece = 'x'.repeat(limits.maxRecordBytes / 8);
+    const piece = 'x'.repeat(largestRecordBytes / 8);
     for (let count = 0; count < 7; count += 1) {
       bench.change(append(piece));
       bench.answerChange({ 1: accepted, 2: accepted });
@@ -361,7 +363,7 @@ describe('a change', () => {
   });
 
   it('refuses a record that is too large, or that changes the voters', () => {
-    for (const name of ['x'.repeat(limits.maxRecordBytes), 'voters']) {
+    for (const name of ['x'.repeat(largestRecordBytes), 'voters']) {
       const voters2 = name === 'voters' ? voters.slice(1) : voters;
       bench.change(() => ({ write: record(name, null, 1, voters2) }));
       bench.answer('prepare', { 1: promised(ballot(4), record('x'), true), 2: empty });

@@ -5,7 +5,7 @@
 import type { Ballot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation, ObjectId } from '../../model/ids.ts';
-import { limits, type Timings } from '../../model/limits.ts';
+import { type Timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import { Deadlines, type Due } from '../../peer/deadlines.ts';
 import { noPayload } from '../../peer/frame.ts';
@@ -52,8 +52,6 @@ interface ProposerOptions {
   readonly probe: Probe;
   readonly timings: Timings;
   readonly timeouts: VoterTimeouts;
-  /** Absent: `limits.maxRecordBytes`. */
-  readonly maxRecordBytes?: () => number;
   /** The incarnation in the store's superblock, or the reason why there is none: then nothing can be proposed. */
   readonly incarnation: Incarnation | HoldfastError;
   /** `notified` lists the hosts whose voters have the record and are notified that it is committed. */
@@ -152,7 +150,6 @@ export class Proposer {
       random: this.#options.random.stream('register'),
       probe: this.#options.probe,
       timeouts,
-      maxRecordBytes: this.#options.maxRecordBytes ?? (() => limits.maxRecordBytes),
       newCall: () => ++this.#calls,
       newBallot: () => {
         this.#counter += 1;

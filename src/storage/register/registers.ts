@@ -82,8 +82,6 @@ interface RegistersOptions extends LearnerEvents {
   readonly admission: Admission;
   readonly timings: Timings;
   readonly commitMs: CommitMs;
-  /** Absent: `limits.maxRecordBytes`. */
-  readonly maxRecordBytes?: () => number;
   /** Which hosts are behind a witness's line, and the peer through which the proposer shares it. Absent: none is. */
   readonly far?: { readonly isFar: (host: HostId) => boolean; readonly peer: Peer };
   /** Called when a record is committed. Calls may repeat and come out of order: the higher ballot wins. `notified`

@@ -37,7 +37,7 @@ interface ShortFormsOptions {
 /** The proposer's end. */
 export function withShortForms(options: ShortFormsOptions): Peer {
   const { isFar, known } = options;
-  /** Voters that have sent a short promise in the present session. Releases before 0.7.0 send none. */
+  /** Voters that have sent a short promise in the present session. */
   const able = new Set<HostId>();
   options.peer.onSession((host) => able.delete(host));
   const paced = options.paced((to, type, body) => {

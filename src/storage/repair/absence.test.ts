@@ -28,7 +28,6 @@ function absenceWith(votes: number) {
       lastFrom: () => ({ receivedAtMs: 0, sinceMs: 0, store, digest: '' }),
     },
     members: () => [h1],
-    mayRetire: () => true,
   });
 }
 

@@ -40,8 +40,6 @@ interface AbsenceOptions {
   readonly members: () => readonly HostId[];
   /** The host is in maintenance and keeps its data. */
   readonly isExpectedBack?: (host: HostId) => boolean;
-  /** Replaced replicas are retired. Otherwise a device that returns after an early rebuild would lose them. */
-  readonly mayRetire: () => boolean;
 }
 
 export function createAbsence(options: AbsenceOptions): Absence {
@@ -148,7 +146,6 @@ export function createAbsence(options: AbsenceOptions): Absence {
 /** By the report of a host that answers. On a host in maintenance, somebody may be working on the drives. */
 function deadInMs(options: AbsenceOptions, host: HostId, store: StoreId): number {
   const heard = options.heartbeats.lastFrom(host);
-  const isBelieved =
-    heard !== null && options.mayRetire() && options.isExpectedBack?.(host) !== true;
+  const isBelieved = heard !== null && options.isExpectedBack?.(host) !== true;
   return (isBelieved ? deviceWith(heard.store, store)?.deadInMs : null) ?? Infinity;
 }

@@ -55,8 +55,6 @@ export interface AuditsOptions {
   readonly retirement: Retirement;
   readonly disks: Pick<ServedDisks, 'openDisk'>;
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
-  /** Whether the cluster's feature level allows format 2. */
-  readonly mayConvert: () => boolean;
   readonly emit: (type: EventType, text: string, vm: { vm: VmId; name: string }) => void;
 }
 
@@ -106,10 +104,10 @@ export class Audits {
 
   /** Never rejects. */
   async audit(disk: OpenDisk): Promise<void> {
-    const { log, mayConvert, directory } = this.#options;
+    const { log, directory } = this.#options;
     const { object } = disk;
     try {
-      await disk.audit(mayConvert(), directory.disk(object)?.acceptFrom);
+      await disk.audit(directory.disk(object)?.acceptFrom);
       this.#failures.delete(object);
     } catch (error) {
       const { message } = asHoldfastError(error);
@@ -138,10 +136,10 @@ export class Audits {
   }
 
   async #pass(): Promise<void> {
-    const { clock, mayConvert } = this.#options;
+    const { clock } = this.#options;
     const isFull = clock.now() >= this.#nextPassMs;
     if (isFull) this.#nextPassMs = clock.now() + this.#periodMs;
-    for (const object of isFull ? this.#allDisks() : mayConvert() ? [...this.#urgent] : []) {
+    for (const object of isFull ? this.#allDisks() : [...this.#urgent]) {
       if (this.#job.isStopped) return;
       await this.#checkIfResponsible(object);
     }
@@ -159,9 +157,9 @@ export class Audits {
   /** Files are often damaged while their host is off, and an operator may stop the next host a minute later. A disk in use
    * needs no such check: its writer opens the replica again. Returns the disks with damage. */
   async #inspectOwn(objects: readonly ObjectId[]): Promise<ObjectId[]> {
-    const { self, directory, mayConvert, isStoreReachable } = this.#options;
+    const { self, directory, isStoreReachable } = this.#options;
     const damaged: ObjectId[] = [];
-    for (const object of mayConvert() ? objects : []) {
+    for (const object of objects) {
       const record = directory.disk(object);
       const vm = record && directory.namespace(record.vm);
       if (this.#job.isStopped) break;
@@ -185,11 +183,11 @@ export class Audits {
   }
 
   async #check(record: DiskRecord, vm: NamespaceRecord): Promise<void> {
-    const { disks, mayConvert } = this.#options;
+    const { disks } = this.#options;
     const open = disks.openDisk(record);
     if (open !== null) return this.audit(open);
-    const mustOpen = isUrgent(record) && mayConvert();
-    if (!mustOpen && !(await this.#isSuspect(record, vm))) return void this.#due.delete(record.id);
+    if (!isUrgent(record) && !(await this.#isSuspect(record, vm)))
+      return void this.#due.delete(record.id);
     if (this.#due.has(record.id)) return;
     this.#due.add(record.id);
     this.#announce(record);

@@ -20,7 +20,6 @@ type Options = Omit<SessionOptions, 'locks' | 'log'> &
   Pick<ClusterView, 'sites' | 'absence' | 'relocations'> & {
     readonly self: HostId;
     readonly jobs: Jobs;
-    readonly mayRetire: () => boolean;
   };
 
 /** Nobody writes to a dormant object, so it needs no second copy of new writes. */
@@ -81,10 +80,10 @@ export class DormantMoves {
   }
 
   #isMoving(record: DiskRecord): boolean {
-    const { self, directory, disks, work, mayRetire } = this.#options;
+    const { self, directory, disks, work } = this.#options;
     if (record.blueprint.mirrors.length > replicaCount(record.policy)) return true;
     const among: WorkReason[] = ['move', 'audit'];
-    if (directory.namespace(record.vm)?.lock.holder === self && mayRetire()) among.push('lost');
+    if (directory.namespace(record.vm)?.lock.holder === self) among.push('lost');
     // An object that was opened for an audit stays open until the audit's findings are repaired.
     const isOpen = this.#pending.has(record.id) && disks.openDisk(record) !== null;
     if (isOpen || this.#isKept(record)) among.push('layout', 'stale');

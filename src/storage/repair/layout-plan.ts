@@ -53,10 +53,6 @@ interface LayoutPlannerOptions extends ClusterView {
   readonly openDisk: (record: DiskRecord) => OpenDisk | null;
   /** The hosts' free space, without deducting what replicas that are out of sync may still take. */
   readonly hostsAsTheyAre: (only?: HostId) => PlacementHost[];
-  readonly mayAddTwins: () => boolean;
-  readonly mayAddStripes: () => boolean;
-  readonly mayMoveStripes: () => boolean;
-  readonly mayRetire: () => boolean;
   /** See `PartialRepair.giveWayTo`. */
   readonly onBlocked: (rebuild: BlockedRebuild) => Promise<void>;
 }
@@ -70,7 +66,7 @@ export class LayoutPlanner {
 
   /** Returns the next step, if there is one and this host has the disk open. */
   step(record: DiskRecord): LayoutAction | null {
-    const { openDisk, moves, replicaSpace, placementHosts, mayAddTwins } = this.#options;
+    const { openDisk, moves, replicaSpace, placementHosts } = this.#options;
     const disk = openDisk(record);
     if (disk === null) return null;
     const { next } = record;
@@ -81,7 +77,7 @@ export class LayoutPlanner {
     const copy = (what: CopyKind): LayoutAction => ({ kind: 'copy', what });
     const step = layoutStep(record, this.#viewOf(record));
     if (step === null) {
-      if (stripeMoveOf(record.blueprint) !== null || !mayAddTwins()) return null;
+      if (stripeMoveOf(record.blueprint) !== null) return null;
       if (this.isLastCopyCrowded(record)) {
         // Whether the missing replica has a place depends on the amount of data.
         if (!record.blueprint.thick) replicaSpace.measure(record, disk).catch(() => undefined); // the disk was closed
@@ -94,9 +90,7 @@ export class LayoutPlanner {
       case 'move':
         return moves.isDue(record) ? copy('move') : null;
       case 'addMirror':
-        return copy(
-          mayAddTwins() && this.#isLoneLayer(record) && this.#twin(record) ? 'twin' : 'addMirror',
-        );
+        return copy(this.#isLoneLayer(record) && this.#twin(record) ? 'twin' : 'addMirror');
       case 'restripe':
         return copy('restripe');
       default:
@@ -159,18 +153,18 @@ export class LayoutPlanner {
   /** Whether the component's device has filled up during its first copy, or while the disk has no whole replica, so that
    * balancing cannot move it. Waiting for `repairDelay` would gain nothing then. */
   isCrowdedOut(record: DiskRecord, one: Component): boolean {
-    const { layoutChange, replicaSpace, mayRetire } = this.#options;
+    const { layoutChange, replicaSpace } = this.#options;
     const givenUp = layoutChange.givenUpBefore(one.id);
     // A copy that fills a device for the second time waits, or a disk that fits nowhere would go back and forth.
     const isUrgent =
       givenUp === undefined
-        ? !record.inSync.includes(one.id) && wholeReplicas(record).length === 0 && mayRetire()
+        ? !record.inSync.includes(one.id) && wholeReplicas(record).length === 0
         : !givenUp.includes(one.store);
     return isUrgent && this.wasRefused(record, one) && replicaSpace.isBeyondLimit(one);
   }
 
   #viewOf(record: DiskRecord) {
-    const { self, sites, relocations, absence, isStoreReachable, mayAddTwins } = this.#options;
+    const { self, sites, relocations, absence, isStoreReachable } = this.#options;
     // A move gives up a successor whose device has filled up or fails, and is planned again.
     const { mirrors } = record.blueprint;
     const move = stripeMoveOf(record.blueprint);
@@ -188,7 +182,7 @@ export class LayoutPlanner {
       isAway: (one: Component) => !isStoreReachable(one.host, one.store) || isStuck(one),
       isLost: (one: Component) => absence.isGone(one.host, one.store) || isStuck(one),
       isLeaving: (one: Component) => relocations.isLeaving(record, one),
-      ...(mayAddTwins() && { isCrowded: (one: Component) => this.#isOnFullDevice(one) }),
+      isCrowded: (one: Component) => this.#isOnFullDevice(one),
     };
   }
 
@@ -217,12 +211,11 @@ export class LayoutPlanner {
 
   /** A whole layout for the policy, on the present hosts if possible. */
   #layout(record: DiskRecord, hosts: readonly PlacementHost[]): Copy {
-    const { goesByUse, mayAddStripes } = this.#options;
     const { sizeBytes, blueprint } = record;
     const present = [...new Set(components(blueprint).map(({ host }) => host))];
-    return bySizeOrData(record, goesByUse(), (shaped) => {
+    return bySizeOrData(record, true, (shaped) => {
       const shape = shapeOf(shaped);
-      const stripes = mayAddStripes() ? stripesFor(shape, sizeBytes, hosts) : shape.stripes;
+      const stripes = stripesFor(shape, sizeBytes, hosts);
       const { dataHosts } = placeObject({ ...shape, stripes }, sizeBytes, hosts, present);
       return { by: 'layout', record: shaped, places: dataHosts };
     });
@@ -248,13 +241,12 @@ export class LayoutPlanner {
 
   /** Like a twin, this goes by the last estimate of the data, so a copy that fits nowhere keeps no other step waiting. */
   #relief(record: DiskRecord, hosts: readonly PlacementHost[]): Move | null {
-    const { replicaSpace, mayMoveStripes } = this.#options;
+    const { replicaSpace } = this.#options;
     const isFull = (one: Component): boolean => this.#isOnFullDevice(one);
     const last = crowdedLastCopy(record, isFull);
     if (last === null) return null;
     const dataBytes = replicaSpace.recentDataBytes(record);
-    const alone =
-      last.stripes.length > 1 && mayMoveStripes() ? last.stripes.find(isFull) : undefined;
+    const alone = last.stripes.length > 1 ? last.stripes.find(isFull) : undefined;
     return planRelief(this.#options, record, last, hosts, { dataBytes, alone });
   }
 
@@ -267,14 +259,14 @@ export class LayoutPlanner {
   }
 
   #twinView(record: DiskRecord): TwinView {
-    const { obstacles, goesByUse, placementHosts, replicaSpace } = this.#options;
+    const { obstacles, placementHosts, replicaSpace } = this.#options;
     const dataBytes = replicaSpace.recentDataBytes(record);
-    return { ...this.#viewOf(record), obstacles, goesByUse, hosts: placementHosts, dataBytes };
+    return { ...this.#viewOf(record), obstacles, hosts: placementHosts, dataBytes };
   }
 
   /** A twin counts as a place too, because the disk gets one when no other host has room. */
   async #blocked(record: DiskRecord, lost: Component): Promise<BlockedRebuild> {
-    const { placementHosts, replicaSpace, mayAddTwins } = this.#options;
+    const { placementHosts, replicaSpace } = this.#options;
     const shaped = byItsData(record) ?? record;
     if (isOvercommitted(shaped)) await this.#measure(record);
     const share = isOvercommitted(shaped) ? replicaSpace.dataBytes(shaped) / record.sizeBytes : 1;
@@ -288,7 +280,7 @@ export class LayoutPlanner {
       const to = ifRoom(() => rebuildTarget(this.#options, withRoom, shaped, lost));
       if (to !== null) return to.store === store;
       const view = { ...this.#twinView(record), hosts: () => hosts, isLeaving: () => false };
-      return mayAddTwins() && planTwin(view, record) !== null;
+      return planTwin(view, record) !== null;
     };
     const stripe = placedComponents(record.blueprint).find(({ id }) => id === lost.id)?.stripe ?? 0;
     return { record, stripe, neededBytes, fitsWith };

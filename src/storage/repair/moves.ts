@@ -35,9 +35,6 @@ export interface MovesOptions extends ChooserView {
   readonly isStoreReachable: StoreReachable;
   /** The last report on the device; null if its host is unreachable. */
   readonly deviceOf: (device: Target) => DeviceReport | null;
-  readonly mayMoveStripes: () => boolean;
-  /** Whether the cluster's feature level lets a replica and its successor share a host, as in a drain. */
-  readonly mayShareHost: () => boolean;
 }
 
 export class Moves {
@@ -95,7 +92,7 @@ export class Moves {
   }
 
   #required(record: DiskRecord): Search[] {
-    const { relocations, mayMoveStripes } = this.#options;
+    const { relocations } = this.#options;
     if (!relocations.hasLeavingReplica(record) || !hasPolicyLayout(record)) return [];
     const mustLeave = (one: Component): boolean => relocations.mustLeave(record, one);
     const away = this.#awayOf(record, mustLeave);
@@ -105,7 +102,7 @@ export class Moves {
         throw new HoldfastError('inaccessible', `its replica on ${away.host} is unreachable`);
       const evacuated = replicasOf(record).find(({ host }) => relocations.isEvacuated(host));
       if (evacuated) return this.#move(record, hosts, { ...evacuated, reason: 'evacuation' });
-      const drained = drainedReplica(record, (it) => relocations.isDrained(it), mayMoveStripes());
+      const drained = drainedReplica(record, (it) => relocations.isDrained(it));
       if (drained) return this.#move(record, hosts, { ...drained, reason: 'drain' });
       return relocations.planOrder(record, hosts);
     };
@@ -113,16 +110,15 @@ export class Moves {
   }
 
   #offSlowDevices(record: DiskRecord): Search[] {
-    const { relocations, deviceOf, mayMoveStripes, mayShareHost } = this.#options;
+    const { relocations, deviceOf } = this.#options;
     const isLeaving = (one: Component): boolean => relocations.isLeaving(record, one);
     if (!relocations.hasSlowReplica(record) || !this.#isReady(record, isLeaving)) return [];
     const searchFor = (replica: ReplicaAt, slow: Component): Search => {
       const isEligible = (device: Target): boolean => {
         const [to, from] = [deviceOf(device), deviceOf(slow)];
-        if (device.host === slow.host && !mayShareHost()) return false;
         return to !== null && from !== null && isMuchFaster(to, from);
       };
-      const alone = replica.stripes.length > 1 && mayMoveStripes() ? [slow] : [];
+      const alone = replica.stripes.length > 1 ? [slow] : [];
       const wanted = { ...replica, reason: 'slow', alone, isEligible } as const;
       return (hosts, dataBytes) =>
         this.#move(record, hosts, { ...wanted, dataBytes }, 'slow-device');

@@ -181,7 +181,7 @@ export class OfflineRepair {
     });
   }
 
-  /** A disk's record does not change when the feature level rises, a site or a host returns, or this host learns the sizes of
+  /** A disk's record does not change when a site or a host returns, or this host learns the sizes of
    * its devices. */
   private *findMisplaced(): Work<void> {
     const { clock, directory, work } = this.options;

@@ -52,7 +52,6 @@ interface Sources extends ChooserView {
   readonly obstacles: RepairObstacles;
   readonly heartbeats: Pick<Heartbeats, 'isReachable' | 'lastFrom'>;
   readonly retreats: { dueInMs(host: HostId): number };
-  readonly mayAddTwins: () => boolean;
   readonly isMember: (host: HostId) => boolean;
 }
 
@@ -176,9 +175,9 @@ function withTwin(
   record: DiskRecord,
   wait: RepairWait | null,
 ): RepairWait | null {
-  const { isReachable, absence, roomy, mayAddTwins } = view;
+  const { isReachable, absence, roomy } = view;
   if (wait?.reason !== 'host' && wait?.reason !== 'space') return wait;
-  if (!mayAddTwins() || isLockedByAbsent(view, vm)) return wait;
+  if (isLockedByAbsent(view, vm)) return wait;
   const isAway = ({ host, store }: Component): boolean => !isReachable(host, store);
   const away = components(record.blueprint).filter(isAway);
   const inSync = record.inSync.filter((id) => away.every((one) => one.id !== id));

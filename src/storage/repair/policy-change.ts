@@ -59,7 +59,6 @@ interface PolicyChangeOptions extends ChooserView {
   readonly stayingHosts: () => number;
   readonly hasEvacuation: () => boolean;
   readonly exclusions: Exclusions;
-  readonly mayAddStripes: () => boolean;
   /** See `measureShare`. */
   readonly usedShare: (record: DiskRecord) => Promise<number | null>;
 }
@@ -153,19 +152,22 @@ function assertRoom(
   const replicas = replicaCount(policy);
   if (kept >= replicas) return 'size';
   // The stripes of a new layout depend on the room, so the chooser is asked for the size and for the data in turn.
-  const view = { ...options, goesByUse: () => false };
   return bySizeOrData(
     { ...record, policy, blueprint: underPolicy(current, policy) },
-    options.goesByUse(),
+    true,
     (shaped) => {
       const stays = taken.length > 0 && hasPolicyStripes(current, policy);
-      const count = stays
-        ? stripeCount(current)
-        : stripesFor(shapeOf(shaped), sizeBytes, options.mayAddStripes() ? hosts : []);
+      const count = stays ? stripeCount(current) : stripesFor(shapeOf(shaped), sizeBytes, hosts);
       const layout = blueprint(id, { ...policy, stripes: count }, sizeBytes, present.slice(0, 1));
-      const wanted = { reason: 'policy', stripes: components(layout), taken, dataBytes } as const;
+      const wanted = {
+        reason: 'policy',
+        stripes: components(layout),
+        taken,
+        dataBytes,
+        needsFullSize: true,
+      } as const;
       const able =
-        kept + hostsWithRoom(view, hosts, { ...shaped, blueprint: layout }, wanted).length;
+        kept + hostsWithRoom(options, hosts, { ...shaped, blueprint: layout }, wanted).length;
       if (able >= replicas) return isOvercommitted(shaped) ? 'data' : 'size';
       const amount =
         dataBytes > 0 ? `about ${roundSize(Math.ceil(dataBytes))}` : roundSize(sizeBytes);
@@ -256,7 +258,7 @@ export function followed(
   const least = Math.min(kept, Math.max(ofPaths, Math.floor((members - 1) / 2)));
   const wanted = isKnown ? Math.max(needed, least) : Math.max(needed, tolerated);
   const isSaid = said.every((disk, index) => disk === spec.disks?.[index]);
-  // An older release counts all parts of snapshots as required.
+  // An older release may have counted all parts of snapshots as required.
   if (wanted === tolerated && isSaid) return withOptional(current, spec);
   const { lowered: _, ...unmarked } = current;
   return {

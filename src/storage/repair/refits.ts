@@ -39,8 +39,6 @@ interface RefitsOptions {
   readonly placementHosts: () => PlacementHost[];
   readonly isStoreReachable: StoreReachable;
   readonly spaceOf: SpaceOf;
-  /** Whether the cluster's feature level allows more stripes than the policy has. */
-  readonly mayAddStripes: () => boolean;
 }
 
 export class Refits {
@@ -102,8 +100,7 @@ export class Refits {
 
   /** The hosts for a new layout; null unless a guest may write to the disk, and no other repair or move is under way. */
   #hostsFor(record: DiskRecord): PlacementHost[] | null {
-    const { clock, directory, relocations, isStoreReachable, mayAddStripes } = this.#options;
-    if (!mayAddStripes()) return null;
+    const { clock, directory, relocations, isStoreReachable } = this.#options;
     const resting = this.#resting.get(record.id);
     if (resting?.sizeBytes === record.sizeBytes && clock.now() < resting.untilMs) return null;
     // A replica on a full device is out of sync, and may fit nowhere else without more stripes.

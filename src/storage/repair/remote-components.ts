@@ -17,8 +17,6 @@ export interface RemoteComponentsOptions {
   readonly peer: Peer;
   readonly clock: Clock;
   readonly deviceBackoff: DeviceBackoff;
-  /** Whether the cluster's feature level allows format 2. */
-  readonly mayConvert: () => boolean;
   /** Null: the disk is not open on this host. */
   readonly openDisk: (record: DiskRecord) => OpenDisk | null;
 }
@@ -95,7 +93,7 @@ export class RemoteComponents {
       sizeBytes: component.sizeBytes,
       store: component.store,
       ...how,
-      ...((record.format === 2 || options.mayConvert()) && { format: 2 }),
+      format: 2,
     };
     const startedAtMs = options.clock.now();
     try {

@@ -20,16 +20,16 @@ const record = records.disk(1, { policy, sizeBytes: 50 * GiB, blueprint: layout 
 const optional = ['slow', 'sites', 'locality'];
 const required = ['rebuild', 'evacuation', 'drain', 'policy', 'filling', 'twin'];
 
-function goingByData({ goesByUse = true, obstacle = null, disk = record }) {
+function goingByData({ needsFullSize = false, obstacle = null, disk = record }) {
   const view = {
     sites: sitesOf(sitesByHost),
-    goesByUse: () => goesByUse,
     obstacles: { of: () => obstacle },
   };
   const { stripes } = layout.mirrors[0];
   return [...required, ...optional, 'partial'].filter(
     (reason) =>
-      ifRoom(() => placeSuccessor(view, hosts, disk, { reason, stripes }))?.record.overcommitted,
+      ifRoom(() => placeSuccessor(view, hosts, disk, { reason, stripes, needsFullSize }))?.record
+        .overcommitted,
   );
 }
 
@@ -37,8 +37,8 @@ it('places every whole replica by its data if its size fits nowhere', () => {
   expect(goingByData({})).toEqual([...required, ...optional]);
 });
 
-it('does so only for a rebuild until the upgrade is finished', () => {
-  expect(goingByData({ goesByUse: false })).toEqual(['rebuild']);
+it('does so only for a rebuild if the copy needs its full size', () => {
+  expect(goingByData({ needsFullSize: true })).toEqual(['rebuild']);
 });
 
 it('does not try an optional move again whose data has not fitted', () => {

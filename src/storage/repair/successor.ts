@@ -27,8 +27,6 @@ import { byItsData } from './replica-space.ts';
 export interface ChooserView {
   readonly sites: Sites;
   readonly obstacles: Pick<RepairObstacles, 'of'>;
-  /** Whether the cluster's feature level lets copies go by used space. */
-  readonly goesByUse: () => boolean;
 }
 
 /** The copy that needs a place. */
@@ -51,6 +49,8 @@ export interface Wanted {
   readonly ignoresRatio?: true;
   /** How many bytes of data the replica holds. Absent: that has not been measured. */
   readonly dataBytes?: number;
+  /** The copy goes by its size, even if only its data would fit. */
+  readonly needsFullSize?: boolean;
   /** Rules out devices for what only the caller knows, such as their speed. */
   readonly isEligible?: (device: Pick<Component, 'host' | 'store'>) => boolean;
 }
@@ -193,8 +193,8 @@ export function placeSuccessor(
 ): Place {
   const { isOptional, room }: Rule = rules[wanted.reason];
   const isShort = isOptional && view.obstacles.of(record.id)?.isSpace === true;
-  // Older releases go by the data only for a rebuild.
-  const isAllowed = wanted.reason === 'rebuild' || (room.at(-1) !== 'size' && view.goesByUse());
+  const isAllowed =
+    wanted.reason === 'rebuild' || (room.at(-1) !== 'size' && !wanted.needsFullSize);
   return bySizeOrData(record, isAllowed && !isShort, (shaped) => {
     const place = (by: Room) => new Search(view.sites, hosts, shaped, wanted, by).place();
     const isMarked = shaped.overcommitted === true && shaped.blueprint.thick !== true && !isShort;

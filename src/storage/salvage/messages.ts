@@ -12,7 +12,7 @@ export interface SalvageMessages {
   'salvage.inspect': Message<SalvageSource, ComponentFacts>;
   /** The payload of the response is the data. */
   'salvage.read': Message<SalvageRead, SalvagedPiece>;
-  /** The payload is all of the range, and only what the drive does not have is `bad`. Releases up to 0.6.0 answer `bad-request`. */
+  /** The payload is all of the range, and only what the drive does not have is `bad`. */
   'salvage.unchecked': Message<UncheckedRead, Pick<SalvagedPiece, 'bad'>>;
 }
 
@@ -39,7 +39,7 @@ export interface ComponentFacts {
 export interface SalvageRead extends SalvageSource {
   readonly offset: number;
   readonly end: number;
-  /** All writes were flushed, so a block that its checksum does not confirm is bad. From feature level 3 on. */
+  /** All writes were flushed, so a block that its checksum does not confirm is bad. */
   readonly isFlushed?: true;
 }
 
@@ -55,7 +55,7 @@ export interface SalvagedPiece {
   readonly bad: readonly number[];
   /** Bytes that are in the payload although their checksums could not confirm them. */
   readonly unverifiedBytes: number;
-  /** Offsets of their blocks. Releases up to 0.7.0 do not say. */
+  /** Offsets of their blocks; absent: there are none. */
   readonly unverified?: readonly number[];
 }
 

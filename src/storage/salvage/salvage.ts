@@ -22,15 +22,7 @@ import { openImageReader } from './image-reader.ts';
 import { MergedReader } from './merged-reader.ts';
 import type { SalvageMessages } from './messages.ts';
 import { formerVm, type RemainsOptions, remainsOf } from './remains.ts';
-import {
-  describe,
-  inspect,
-  outdatedHosts,
-  overlayOf,
-  setback,
-  survey,
-  surveyLayouts,
-} from './survey.ts';
+import { describe, inspect, overlayOf, setback, survey, surveyLayouts } from './survey.ts';
 import { pieceReader, type Source, SurvivorReader } from './survivor-reader.ts';
 
 interface Options extends RemainsOptions {
@@ -88,7 +80,6 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       return {
         namespace,
         disks: sources.map(({ view }) => view),
-        outdatedHosts: [...new Set(sources.flatMap(({ stripes }) => outdatedHosts(stripes)))],
       };
     },
     async salvageDisks(from, to, accepted, { isCancelled, flatten, onProgress, merges }) {

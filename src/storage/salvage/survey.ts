@@ -1,9 +1,7 @@
 // Finds the components of a disk that can still be read, and ranks those of each stripe.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { isFromOlderRelease } from '../../model/older-releases.ts';
 import {
   type Component,
   compareFences,
@@ -31,8 +29,6 @@ export interface Survivor {
   /** Null: it is unavailable. */
   readonly facts: ComponentFacts | null;
   readonly problem: string | null;
-  /** Its host runs a release without the salvage protocol. */
-  readonly isOutdated: boolean;
   /** It is unavailable, but its data file can be read without checksums. Only `withBareFiles` finds that out. */
   readonly isBare?: true;
   /** The partial replica that has it as its base. Only a survey for a recovery has these two. */
@@ -232,14 +228,10 @@ export async function inspect(
       state: isCurrent === true ? 'current' : behind,
       facts,
       problem: null,
-      isOutdated: false,
     };
   } catch (error) {
-    const isOutdated = isFromOlderRelease(error);
-    const problem = isOutdated
-      ? `${host} runs a release that cannot recover disks; upgrade it`
-      : asHoldfastError(error).message;
-    return { component, state: 'unavailable', facts: null, problem, isOutdated };
+    const problem = asHoldfastError(error).message;
+    return { component, state: 'unavailable', facts: null, problem };
   }
 }
 
@@ -260,14 +252,6 @@ function byWorth(a: Survivor, b: Survivor): number {
   ];
   const newer = of(b).map((value, index) => (value ?? 0) - (of(a)[index] ?? 0));
   return states.indexOf(a.state) - states.indexOf(b.state) || (newer.find((by) => by !== 0) ?? 0);
-}
-
-/** The hosts whose release keeps a stripe from having any source. */
-export function outdatedHosts(stripes: Survey): HostId[] {
-  return stripes
-    .filter(([best]) => best?.facts == null)
-    .flatMap((all) => all.filter(({ isOutdated }) => isOutdated))
-    .map(({ component }) => component.host);
 }
 
 /** Says why a stripe would be copied from a worse source than in the earlier survey; null if none would. A source that

@@ -1,10 +1,7 @@
 // Wires heartbeats, leases, registers and locks. They refer to each other, so the earlier ones get callbacks.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
-import { limits } from '../../model/limits.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import { daemonGraceMs } from '../../model/settings/settings.ts';
 import { followTimingProfile } from '../../model/settings/timing-profile.ts';
 import { BinHolds } from '../bin/holds.ts';
@@ -84,7 +81,6 @@ export function addConsensus(parts: Local) {
     journal,
     timings,
     admission: voter,
-    maxRecordBytes: () => maxRecordBytes(options),
     far: farVoters(parts),
     commitMs: (host) =>
       heartbeats.isReachable(host) ? (heartbeats.lastFrom(host)?.store.commitMs ?? 0) : null,
@@ -129,11 +125,6 @@ export function addConsensus(parts: Local) {
     inForce,
     ...space,
   };
-}
-
-function maxRecordBytes({ level }: Local['options']): number {
-  const mayOverdraw = hasFeature(level?.() ?? supportedLevel, 'recordOverdraft');
-  return limits.maxRecordBytes + (mayOverdraw ? limits.recordOverdraftBytes : 0);
 }
 
 function farVoters({ peer, clock, timings, topology, directory }: Local) {

@@ -1,7 +1,5 @@
 // Wires found replicas: their return into their disks, and the search for them.
 
-import { supportedLevel } from '../../model/feature-level.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { Claims } from '../found/claims.ts';
 import type { FoundMessages } from '../found/messages.ts';
@@ -10,12 +8,11 @@ import type { SalvageMessages } from '../salvage/messages.ts';
 import type { StoreParts } from './repair.ts';
 
 export function wireFound(parts: StoreParts): { claims: Claims; found: FoundSearch } {
-  const { options, heartbeats } = parts;
+  const { heartbeats } = parts;
   const all = {
     ...parts,
     peer: typedPeer<FoundMessages & SalvageMessages>(parts.peer),
     reachableHosts: () => parts.memberHosts().filter((host) => heartbeats.isReachable(host)),
-    mayMove: () => hasFeature(options.level?.() ?? supportedLevel, 'foundReplicas'),
   };
   return { claims: new Claims(all), found: new FoundSearch(all) };
 }

@@ -2,11 +2,9 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
-import { supportedLevel } from '../../model/feature-level.ts';
 import { incarnation as asIncarnation, type HostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Detours } from '../../model/link-health.ts';
-import { features } from '../../model/older-releases.ts';
 import { mappedList } from '../../model/primitives/mapped-list.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -28,7 +26,6 @@ import { createDirectory } from '../directory/directory.ts';
 import { DirectorySync } from '../directory/sync.ts';
 import { trackUsage } from '../directory/usage.ts';
 import { FormerStores } from '../found/former-stores.ts';
-import { floorOf } from '../journal/floor.ts';
 import { topologyOf } from '../link/topology.ts';
 import { LongestLease } from '../lock/longest-lease.ts';
 import { type StoreMember } from '../objects/host-views.ts';
@@ -51,8 +48,6 @@ export interface StoreOptions extends DeviceOptions {
   readonly members: () => readonly StoreMember[];
   /** The host was a member and has been removed permanently. */
   readonly isRemoved: (host: HostId) => boolean;
-  /** The cluster's feature level. Absent: the highest. */
-  readonly level?: () => number;
   /** This host is in a clean shutdown. */
   readonly isShuttingDown?: () => boolean;
   /** Absent: nothing is set. */
@@ -126,9 +121,6 @@ export async function openLocalState(options: StoreOptions) {
     ...usage,
     of: (store) => ({ ...usage.of(store), binBytes: binFiles.bytesOn(store) }),
   });
-  const atLevelOf = (feature: keyof typeof features) => (): boolean =>
-    (options.level?.() ?? supportedLevel) >= features[feature].level;
-  const mayForgetDisks = atLevelOf('forgottenDisks');
   return {
     options,
     self,
@@ -143,17 +135,6 @@ export async function openLocalState(options: StoreOptions) {
     memberHosts,
     isMember,
     topology,
-    mayConvert: atLevelOf('replicaFormat'),
-    mayAddTwins: atLevelOf('lastCopyTwin'),
-    mayAddStripes: atLevelOf('automaticStripes'),
-    goesByUse: atLevelOf('spaceBalancing'),
-    mayMoveStripes: atLevelOf('stripeMoves'),
-    mayRetire: atLevelOf('retiredReplicas'),
-    mayRetirePartials: atLevelOf('retiredPartials'),
-    mayForgetDisks,
-    // By the floor, so that all hosts mark them before the first one reaches the level.
-    marksVoters: (): boolean =>
-      mayForgetDisks() || floorOf(journal).floor() >= features.forgottenDisks.level,
     rollbacks,
     onRollback,
     journal,

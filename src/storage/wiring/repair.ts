@@ -1,8 +1,6 @@
 // Wires background work: repair of running and powered-off VMs, and garbage collection of components and tombstones.
 
-import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import { allComponents } from '../../model/record.ts';
 import { hasPartialReplicas, hasVoteRetreat } from '../../model/settings/settings.ts';
@@ -76,7 +74,6 @@ export function addRepair(parts: WithVmObjects) {
     spaceOf: hostViews.spaceOf,
     progressOf: (disk) => parts.resyncReports.of(disk),
     measureUse: (store) => measureUse(parts.devices, parts.binFiles, store),
-    mayMoveStripes: parts.mayMoveStripes,
     workingHosts: () => hostViews.workingHosts(),
     settings: options.settings,
   });
@@ -144,7 +141,7 @@ function wirePolicyChange(parts: WithVmObjects, view: ReturnType<typeof clusterV
     members: () => options.members().length,
     stayingHosts: () => view.relocations.stayingHosts(),
     usedShare: async (record) => {
-      const asked = parts.goesByUse() ? hostViews.workingHosts() : [];
+      const asked = hostViews.workingHosts();
       return measureShare({ peer: typedPeer<RelocationMessages>(peer) }, asked, record);
     },
     hasEvacuation: () => view.relocations.hasEvacuation(),
@@ -167,14 +164,14 @@ function isAboutToStop({ options, heartbeats }: WithVmObjects, host: HostId): bo
 }
 
 function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>): Retreats {
-  const { settings, level, members } = parts.options;
+  const { settings, members } = parts.options;
   return new Retreats({
     ...parts,
     ...view,
     members,
     log: parts.log.child('repair'),
     voterChange: wireVoterChange(parts),
-    isOn: () => hasFeature(level?.() ?? supportedLevel, 'voteRetreat') && hasVoteRetreat(settings),
+    isOn: () => hasVoteRetreat(settings),
     // While the cluster shuts down, hosts leave one by one, and any majority of them may be the first to return.
     isPaused: () => settings?.get('shutdown') != null,
     isAboutToStop: (host) => isAboutToStop(parts, host),
@@ -185,14 +182,13 @@ function wirePartials(
   parts: WithVmObjects,
   { absence }: ReturnType<typeof clusterView>,
 ): PartialRepair {
-  const { settings, level } = parts.options;
+  const { settings } = parts.options;
   return new PartialRepair({
     ...parts,
     log: parts.log.child('repair'),
     placementHosts: (only) =>
       parts.hostViews.placementHosts(only).map((host) => parts.deviceBackoff.apply(host)),
-    isOn: () =>
-      hasFeature(level?.() ?? supportedLevel, 'partialReplicas') && hasPartialReplicas(settings),
+    isOn: () => hasPartialReplicas(settings),
     isStopping: (host) => isAboutToStop(parts, host),
     isDead: ({ host, store }) => parts.heartbeats.isReachable(host) && absence.isGone(host, store),
   });
@@ -265,7 +261,6 @@ function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
     exclusions,
     placementHosts,
     obstacles: parts.obstacles,
-    goesByUse: parts.goesByUse,
     absentVoters: parts.absentVoters,
     isStoreReachable: parts.isReachable,
   };
@@ -273,7 +268,6 @@ function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
     ...view,
     clock,
     isStepRunning,
-    mayMoveStripes: parts.mayMoveStripes,
     slowStores: () => slowStores(parts),
     members: parts.memberHosts,
     settings: options.settings,
@@ -284,7 +278,6 @@ function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
     ...view,
     relocations,
     deviceOf: (device) => reportOn(parts, device),
-    mayShareHost: () => hasFeature(options.level?.() ?? supportedLevel, 'deviceDrain'),
   });
   return { ...view, moves, refits, absence, failingReplicas, relocations };
 }

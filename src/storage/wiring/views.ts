@@ -1,8 +1,6 @@
 // Wires what is derived from the directory and the heartbeats.
 
-import { supportedLevel } from '../../model/feature-level.ts';
 import { type HostId } from '../../model/ids.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import { AccessibleVms } from '../directory/accessible-vms.ts';
 import { FirstKnowledge } from '../objects/first-knowledge.ts';
 import { HostViews } from '../objects/host-views.ts';
@@ -46,7 +44,6 @@ export function addViews(parts: WithDisks) {
       !exclusions.now.hosts.has(host),
     settledMs: timings.repairDelayMs / 10,
     goneMs: timings.repairDelayMs,
-    mayMoveForMajority: () => hasFeature(options.level?.() ?? supportedLevel, 'prevailingSite'),
   });
   const vmViews = new VmViews(directory, isReachable, accessibleVms);
   const hostViews = new HostViews(
@@ -77,7 +74,6 @@ export function addViews(parts: WithDisks) {
     usage,
     heartbeats,
     members: parts.memberHosts,
-    mayRetire: parts.mayRetire,
     isExpectedBack: (host) => maintenanceOf(options, host) === 'on',
   });
   const isStaying = ({ host }: { readonly host: HostId }): boolean =>

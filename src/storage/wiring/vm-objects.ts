@@ -12,7 +12,6 @@ import { defaultThresholds } from '../devices/fullness.ts';
 import { deviceWith } from '../devices/report.ts';
 import { AccessibleVms } from '../directory/accessible-vms.ts';
 import { isSupported } from '../directory/needs.ts';
-import { floorOf } from '../journal/floor.ts';
 import { VmCreator } from '../objects/create.ts';
 import { Janitor } from '../objects/janitor.ts';
 import { createMetadata } from '../objects/metadata.ts';
@@ -41,7 +40,6 @@ export function addVmObjects(parts: WithViews) {
     ...parts,
     remover,
     images: options.images,
-    marksPins: () => floorOf(parts.journal).floor() >= 2,
     caughtUp: () => sync.caughtUp(),
     placementHosts: () => hostViews.placementHosts(),
     members: options.members,

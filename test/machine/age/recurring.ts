@@ -341,18 +341,17 @@ function passingVmSite(): Site {
 /** A daemon keeps its `Access` beside its host. */
 function accessOf(site: AgingSite): Access {
   const { host, name } = site.cluster.machine('host-1');
-  const { clock, settings, manager } = host!;
+  const { clock, settings } = host!;
   const random = site.cluster.world.random.stream('access');
   const access = createAccess({
     ...offlineSignIn,
-    ...{ self: name, settings, random, clock, upgrade: manager.upgrade },
+    ...{ self: name, settings, random, clock },
     secrets: {
       create: () => random.id(),
       digest: (text) => `${text}#`,
       hashPassword: async (text) => `${text}#`,
       checkPassword: async (text, hash) => hash === `${text}#`,
     },
-    level: () => host!.levels().level,
     addEvent() {},
   });
   site.beside.push(access);

@@ -1,20 +1,16 @@
-// What the operator sees of the conversion of disks that follows an upgrade.
+// What the operator sees of the conversion of disks of format 1.
 
 import { expect, it } from 'vitest';
-import { thisBuild } from '../../../src/model/feature-level.ts';
 import { Cluster } from '../../support/cluster.ts';
-import { install } from '../../support/upgrades.ts';
+import { withFormatOne } from '../../support/old-data.ts';
 import { served } from './served-cluster.ts';
 
 it('shows the progress, and what holds a disk up', async () => {
-  const cluster = new Cluster({ hosts: 3, isFirstRelease: true });
-  cluster.machines[0].virtual.build = thisBuild;
+  const beginAudits = withFormatOne();
+  const cluster = new Cluster({ hosts: 3 });
   const { manager, run, json, addVm, crash } = await served(cluster);
   await addVm('web');
-  for (const host of ['host-2', 'host-3']) await install(cluster, host, thisBuild);
-  expect((await json('cluster upgrade status')).conversion).toBeUndefined();
-
-  expect((await run('cluster upgrade finish')).out).toMatch('converts 1 disk in the background');
+  beginAudits();
   // The first audit has yet to come.
   const { disk } = cluster.machine('host-2');
   disk.isFull = true;

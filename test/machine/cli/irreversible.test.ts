@@ -7,6 +7,7 @@ import { Readable } from 'node:stream';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { commandsOf, fullName, silentProgram } from '../../../scripts/reference/command-tree.ts';
 import { routeList } from '../../../src/api/routes/route-list.ts';
+import { thisBuild } from '../../../src/model/feature-level.ts';
 import { type IrreversibleCommand, irreversible } from '../../../src/model/irreversible.ts';
 import { adoptImage } from '../../support/adopted-drives.ts';
 import { Cluster, fastDevices, MiB } from '../../support/cluster.ts';
@@ -82,9 +83,9 @@ async function withFoundReplica(...meanwhile: string[]) {
 
 const cases: Record<IrreversibleCommand, () => Promise<Case>> = {
   'cluster upgrade finish': async () => {
-    const cluster = new Cluster({ hosts: 3 });
-    for (const { virtual } of cluster.machines) virtual.config.levelFile = null;
-    return [await served(cluster), 'cluster upgrade finish', /from 0 to \d.*earlier release/];
+    const cluster = new Cluster({ hosts: 3, isLastRelease: true });
+    for (const { virtual } of cluster.machines) virtual.build = thisBuild;
+    return [await served(cluster), 'cluster upgrade finish', /from 7 to \d.*earlier release/];
   },
   async 'host remove'() {
     const host = await after(await served(), 'host maintenance on host-3');

@@ -2,7 +2,6 @@
 
 import { expect, it } from 'vitest';
 import { limitsByDisk } from '../../../src/model/vm/effective-limits.ts';
-import { Cluster } from '../../support/cluster.ts';
 import { storage, WebOnCeph } from '../../virtual/cluster/ceph/web-on-ceph.ts';
 import { RestoredWeb } from '../../virtual/cluster/live-restore/restored-web.ts';
 import { ended } from '../../virtual/cluster/tasks/support.ts';
@@ -100,12 +99,6 @@ it('follow a VM file, and are refused if they contradict', async () => {
   expect((await apply('bandwidth: 1KiB')).err).toContain('policy.limits.bandwidth');
   expect((await apply('iops: 1, readIops: 1')).err).toContain('exclude each other');
   expect((await run(`${bronze} --read-iops 5`)).err).toContain('exclude each other');
-});
-
-it('are refused while a host may run an older release', async () => {
-  const { run, addVm } = await served(new Cluster({ hosts: 3, isFirstRelease: true }));
-  expect((await run(bronze)).err).toContain('I/O limits needs feature level 6');
-  await expect(addVm('web', { policy })).rejects.toThrow('I/O limits needs feature level 6');
 });
 
 it('come back with a restore', async () => {

@@ -6,7 +6,6 @@ import { limitsByDisk } from '../../../src/model/vm/effective-limits.ts';
 import { swapHeader } from '../../../src/model/vm/swap.ts';
 import { DiskSets } from '../../../src/runner/disk-changes/disk-set.ts';
 import { connectOnce } from '../../../src/simulator/world/copies/connection.ts';
-import { Cluster } from '../../support/cluster.ts';
 import { storage, WebOnCeph } from '../../virtual/cluster/ceph/web-on-ceph.ts';
 import { Repositories } from '../manual/repositories.ts';
 import { twoProjects } from './projects/two-projects.ts';
@@ -181,6 +180,4 @@ it('refuses what cannot work', async () => {
     ['vm set web --disk swap --required yes', 'scratch disk'],
   ])
     expect((await run(line)).err, line).toContain(error);
-  const older = await served(new Cluster({ hosts: 3, isFirstRelease: true }));
-  expect((await older.run(create)).err).toContain('swap needs feature level 7');
 });

@@ -29,7 +29,7 @@ import { manualCluster, runnerOf } from './manual.ts';
 async function withAccess(cluster = manualCluster()) {
   const api = await served(cluster);
   const { host, name, virtual } = cluster.machine('h1');
-  const { settings, manager } = host!;
+  const { settings } = host!;
   const access = createAccess({
     self: name,
     settings: {
@@ -48,8 +48,6 @@ async function withAccess(cluster = manualCluster()) {
     random: createRandom(),
     secrets: createSecrets({ N: 16, r: 1, p: 1 }),
     clock: { now: () => cluster.now(), wallTime: () => virtual.wallTimeMs },
-    upgrade: manager.upgrade,
-    level: () => host!.levels().level,
     addEvent: (event) => host!.addEvent(event),
   });
   const credentials = await hostCredentials();

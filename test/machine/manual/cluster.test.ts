@@ -5,6 +5,7 @@ import { thisBuild } from '../../../src/model/feature-level.ts';
 import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
 import { virtualSoftware } from '../../../src/simulator/world/software.ts';
 import { examplesOf } from '../../support/manual-examples.ts';
+import { withFormatOne } from '../../support/old-data.ts';
 import { equipMachines } from '../../support/qualification.ts';
 import { install } from '../../support/upgrades.ts';
 import { offer } from '../../virtual/cluster/vm/support.ts';
@@ -66,27 +67,31 @@ it('operating/maintenance.md', async () => {
   await next('host ok-to-stop', { status: 1 });
 });
 
-it('operating/upgrade.md, and the conversion in its notes', async () => {
-  const cluster = manualCluster({ isFirstRelease: true });
-  const older = { version: '0.5.0', supportedLevel: 4 };
-  for (const { virtual } of cluster.machines) {
-    virtual.build = older;
+it('operating/upgrade.md', async () => {
+  const cluster = manualCluster({ isLastRelease: true });
+  for (const { virtual } of cluster.machines)
     virtual.software = virtualSoftware(virtual, cluster.world.time);
-  }
   await cluster.start();
   await cluster.run(3000);
-  await cluster.wait(cluster.machine('h1').manager.upgrade.finish());
   await install(cluster, 'h1', thisBuild);
   const page = await pageOn(cluster, 'operating/upgrade.md');
   await runVm(page, 'web', 'h1');
   await runVm(page, 'db', 'h1');
-  await page.prepare('vm create mail --memory 1G --disk 2G --storage-hosts h2,h3,h1');
   await page.next('cluster update');
   await page.next('cluster upgrade status');
   for (const host of ['h2', 'h3']) await install(cluster, host, thisBuild);
   await page.prepare('cluster upgrade finish');
+  await page.rest();
+});
+
+it('reference/upgrade-notes.md', async () => {
+  const beginAudits = withFormatOne();
+  const page = await manual('reference/upgrade-notes.md');
+  await runVm(page, 'web', 'h1');
+  await runVm(page, 'db', 'h1');
+  await page.prepare('vm create mail --memory 1G --disk 2G --storage-hosts h2,h3,h1');
+  beginAudits();
   await page.crash('h3');
-  await examplesOf('reference/upgrade-notes.md', runnerOf(page)).rest();
   await page.rest();
 });
 

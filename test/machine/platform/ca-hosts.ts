@@ -87,7 +87,6 @@ export async function caHosts() {
       jobs,
       log: ports.log,
       emit() {},
-      upgrade: { require() {} },
     };
     const rotation = new CaRotation(
       { ...base, networks: { peers: [peer] }, options: { name, members } },

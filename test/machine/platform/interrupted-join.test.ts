@@ -27,9 +27,7 @@ const host: IssuerHost = {
   claimName: (_name, assertEnough) => assertEnough(answering ?? reached),
   connectWithinMs: 0,
 };
-let levels = newClusterLevels;
 afterEach(() => {
-  levels = newClusterLevels;
   reached = all;
   answering = null;
 });
@@ -58,7 +56,7 @@ async function run(
     bound,
     dies === null ? members : dying,
     () => reached,
-    () => levels,
+    () => newClusterLevels,
     host,
   );
   const transport = createTlsTransport({
@@ -238,10 +236,6 @@ it('a used token does not undo the removal of its host', async () => {
   await expect(joinCluster({ ...one, token })).rejects.toMatchObject({ code: 'name-in-use' });
   expect(issuer.members.get(name)?.removed).toBe(true);
 
-  levels = { floor: 1, level: 1 };
-  const tooEarly = joinCluster({ ...one, token: (await issuer.tokens.create()).token });
-  await expect(tooEarly).rejects.toMatchObject({ code: 'upgrade-required' });
-  levels = newClusterLevels;
   await joinCluster({ ...one, token: (await issuer.tokens.create()).token });
   expect(issuer.members.list()).toContainEqual(expect.objectContaining({ name, installation: 2 }));
 });

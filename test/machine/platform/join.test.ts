@@ -11,7 +11,7 @@ import { loadSettings } from '../../../src/host/settings/local-copy.ts';
 import {
   type Levels,
   newClusterLevels,
-  noLevels,
+  oldestLevel,
   parseLevelFile,
   supportedLevel,
 } from '../../../src/model/feature-level.ts';
@@ -562,11 +562,13 @@ describe('the feature level', () => {
   const levelFile = (dir: string) => statePaths(join(dir, 'data')).level;
   const levelsIn = (dir: string) => parseLevelFile(readFileSync(levelFile(dir), 'utf8'));
 
-  /** Asks as the first release does, which names no level. */
-  async function joinAsFirstRelease(first: Awaited<ReturnType<typeof newCluster>>) {
+  const lastLevels = { floor: oldestLevel, level: oldestLevel };
+
+  async function joinAsLastRelease(first: Awaited<ReturnType<typeof newCluster>>) {
     const token = readJoinToken((await first.tokens.create()).token);
     const { request } = await createHostRequest('host-2');
-    return requestJoin(first.address, token, { name: 'host-2', kind: 'full', ...parked, request });
+    const asked = { name: 'host-2', kind: 'full', ...parked, request, supportedLevel: oldestLevel };
+    return requestJoin(first.address, token, asked);
   }
 
   it('of a new cluster is the newest, and a host that joins gets that of its issuer', async () => {
@@ -589,7 +591,7 @@ describe('the feature level', () => {
     expect(first.members.get(hostId('host-4'))).not.toHaveProperty('supportedLevel');
   });
 
-  it('decides whether a host may have a name that is no DNS label', async () => {
+  it('lets a host have a name that is no DNS label', async () => {
     const folder = await temporaryFolder();
     const name = 'Pve_1.example.com';
     const made = await initCluster({ dir: join(folder, 'first'), cluster: 'lab', name, ...parked });
@@ -600,32 +602,24 @@ describe('the feature level', () => {
         dir: join(folder, 'next'),
       });
 
-    first.cluster.levels = () => ({ floor: 2, level: 1 });
-    await expect(joinAs('pve2.example.com')).rejects.toMatchObject({
-      code: 'upgrade-required',
-      message: expect.stringMatching(/needs feature level 2.*cluster upgrade finish/),
-    });
-    expect(first.members.list()).toHaveLength(1);
-
-    first.cluster.levels = () => newClusterLevels;
     await expect(joinAs(name.toLowerCase())).rejects.toThrow('only in case');
     const second = await run((await joinAs('pve2.example.com')).configFile);
     expect(second.members.list().map((one) => one.name)).toEqual([name, 'pve2.example.com']);
   });
 
-  it('keeps the first release from joining, except at level 0', async () => {
+  it('keeps the last release from joining, except at its own level', async () => {
     const first = await newCluster(await temporaryFolder());
-    await expect(joinAsFirstRelease(first)).rejects.toThrow(
+    await expect(joinAsLastRelease(first)).rejects.toThrow(
       `requires feature level ${supportedLevel}`,
     );
     expect(first.members.list()).toHaveLength(1);
-    first.cluster.levels = () => noLevels;
-    expect(await joinAsFirstRelease(first)).toHaveProperty('certificate');
+    first.cluster.levels = () => lastLevels;
+    expect(await joinAsLastRelease(first)).toHaveProperty('certificate');
   });
 
-  it('that rises while the first release joins leaves it without a certificate', async () => {
+  it('that rises while the last release joins leaves it without a certificate', async () => {
     const first = await newCluster(await temporaryFolder());
-    first.cluster.levels = () => (first.members.list().length > 1 ? newClusterLevels : noLevels);
-    await expect(joinAsFirstRelease(first)).rejects.toMatchObject({ code: 'upgrade-required' });
+    first.cluster.levels = () => (first.members.list().length > 1 ? newClusterLevels : lastLevels);
+    await expect(joinAsLastRelease(first)).rejects.toMatchObject({ code: 'upgrade-required' });
   });
 });

@@ -6,14 +6,9 @@ import { witnessSegmentBytes } from '../../../src/model/host.ts';
 import { startHost, until } from './fixture.ts';
 
 /** The segment sizes of both ends of the session, from the kernel. Host `a` dials. */
-async function segmentSizes(
-  witness: string | null,
-  host: string,
-  floor: number,
-): Promise<number[]> {
+async function segmentSizes(witness: string | null, host: string): Promise<number[]> {
   const a = await startHost('a', { isWitness: witness === 'a' });
   const b = await startHost('b', { isWitness: witness === 'b' });
-  for (const { transport } of [a, b]) transport.admit((_, level) => level >= floor);
   const port = b.address.split(':').at(-1);
   a.transport.setPeers(new Map([[b.name, `${host}:${port}`]]));
   await until(() => a.events.length > 0 && b.events.length > 0);
@@ -23,16 +18,14 @@ async function segmentSizes(
 }
 
 it.each([
-  { witness: 'a', host: '127.0.0.1', floor: 6, isSmall: true },
-  { witness: 'a', host: 'localhost', floor: 6, isSmall: true },
-  { witness: 'b', host: '127.0.0.1', floor: 6, isSmall: true },
-  { witness: null, host: '127.0.0.1', floor: 6, isSmall: false },
-  { witness: 'a', host: '127.0.0.1', floor: 5, isSmall: false },
-  { witness: 'b', host: '127.0.0.1', floor: 5, isSmall: false },
+  { witness: 'a', host: '127.0.0.1', isSmall: true },
+  { witness: 'a', host: 'localhost', isSmall: true },
+  { witness: 'b', host: '127.0.0.1', isSmall: true },
+  { witness: null, host: '127.0.0.1', isSmall: false },
 ])(
-  'a dials $host, and the witness is $witness at level $floor: small is $isSmall',
-  async ({ witness, host, floor, isSmall }) => {
-    const sizes = await segmentSizes(witness, host, floor);
+  'a dials $host, and the witness is $witness : small is $isSmall',
+  async ({ witness, host, isSmall }) => {
+    const sizes = await segmentSizes(witness, host);
     expect(sizes.map((bytes) => bytes <= witnessSegmentBytes)).toEqual([isSmall, isSmall]);
   },
 );

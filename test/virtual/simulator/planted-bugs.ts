@@ -519,8 +519,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'ids of standby updates are kept',
     why: 'each update leaves an id on every host, until no daemon can start',
     file: 'storage/directory/tombstones.ts',
-    find: 'const how = mayForgetDisks() ?',
-    replace: 'const how = !mayForgetDisks ?',
+    find: 'dropped: true',
+    replace: 'forgotten: true',
     ...ofFile('test/machine/age/age.test.ts')('what recurs leaves nothing behind'),
   },
   {

@@ -67,7 +67,7 @@ export const comparisonBugs: readonly PlantedBug[] = [
   },
   {
     name: 'compare: a replica without an answer counts as equal',
-    why: 'a host of an older release keeps what it has lost',
+    why: 'a host that does not answer keeps what it has lost',
     file: comparison,
     find: 'hashes ?? GrainHashes.blank(grains.length));',
     replace: 'hashes ?? [...answers.values()][0] ?? GrainHashes.blank(grains.length));',

@@ -114,12 +114,4 @@ export const retreatBugs: readonly PlantedBug[] = [
     replace: '(isRevived && false) || ',
     ...ofTest('keeps a VM removed', withOperations),
   },
-  {
-    name: 'retreat: it does not wait for its feature level',
-    why: 'an older host undoes the retreat, and keeps its mark',
-    file: 'storage/wiring/repair.ts',
-    find: "hasFeature(level?.() ?? supportedLevel, 'voteRetreat')",
-    replace: 'true',
-    ...ofTest('waits for feature level 6'),
-  },
 ];

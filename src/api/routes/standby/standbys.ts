@@ -19,7 +19,6 @@ export const standbyRoutes = {
   },
   'POST /v1/standbys': {
     role: 'admin',
-    needs: 'standbyVm',
     summary: "Add standby VMs, which follow the backups of another cluster's VMs.",
     details: 'The reply is the task that makes the first copies.',
     body: StandbyRequestSchema,

@@ -15,7 +15,6 @@ import { DiskRequestSchema, ImportRequestSchema } from '../../../schema/vm/vm-re
 import type { RouteTable } from '../route.ts';
 
 const Offset = Type.String({ pattern: '^\\d{1,15}$', description: 'a number of bytes' });
-const remoteWrites = 'remoteImportWrite';
 
 export const importRoutes = {
   'POST /v1/imports': {
@@ -82,7 +81,6 @@ export const importRoutes = {
   'GET /v1/imports/:vm/disks/:disk': {
     role: 'operator',
     members: 'checked',
-    needs: remoteWrites,
     summary: 'Connect to a disk of an import, from another machine.',
     details: 'Send `Connection: Upgrade` and `Upgrade: nbd`.',
     isUpgrade: true,
@@ -93,7 +91,6 @@ export const importRoutes = {
     role: 'operator',
     members: 'checked',
     checks: { standby: 'skip', temporary: 'skip', halfImported: 'skip' },
-    needs: remoteWrites,
     summary: 'Write bytes to a disk of an import.',
     details: `The body is 1 byte to 8 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,
     query: closed({ offset: field(Offset, 'Where on the disk the bytes belong.') }),

@@ -67,7 +67,6 @@ export const binRoutes = {
     summary: 'Set how long the recycle bin keeps its items.',
     details: 'Items that are in the bin keep their time.',
     operationId: 'setBinSetting',
-    needs: 'recycleBin',
     body: BinSettingRequestSchema,
     reply: BinSettingChangeSchema,
     settingKeys: ['keepMs'],

@@ -27,7 +27,6 @@ export const shareRoutes = {
   'POST /v1/shares': {
     role: 'operator',
     members: 'checked',
-    needs: 'share',
     summary: 'Create a file share, and start its VM.',
     details:
       'The reply is the task that does it. That ends when the guest runs, and the share is `starting` until NFS answers. If the VM cannot be started, it is deleted again.',

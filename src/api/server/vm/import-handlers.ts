@@ -23,11 +23,7 @@ export function importHandlers(
   return {
     'POST /v1/imports': async (request, reply) => {
       // The disks look empty, and the built-in guest would overwrite what the client writes to them.
-      const wanted = withIdempotency(
-        manager,
-        request,
-        toRequest({ boot: 'disk', ...request.body }),
-      );
+      const wanted = withIdempotency(request, toRequest({ boot: 'disk', ...request.body }));
       const work = await namingTask(reply, (user) => importVmTask(manager, user, wanted)).begun;
       reply.hijack();
       await imports.follow(work, reply.raw);

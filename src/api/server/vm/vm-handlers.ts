@@ -28,7 +28,7 @@ export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
     },
     'GET /v1/vms/:vm': ({ params }, reply) => tagged(reply, manager.showVm(params.vm)),
     'POST /v1/vms': (request, reply) => {
-      const wanted = withIdempotency(manager, request, toRequest(request.body));
+      const wanted = withIdempotency(request, toRequest(request.body));
       return replyAfterTask(
         manager,
         reply,
@@ -38,7 +38,7 @@ export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
     },
     'DELETE /v1/vms/:vm': (request, reply) => {
       const { vm } = request.params;
-      const [condition] = conditionOf(manager, request);
+      const [condition] = conditionOf(request);
       const how = {
         user: request.user,
         purge: request.query.purge === 'true',
@@ -51,23 +51,25 @@ export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
       if (Object.keys(request.body).length === 0) {
         throw new HoldfastError('bad-request', 'The request contains no change');
       }
-      const condition = conditionOf(manager, request);
+      const condition = conditionOf(request);
       return tagged(reply, manager.changeVm(request.params.vm, request.body, ...condition));
     },
     'POST /v1/vms/:vm/boot': (request, reply) => {
-      const condition = conditionOf(manager, request);
+      const condition = conditionOf(request);
       return tagged(reply, manager.setBoot(request.params.vm, request.body.boot, ...condition));
     },
     'POST /v1/vms/:vm/required': (request, reply) => {
       const { disk, required } = request.body;
-      const condition = conditionOf(manager, request);
+      const condition = conditionOf(request);
       return tagged(reply, manager.setRequired(request.params.vm, disk, required, ...condition));
     },
     'POST /v1/vms/:vm/cdrom': (request, reply) => {
       const { ejected, drive = 'cdrom' } = request.body;
-      const change = drive === 'cdrom' ? ejected : { drive, ejected };
-      const condition = conditionOf(manager, request);
-      return tagged(reply, manager.setCdromEjected(request.params.vm, change, ...condition));
+      const condition = conditionOf(request);
+      return tagged(
+        reply,
+        manager.setCdromEjected(request.params.vm, { drive, ejected }, ...condition),
+      );
     },
   };
 }

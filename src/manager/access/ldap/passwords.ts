@@ -6,7 +6,7 @@ import { foldName } from '../../../model/names.ts';
 import { accessLimits } from '../../../model/settings/access.ts';
 import { type LdapSetting, ldapLimits, ldapPrefix } from '../../../model/settings/ldap.ts';
 import type { LdapAccount, LdapSession } from '../../../ports/ldap.ts';
-import { type AccessContext, assertWritable } from '../context.ts';
+import { type AccessContext, assertIntact } from '../context.ts';
 import { RateLimit } from '../rate-limit.ts';
 import type { User, Users } from '../users.ts';
 import type { LdapAccounts, Reading } from './accounts.ts';
@@ -50,7 +50,7 @@ export class LdapPasswords {
 
   /** Null for a wrong name or password, and for an account that the directory bars. */
   async check(name: string, password: string, source: string): Promise<User | null> {
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     const ldap = this.#context.settings.get('ldap');
     if (this.#openLogins >= ldapLimits.maxOpenLogins || !this.#bySource.take(source))
       throw tooMany();

@@ -12,7 +12,7 @@ import {
 import type { SettingWrite } from '../../../model/settings/settings.ts';
 import { assertCaCertificate } from '../../../model/settings/sign-in.ts';
 import type { LdapFinding, LdapReply, LdapRequestBody } from '../../../schema/access/ldap.ts';
-import { type AccessContext, assertWritable, newId } from '../context.ts';
+import { type AccessContext, assertIntact, newId } from '../context.ts';
 import type { LdapDiagnosis } from './diagnosis.ts';
 
 const defaults = {
@@ -63,9 +63,8 @@ export class LdapSetup {
     change: LdapRequestBody,
     condition?: Precondition,
   ): Promise<SettingWrite & { findings: LdapFinding[] }> {
-    const { settings, upgrade } = this.#context;
-    assertWritable(this.#context);
-    upgrade.require('ldap');
+    const { settings } = this.#context;
+    assertIntact(this.#context);
     const bindId = newId(this.#context);
     const tried = this.#changed(change, bindId);
     const findings = isCoveredBy(settings.get('ldap'), tried)
@@ -85,7 +84,7 @@ export class LdapSetup {
   }
 
   async turnOff(condition?: Precondition): Promise<SettingWrite> {
-    assertWritable(this.#context);
+    assertIntact(this.#context);
     return this.#context.settings.change('ldap', () => null, '', condition);
   }
 

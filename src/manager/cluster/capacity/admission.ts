@@ -84,8 +84,7 @@ export class AdmissionControl {
   }
 
   async set(change: ReserveChange, condition?: Precondition): Promise<AdmissionReply> {
-    const { settings, upgrade, ha, emit } = this.#context;
-    upgrade.require('admissionControl');
+    const { settings, ha, emit } = this.#context;
     await settings.edit(async (set) => {
       const before = settings.get('admission');
       const { hostFailures = before?.hostFailures ?? 1, action = before?.action ?? 'warn' } =
@@ -164,8 +163,7 @@ export class AdmissionControl {
   }
 
   #assertSiteReserve(hostFailures: number, before: Reserve | null): void {
-    const { upgrade, hostSites } = this.#context;
-    upgrade.require('siteReserve');
+    const { hostSites } = this.#context;
     if (hostFailures === 0) {
       const text = 'A reserve for the loss of a site also covers at least 1 host failure';
       throw new HoldfastError('bad-request', text, { hint: '' });

@@ -53,23 +53,20 @@ export class Balancing {
   }
 
   async plan(): Promise<BalancePlanReply> {
-    const { clock, settings, upgrade } = this.#context;
-    upgrade.require('balancing');
+    const { clock, settings } = this.#context;
     const plan = await inSlices(clock, planBalance((await this.#input()).input));
     return { isAutomatic: settings.get('balancing')?.vms === true, ...plan };
   }
 
   /** Resolves when the VM and its group run on `to`. */
   async move(nameOrId: string, to: HostId): Promise<void> {
-    const { upgrade, views } = this.#context;
-    upgrade.require('balancing');
+    const { views } = this.#context;
     const { vm, name } = views.find(nameOrId);
     await this.#move(vm, name, to, () => true);
   }
 
   async setAutomatic(isOn: boolean): Promise<void> {
-    const { settings, upgrade, emit } = this.#context;
-    upgrade.require('balancing');
+    const { settings, emit } = this.#context;
     await settings.change('balancing', (before) => ({ ...before, vms: isOn }));
     emit('balancing.changed', `Automatic balancing of VMs is ${isOn ? 'on' : 'off'}`);
   }

@@ -28,7 +28,7 @@ import { isOnHaNetwork } from '../../services/vm/views.ts';
 import { snapshotSource } from './snapshot-source.ts';
 
 export function* clusterModel(context: VmContext): Work<ClusterModel> {
-  const { settings, timings, upgrade } = context;
+  const { settings, timings } = context;
   const hosts = hostsOf(context);
   const up = new Set<string | null>(hosts.filter(({ isUp }) => isUp).map(({ name }) => name));
   const snapshot = yield* takeSnapshot(snapshotSource(context));
@@ -53,8 +53,8 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
       secondPath: hasSecondPath(settings),
     }),
     ...(preferredSite !== null && { preferredSite }),
-    voteRetreat: upgrade.has('voteRetreat') && hasVoteRetreat(settings),
-    partialReplicas: upgrade.has('partialReplicas') && hasPartialReplicas(settings),
+    voteRetreat: hasVoteRetreat(settings),
+    partialReplicas: hasPartialReplicas(settings),
     timingsMs: Object.fromEntries(changed.map((name) => [name, timings[`${name}Ms`]])),
     ...(pools.length > 0 && { pools }),
     hosts: sortedByName(hosts),

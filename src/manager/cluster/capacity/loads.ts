@@ -25,8 +25,7 @@ export class Loads {
 
   /** Hosts that do not answer are left out. */
   async ofVms(): Promise<Map<HostId, readonly VmLoad[]>> {
-    const { ha, upgrade } = this.#context;
-    if (!upgrade.has('balancing')) return new Map();
+    const { ha } = this.#context;
     const replies = ha.targets().map(({ host }) =>
       this.#peer.ask(host, 'capacity.load', null, responseTimeoutMs).then(
         (vms) => [[host, vms] as const],

@@ -24,8 +24,8 @@ export async function searchCluster(
         if (found.problem === null) return;
         const text = `${host} may lack events: ${found.problem}.`;
         gaps.push({ host, reason: 'incomplete', copiesOn: [], copiedUntil: null, text });
-      } catch (error) {
-        gaps.push(gapAfter(host, error));
+      } catch {
+        gaps.push(gapAfter(host));
       }
     }),
   );
@@ -58,10 +58,7 @@ function withCopies(gap: HistoryGapReply, answers: ReadonlyMap<HostId, Found>): 
   const copies = [...answers].flatMap(([holder, { lastAt }]) =>
     lastAt.filter(([of]) => of === gap.host && holder !== of).map(([, at]) => ({ holder, at })),
   );
-  if (copies.length === 0) {
-    const isExpected = gap.reason === 'olderRelease' || gap.reason === 'upgradePending';
-    return isExpected ? gap : { ...gap, text: `${gap.text} No copy of its events was found.` };
-  }
+  if (copies.length === 0) return { ...gap, text: `${gap.text} No copy of its events was found.` };
   const copiesOn = copies.map(({ holder }) => holder).sort();
   const how = gap.reason === 'incomplete' ? 'also read' : 'read';
   return {

@@ -90,7 +90,7 @@ export class Follower {
       const forMs = clock.now() - this.#beganMs + historyLimits.followIntervalMs;
       const answer = await network
         .query(host, 'history.tail', { after: source.after, forMs })
-        .catch((error: unknown) => gapAfter(host, error));
+        .catch(() => gapAfter(host));
       if (this.#sources.get(host) !== source) return;
       this.#setGap(source, 'reason' in answer ? answer : null);
       if ('reason' in answer) break;

@@ -24,7 +24,7 @@ const outcomes = {
 
 interface OpenGrace {
   readonly sinceMs: number;
-  readonly leftMs: number | null;
+  readonly leftMs: number;
 }
 
 export function reportGraces(context: HostContext): void {
@@ -41,7 +41,7 @@ export function reportGraces(context: HostContext): void {
     if (isBack) return 'daemon-back';
     if (storage.expectsRestart(host)) return 'planned-restart';
     if (graceMs === 0) return 'turned-off';
-    const restMs = Math.min(leftMs ?? graceMs, graceMs - (clock.now() - sinceMs));
+    const restMs = Math.min(leftMs, graceMs - (clock.now() - sinceMs));
     return restMs < expiredBelowMs ? 'expired' : 'keeper-silent';
   }
 

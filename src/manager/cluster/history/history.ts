@@ -11,7 +11,6 @@ import {
   type MarkType,
   maxPageEvents,
 } from '../../../model/monitoring/history.ts';
-import { hasFeature } from '../../../model/older-releases.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { inSlices } from '../../../ports/slices.ts';
 import type { AvailabilityReply } from '../../../schema/monitoring/availability.ts';
@@ -59,16 +58,15 @@ export class ClusterHistory {
   readonly #follower: Follower;
 
   constructor(options: HistoryOptions) {
-    const network = new HistoryNetwork(options.peers, options.level);
+    const network = new HistoryNetwork(options.peers);
     this.#options = options;
     this.#network = network;
     this.#recorder = new Recorder({ ...options, network, limits: historyLimits });
     this.#follower = new Follower({ ...options, network, hosts: () => this.#hosts() });
   }
 
-  /** Call this at the start, and when the feature level may have risen. */
-  checkLevel(): void {
-    this.#recorder.checkLevel();
+  start(): void {
+    this.#recorder.start();
   }
 
   get run(): string {
@@ -80,9 +78,8 @@ export class ClusterHistory {
     return this.#recorder.hasEarlierRuns;
   }
 
-  /** An older release would show marks to users. */
   get keepsMarks(): boolean {
-    return this.#recorder.isDurable && hasFeature(this.#options.level(), 'taskMarks');
+    return this.#recorder.isDurable;
   }
 
   mark(type: MarkType, details: EventDetails): void {

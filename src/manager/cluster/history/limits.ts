@@ -1,12 +1,8 @@
 // The bounds of the history.
 
-import { features } from '../../../model/older-releases.ts';
-
 const dayMs = 86_400_000;
 
 export const historyLimits = {
-  /** The feature level from which events are written and sent. */
-  level: features.durableHistory.level,
   retentionMs: 90 * dayMs,
   /** Of a longer time without any event, only this much counts as age: the clock may have jumped. */
   maxGapMs: 7 * dayMs,

@@ -1,5 +1,4 @@
-// Records the events of this host, has them copied, and answers the history requests of other hosts. Below the
-// history's feature level, events stay in memory; they are written and copied when the level is reached.
+// Records the events of this host, has them copied, and answers the history requests of other hosts.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { ClusterEvent, EventDetails, EventType } from '../../../model/events.ts';
@@ -25,7 +24,6 @@ export interface RecorderOptions extends ArchiveOptions {
   readonly members: () => readonly HostId[];
   /** Absent: no host is. */
   readonly isWitness?: (host: HostId) => boolean;
-  readonly level: () => number;
 }
 
 export class Recorder {
@@ -54,11 +52,9 @@ export class Recorder {
     this.#unsubscribe = events.onEvent((event) => this.#record(event));
   }
 
-  /** Call this at the start, and when the feature level may have risen. */
-  checkLevel(): void {
-    const { files, level, limits } = this.#options;
-    if (files === null || this.#copier !== null || this.#isStopped) return;
-    if (level() < limits.level) return;
+  start(): void {
+    const { files } = this.#options;
+    if (files === null || this.#isStopped) return;
     const copier = new Copier({ ...this.#options, archive: this.#archive });
     this.#copier = copier;
     void this.#archive.open(files).then(() => {

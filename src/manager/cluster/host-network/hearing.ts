@@ -12,7 +12,6 @@ import {
   mtuOf,
 } from '../../../model/network/host-layout.ts';
 import { ipVersion } from '../../../model/network/ip.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import { namesText } from '../../../model/text/names-text.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
@@ -98,7 +97,10 @@ function sessionsOf({ self, peer, storagePeer, timings }: HostContext): Contact[
         isHeard: () =>
           typedPeer<HostNetworkMessages>(one)
             .ask(host, 'hostNetwork.echo', echoText, timings.suspectAfterMs)
-            .then(() => true, isFromOlderRelease),
+            .then(
+              () => true,
+              () => false,
+            ),
       })),
   );
 }

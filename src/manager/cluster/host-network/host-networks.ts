@@ -92,15 +92,13 @@ export class HostNetworks {
   }
 
   async plan(request: NetworkRequest): Promise<NetworkPlan> {
-    this.#context.upgrade.require('hostNetworks');
     return (await planChange(this.#context, request)).plan;
   }
 
   /** Resolves when the order is saved. One without turns is done at once, and ends the warning of an earlier one. */
   async begin(request: NetworkRequest): Promise<NetworkChangeReply> {
     const context = this.#context;
-    const { settings, clock, random, upgrade } = context;
-    upgrade.require('hostNetworks');
+    const { settings, clock, random } = context;
     await settings.catchUp();
     const last = settings.get('networkChange');
     const { plan, turns, addresses } = await planChange(context, request);

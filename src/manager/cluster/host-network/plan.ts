@@ -2,11 +2,9 @@
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
-import { bondOptionTexts } from '../../../model/network/bond-settings.ts';
 import type { KnownAddress, NetworkTurn } from '../../../model/network/host-change.ts';
 import {
   addressesIn,
-  bondsIn,
   type HostLayout,
   isLinkLocal,
   mtuOf,
@@ -93,8 +91,6 @@ export async function planChange(
       refusals.push({ text, path: pathIn(request.file, host, plan.losesGateway) });
     }
     if (plan.changes.length === 0) continue;
-    if (bondsIn(plan.wanted).some((bond) => bondOptionTexts(bond).length > 0))
-      context.upgrade.require('bondOptions');
     if (report.problem !== null)
       refusals.push(plain(`${host} cannot change its network: ${report.problem}`));
     plans.set(host, plan);

@@ -91,8 +91,7 @@ export class ClusterShutdown {
   }
 
   async begin({ timeoutMs = defaultTimeoutMs }: ShutdownRequest): Promise<ClusterShutdownReply> {
-    const { self, settings, upgrade, clock } = this.#context;
-    upgrade.require('clusterShutdown');
+    const { self, settings, clock } = this.#context;
     // Each order is a new one, also during another: hosts that have restarted since that one must not end this one.
     const since = clock.wallTime();
     const id = `${self}-${since}`;

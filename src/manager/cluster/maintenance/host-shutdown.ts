@@ -98,8 +98,7 @@ export class HostShutdown {
   /** Begins the shutdown or joins it. `advance` does the work. */
   async begin(request: ShutdownRequest): Promise<HostShutdownReply> {
     const { timeoutMs = shutdownMigrateMs, maxTimeoutMs = timeoutMs } = request;
-    const { self, upgrade, runner, clock, emit } = this.#context;
-    upgrade.require('cleanShutdown');
+    const { self, runner, clock, emit } = this.#context;
     if (this.phase === 'done') return this.status();
     if (this.#run === null) emit('host.shuttingDown', `${self} is shutting down`);
     this.#run ??= {

@@ -21,7 +21,7 @@ import { createSiteMaintenance } from './site-maintenance.ts';
 import { absentHosts, findHost, firstReasons, stopBlockersInSlices } from './stop-check.ts';
 
 export function createMaintenance(context: HostContext, origins: Origins): Maintenance {
-  const { storage, settings, upgrade, clock, timings } = context;
+  const { storage, settings, clock, timings } = context;
   const peer = typedPeer<MaintenanceMessages>(context.peer);
 
   async function status(host: HostId, leaving?: readonly HostId[]): Promise<MaintenanceReply> {
@@ -58,11 +58,11 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     const { force = false, evacuateData = before?.evacuateData ?? false } = request;
     // A repeated order is not checked again. Its new time gives failed migrations new attempts.
     const isChecked = force || before?.evacuateData === evacuateData;
-    const check = () =>
-      isChecked ? null : (evacuateData ? refusalToEvacuate : refusalToStop)(context, host);
     await storage.caughtUp();
-    const early = await check();
-    if (early !== null) throw early;
+    const refusal = isChecked
+      ? null
+      : await (evacuateData ? refusalToEvacuate : refusalToStop)(context, host);
+    if (refusal !== null) throw refusal;
     const allowRestart = request.allowRestart ?? before?.allowRestart;
     const order = {
       since: clock.wallTime(),
@@ -71,18 +71,12 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
       ...(before?.isOfSite && { isOfSite: before.isOfSite }),
     };
     await set('maintenance', order, host);
-    // Older hosts take no turns. Of two users who each take a host at once, at least one sees the other's by now.
-    const late = await check();
-    if (late === null) return;
-    await set('maintenance', before, host);
-    throw late;
   }
 
   return {
     ofSite: createSiteMaintenance(context, status),
     async set(name, request, condition) {
       const host = findHost(context, name);
-      upgrade.require('maintenance');
       if (request.on) await settings.edit((set) => turnOn(set, host, request), condition);
       else await settings.change('maintenance', () => null, host, condition);
       return status(host);

@@ -11,6 +11,6 @@ export interface MaintenanceMessages {
 export interface DrainReport {
   readonly isInMaintenance: boolean;
   readonly vms: readonly RemainingVm[];
-  /** Absent from an older release, and without guests. */
+  /** Absent without guests. */
   readonly estimate?: EvacuationEstimate;
 }

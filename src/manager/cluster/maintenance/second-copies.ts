@@ -8,8 +8,8 @@ import type { HostContext } from '../../context/host.ts';
 
 /** Whether a partial replica for one of this host's replicas is being filled. With `orMissing`, also whether one has yet to be made. */
 export function* awaitsPartialReplica(context: HostContext, orMissing: boolean): Work<boolean> {
-  const { self, ha, storage, settings, upgrade } = context;
-  if (!upgrade.has('partialReplicas') || !hasPartialReplicas(settings)) return false;
+  const { self, ha, storage, settings } = context;
+  if (!hasPartialReplicas(settings)) return false;
   const awaits = ({ components, partials = [] }: ObjectView): boolean => {
     const active = components.filter(({ state }) => state === 'active');
     return active.some(({ host, stripe }) => {

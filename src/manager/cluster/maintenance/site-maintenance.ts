@@ -26,7 +26,7 @@ export function createSiteMaintenance(
   context: HostContext,
   hostStatus: (host: HostId, leaving: readonly HostId[]) => Promise<MaintenanceReply>,
 ): SiteMaintenance {
-  const { storage, settings, upgrade, clock, hostSites } = context;
+  const { storage, settings, clock, hostSites } = context;
 
   function hostsOf(site: string): readonly HostId[] {
     assertKnownSite(site, hostSites().names);
@@ -65,7 +65,6 @@ export function createSiteMaintenance(
   return {
     status,
     async set(site, request) {
-      upgrade.require('siteMaintenance');
       await settings.edit((set) => (request.on ? turnOn(set, site, request) : turnOff(set, site)));
       return status(site);
     },

@@ -1,4 +1,4 @@
-// The messages about device pools. From feature level 4.
+// The messages about device pools.
 
 import type { HostId } from '../../../model/ids.ts';
 import type { HostDevice } from '../../../model/passthrough/host-device.ts';

@@ -16,7 +16,7 @@ import {
   unknownPool,
 } from '../../../model/passthrough/pool.ts';
 import type { Precondition } from '../../../model/settings/editor.ts';
-import type { Editor, SettingWrite } from '../../../model/settings/settings.ts';
+import type { SettingWrite } from '../../../model/settings/settings.ts';
 import { namesText } from '../../../model/text/names-text.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
 import { inTime } from '../../../ports/clock.ts';
@@ -55,15 +55,11 @@ type Listings = ReadonlyMap<HostId, readonly HostDevice[]>;
 export class DevicePools {
   readonly #context: HostContext;
   readonly #network: AnyNetwork<PoolMessages>;
-  readonly #edit: Editor<PoolEdit, SettingWrite>;
   readonly #local: LocalDevices;
 
   constructor(context: HostContext) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
-    this.#edit = context.settings.editor('pool.edit', (edit, set) =>
-      editPool({ ...context, set }, edit),
-    );
     this.#local = new LocalDevices(context);
     this.#network.serve('pool.devices', () => this.#local.list());
   }
@@ -118,7 +114,6 @@ export class DevicePools {
   }
 
   async create({ name, bus, description = '' }: DevicePoolRequest): Promise<DevicePoolSaved> {
-    this.#context.upgrade.require('passthrough');
     const pool = { bus, description };
     const written = await this.#edit({ kind: 'create', name, pool });
     this.#emit('pool.set', name, `Device pool ${name} was created for ${busNames[bus]} devices`);
@@ -184,8 +179,12 @@ export class DevicePools {
     return pool;
   }
 
+  #edit(edit: PoolEdit, condition?: Precondition): Promise<SettingWrite> {
+    const context = this.#context;
+    return context.settings.edit((set) => editPool({ ...context, set }, edit), condition);
+  }
+
   async #findLatest(name: string): Promise<StoredPool> {
-    this.#context.upgrade.require('passthrough');
     await this.#context.settings.catchUp();
     return this.#find(name);
   }
@@ -197,12 +196,9 @@ export class DevicePools {
   }
 
   async #devicesOf(host: HostId, timeoutMs = listTimeoutMs): Promise<readonly HostDevice[]> {
-    const { self, clock, upgrade, isWitness } = this.#context;
+    const { self, clock, isWitness } = this.#context;
     if (isWitness(host)) return [];
-    if (host !== self) {
-      upgrade.require('passthrough');
-      return this.#network.ask(host, 'pool.devices', null, timeoutMs);
-    }
+    if (host !== self) return this.#network.ask(host, 'pool.devices', null, timeoutMs);
     const late = () => new HoldfastError('timeout', `${self} did not list its devices in time`);
     return inTime(clock, timeoutMs, this.#local.list(), late);
   }

@@ -3,7 +3,6 @@
 import { haLimits } from '../../../ha/limits.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { shutdownGraceOf } from '../../../model/vm/shutdown-grace.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type { GuestControl } from '../../../runner/api.ts';
@@ -45,13 +44,7 @@ export function createVmControl(
     }
     const request = { vm, knowledge: storage.exportEntries(vm) };
     const timeoutMs = answerTimeoutMs + shutdownGraceOf(view.spec, timings);
-    const result = await peer
-      .ask(at.host, `manager.${verb}`, request, timeoutMs)
-      .catch((error: unknown) => {
-        if (!isFromOlderRelease(error)) throw error;
-        const text = `VM ${name} is running on ${at.host}, whose release of Holdfast does not support this`;
-        throw new HoldfastError('upgrade-required', text, { hint: `Upgrade ${at.host}.` });
-      });
+    const result = await peer.ask(at.host, `manager.${verb}`, request, timeoutMs);
     if (!result) return [];
     storage.importEntries(result.knowledge);
     return result.problems;

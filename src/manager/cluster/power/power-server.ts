@@ -21,7 +21,7 @@ export function servePowerRequests(context: HostContext): void {
     // The requester cannot know of an operation that is still taking the lock.
     if (runner.operations.busyWith(vm) !== null) await runner.operations.makeWay(vm, 'start');
     // The runner lists the VM before this handler returns, so of two rivals that arrive at once, the second is refused.
-    const refusal = context.upgrade.has('advancedPlacement') ? ha.ruleRefusal(vm) : null;
+    const refusal = ha.ruleRefusal(vm);
     if (refusal !== null) {
       const view = storage.vm(vm);
       const text = `VM ${view?.name ?? vm} cannot start on ${self}: ${refusal}`;
@@ -45,10 +45,10 @@ export function servePowerRequests(context: HostContext): void {
     return { vm, knowledge: storage.exportEntries(vm) };
   });
 
-  peer.serve('manager.stop', async ({ vm, force, tellKill }) => {
+  peer.serve('manager.stop', async ({ vm, force }) => {
     const { wasKilled } = await runner.stopVm(vm, { force });
     if (runner.isHere(vm)) return 'stopping';
-    return wasKilled && tellKill ? 'killed' : 'off';
+    return wasKilled ? 'killed' : 'off';
   });
 
   peer.serve('manager.keepOff', ({ vm, epoch }) => runner.keepOff(vm, epoch));

@@ -55,7 +55,6 @@ export class ClusterUpdate {
   }
 
   async plan(request: UpdateRequest): Promise<UpdatePlan> {
-    this.#context.upgrade.require('clusterUpdate');
     const plan = await planUpdate(this.#context, request);
     const state = updateStatusOf(this.#context)?.state ?? 'none';
     if (state === 'none' || state === 'done' || state === 'cancelled') return plan;
@@ -154,8 +153,7 @@ export class ClusterUpdate {
   }
 
   async output(name: string): Promise<{ output: string }> {
-    const { network, upgrade } = this.#context;
-    upgrade.require('clusterUpdate');
+    const { network } = this.#context;
     const host = findHost(this.#context, name);
     return { output: await network.ask(host, 'update.output', null, requestTimeoutMs) };
   }

@@ -8,6 +8,6 @@ export interface PolicyMessages {
   'cluster.policies': Message<JsonValue>;
   /** The digest of the sender's map. A receiver whose digest differs sends its entries. */
   'cluster.policyDigest': Message<number>;
-  /** Asks for all entries of the receiver's map. Older releases do not know it. */
+  /** Asks for all entries of the receiver's map. */
   'cluster.fetchPolicies': Message<null, JsonValue>;
 }

@@ -42,7 +42,6 @@ class Host {
       peers: [peer],
       settings: memorySettings(),
       emit() {},
-      upgrade: { require() {} },
       file: {
         read: async () => this.content,
         write: async (text) => {

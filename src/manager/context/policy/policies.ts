@@ -11,7 +11,6 @@ import type { Emit } from '../../../model/events.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { limits } from '../../../model/limits.ts';
 import type { Values } from '../../../model/monitoring/changes.ts';
-import type { Feature } from '../../../model/older-releases.ts';
 import {
   builtInPolicies,
   defaultPolicyName,
@@ -32,22 +31,16 @@ import { PolicyReplica, type PolicyReplicaOptions } from './policy-replica.ts';
 /** The default if none was chosen, or if the chosen one was removed in another partition. */
 const fallback = 'mirror';
 
-interface Options extends PolicyReplicaOptions {
-  readonly upgrade: { require(feature: Feature): void };
-}
-
 /** The content of a policy is copied into an object when the object is created, or is given the policy. */
 export class Policies {
   readonly #replica: PolicyReplica;
   readonly #log: Log;
   readonly #emit: Emit;
-  readonly #upgrade: Options['upgrade'];
 
-  constructor(options: Options) {
+  constructor(options: PolicyReplicaOptions) {
     this.#replica = new PolicyReplica(options);
     this.#log = options.log;
     this.#emit = options.emit;
-    this.#upgrade = options.upgrade;
   }
 
   async list(): Promise<PolicyReply[]> {
@@ -126,17 +119,15 @@ export class Policies {
     const problem = limitsProblem(given);
     if (problem !== null) throw refused(`${prefix}limits`, problem);
     const policy = { ...rest, ...storedLimits(given) };
-    if (policy.limits !== undefined) this.#upgrade.require('policyLimits');
     return this.#withValidReplicas(`${prefix}replicas`, policy);
   }
 
-  /** Keeps `replicas` only above f+1. An older release would remove those replicas as surplus. */
+  /** Keeps `replicas` only above f+1. */
   #withValidReplicas(key: string, policy: StoragePolicy): StoragePolicy {
     const { replicas, ...plain } = policy;
     if (replicas === undefined || replicas === replicaCount(plain)) return plain;
     const problem = replicasProblem(policy);
     if (problem !== null) throw new HoldfastError('bad-request', `${key}: ${problem}`);
-    this.#upgrade.require('extraReplicas');
     return policy;
   }
 

@@ -53,7 +53,7 @@ describe('maps of policies', () => {
     for (const map of maps) expect(joined(forwards, map)).toBe(forwards);
   });
 
-  it('keep limits in a form that older releases refuse, and refuse limits that they do not know', () => {
+  it('keep limits beside the layout, and refuse limits that they do not know', () => {
     const bronze = { failuresToTolerate: 1, stripes: 1, limits: { iops: 500 } };
     const [entry] = entriesOf(withPolicy(empty, 'bronze', bronze, 'h1'));
     expect(entry[3]).toEqual({ layout: [1, 1, false], limits: { iops: 500 } });

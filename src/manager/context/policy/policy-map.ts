@@ -85,8 +85,7 @@ export const mergeRules: MergeRules<Entry> = {
       compareContents(a, b)) > 0,
 };
 
-/** A host of an older release keeps an entry without the fields that were added since. When the host is upgraded, the
- * complete entry wins. */
+/** An older release may have stored an entry without the fields that were added since. The complete entry wins. */
 function compareContents(a: Entry, b: Entry): number {
   const [ours, theirs] = [a, b].map((entry) => JSON.stringify(encodeEntry(entry))) as [
     string,
@@ -105,7 +104,7 @@ function encodeEntry({ name, value, version, ancestry, received }: Entry): JsonV
   if (received !== undefined || value === unsupported) return received ?? null;
   const entry = (content: JsonValue) => [name, ...version, content, ancestry ?? null];
   if (typeof value !== 'object' || value === null) return entry(value);
-  // An older release would ignore one more item of the list, but it refuses to use a value of another type.
+  // A policy with limits is stored as an object, and one without as a list.
   const layout = encodeLayout(value);
   return entry(value.limits === undefined ? layout : { layout, limits: value.limits });
 }

@@ -1,4 +1,4 @@
-// The quota protocol. Its request travels on either network, and changes nothing. From feature level 3.
+// The quota protocol. Its request travels on either network, and changes nothing.
 
 import type { VmId } from '../../../model/ids.ts';
 import type { Message } from '../../../peer/typed-peer.ts';

@@ -5,15 +5,9 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Emit } from '../../../model/events.ts';
 import type { Build, Levels } from '../../../model/feature-level.ts';
+import { type Feature, features } from '../../../model/features.ts';
 import type { HostId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
-import {
-  type Feature,
-  features,
-  hasFeature,
-  isFromOlderRelease,
-} from '../../../model/older-releases.ts';
-import { binNewsText } from '../../../model/storage/bin-text.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
@@ -100,12 +94,12 @@ export class Upgrade {
   }
 
   has(feature: Feature): boolean {
-    return hasFeature(this.level, feature);
+    return this.level >= features[feature].level;
   }
 
-  /** Throws `upgrade-required` if the cluster's level is too low. `subject` begins the message in place of the table's. */
-  require(feature: Feature, subject: string = features[feature].subject): void {
-    const { level } = features[feature];
+  /** Throws `upgrade-required` if the cluster's level is too low. */
+  require(feature: Feature): void {
+    const { level, subject } = features[feature];
     if (this.level >= level) return;
     const members = this.#options.members().map((name) => this.#lastKnown(name));
     throw upgradeRequired({ level, feature: subject }, this.levels, this.#options.build, members);
@@ -157,13 +151,7 @@ export class Upgrade {
     if (this.#options.jobs.isStopped || !this.#setting.merge(levels)) return;
     this.#options.onChange();
     if (this.level > before) {
-      // A new cluster, and a host that joins one, come from level 0.
-      const hasNewBin = before > 0 && !hasFeature(before, 'recycleBin') && this.has('recycleBin');
-      const news = hasNewBin ? `. ${binNewsText}` : '';
-      this.#options.emit(
-        'cluster.upgraded',
-        `The cluster is at feature level ${this.level}${news}`,
-      );
+      this.#options.emit('cluster.upgraded', `The cluster is at feature level ${this.level}`);
     }
   }
 
@@ -183,11 +171,7 @@ export class Upgrade {
   async #probe(name: HostId): Promise<MemberView> {
     const answers = await Promise.all(
       this.#network.peers.map((peer) =>
-        peer
-          .ask(name, 'cluster.level', null, probeTimeoutMs)
-          .then(readReport, (error: unknown) =>
-            isFromOlderRelease(error) ? firstReleaseReport : null,
-          ),
+        peer.ask(name, 'cluster.level', null, probeTimeoutMs).then(readReport, () => null),
       ),
     );
     const report = answers.find((answer) => answer !== null) ?? null;

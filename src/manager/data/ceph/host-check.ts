@@ -3,7 +3,6 @@
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import {
   accessOf,
   capabilitiesText,
@@ -50,9 +49,8 @@ export class HostCheck {
     if (peer === undefined) return { fsid: null, problem: 'the host is unreachable' };
     try {
       return await peer.ask(host, 'storages.check', { name, definition }, checkTimeoutMs);
-    } catch (error) {
-      const isOld = isFromOlderRelease(error);
-      return { fsid: null, problem: isOld ? 'its release has no Ceph' : 'the host did not answer' };
+    } catch {
+      return { fsid: null, problem: 'the host did not answer' };
     }
   }
 

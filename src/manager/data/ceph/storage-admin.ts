@@ -67,10 +67,8 @@ export class NamedStorages {
 
   /** Rejects with `storage-refused` if a host fails the check, and stores nothing then. */
   async add(request: StorageRequestBody): Promise<StorageSavedReply> {
-    const { settings, upgrade, clock, emit } = this.#context;
+    const { settings, clock, emit } = this.#context;
     const { name, force = false } = request;
-    upgrade.require('cephStorage');
-    if (request.namespace !== undefined) upgrade.require('cephNamespace');
     if (!labelRule.allows(name)) throw refused('name', `expected ${labelRule.syntax}`);
     const assertFree = ({ fsid, pool, namespace }: Partial<StorageDefinition>): void => {
       if (name === builtInStorage || settings.get('storage', name) !== null) {

@@ -22,8 +22,7 @@ export async function acceptBlocks(
   host: HostId,
   user: string | null = null,
 ): Promise<Task<AcceptedBlocks>> {
-  const { upgrade, views, storage, tasks } = context;
-  upgrade.require('blockAcceptance');
+  const { views, storage, tasks } = context;
   const { vm, name } = views.findOwner(nameOrId);
   const before = findObject(context, `${vm}/${disk}`);
   await storage.acceptBlocks(vm, disk, host);

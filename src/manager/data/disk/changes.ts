@@ -47,13 +47,12 @@ interface Removal {
   readonly remove: string;
   /** Only snapshots had the disk when the user asked. */
   readonly fromSnapshots?: true;
-  /** What held its data when the user asked, because a later disk may get its name. Release 0.3.0 ignores it. */
+  /** What held its data when the user asked, because a later disk may get its name. */
   readonly backing?: string | null;
   readonly bin?: Keeping;
 }
 
 const diskChange = {
-  feature: 'diskChange',
   message: 'manager.changeDisks',
   whileOff: 'lockHolder',
 } as const;
@@ -99,7 +98,7 @@ export function createDiskChanges(context: ManagerContext) {
     ),
     /** Like `addDisk`, with content from the caller. The VM must not run on another host. */
     importDisk: forwarding.onlyHere(async (vm, request: DiskRequest, user: string | null) =>
-      importDisk(context, await dispatcher.find(diskChange.feature, vm), request, user),
+      importDisk(context, await dispatcher.find(vm), request, user),
     ),
     removeDisk: forwarding.routed(
       'removeDisk',
@@ -122,7 +121,6 @@ function defineCopy(context: ManagerContext) {
   const { dispatcher, imageSources } = context;
   const copy = dispatcher.define<{ request: DiskRequest; from: string }, AddedDisk>({
     kind: 'disk.add',
-    feature: 'imageLibrary',
     message: 'manager.addDiskFrom',
     whileOff: 'lockHolder',
     addsObjectsTo: ({ vm }) => vm,
@@ -247,7 +245,7 @@ export async function defineDisk(
   view: VmView,
   asked: DiskRequest,
 ): Promise<DiskSpec> {
-  const { identities, storage, runner, policies, peer, upgrade, projectLimits } = context;
+  const { identities, storage, runner, policies, peer, projectLimits } = context;
   assertAccessible(view);
   const { name, memoryBytes } = view.spec;
   const defaultStorage = runner.cephPools.defaultStorage();
@@ -258,7 +256,6 @@ export async function defineDisk(
   const common = policyOf(view.spec) ?? (await policies.resolve('policy', undefined));
   const disk = { ...(await toDisk(request, 0, common, policies)), name: 'new disk' };
   if (disk.label !== undefined) {
-    upgrade.require('deviceLabel');
     assertDistinctLabels('disks', [...hardDisks(view.spec.disks), disk]);
   }
   const alone = { ...view.spec, disks: [disk] };

@@ -9,7 +9,7 @@ import type { ConversionReply } from '../../../schema/cluster/upgrade.ts';
 import type { ConversionObstacle, UnconvertedDisk } from '../../../storage/api/storage.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 
-type Context = Pick<VmContext, 'storage' | 'upgrade'>;
+type Context = Pick<VmContext, 'storage'>;
 
 interface Group {
   readonly obstacle: ConversionObstacle;
@@ -18,9 +18,7 @@ interface Group {
 
 const maxNamed = 5;
 
-/** Null until the upgrade that allows it is finished. */
-export function conversionOf({ storage, upgrade }: Context): ConversionReply | null {
-  if (!upgrade.has('replicaFormat')) return null;
+export function conversionOf({ storage }: Context): ConversionReply {
   const { disksConverted, bytesConverted, left } = storage.conversion();
   return {
     disksConverted,
@@ -39,8 +37,7 @@ export function conversionOf({ storage, upgrade }: Context): ConversionReply | n
 }
 
 /** A resync ends by itself, so it gets no warning. */
-export function conversionWarnings({ storage, upgrade }: Context): Warning[] {
-  if (!upgrade.has('replicaFormat')) return [];
+export function conversionWarnings({ storage }: Context): Warning[] {
   return groupsOf(storage.conversion().left).flatMap((group) => {
     const { obstacle } = group;
     if (obstacle.reason === 'resyncing') return [];

@@ -7,12 +7,11 @@ import type { HostContext } from '../../context/host.ts';
 export type DiskBalanceStatus = DiskBalance & { readonly isAutomatic: boolean };
 
 export function createDiskBalancing(context: HostContext) {
-  const { storage, settings, upgrade } = context;
+  const { storage, settings } = context;
 
   async function balance(apply: boolean): Promise<DiskBalanceStatus> {
-    upgrade.require('balancing');
     const state = await storage.balanceDisks({ apply });
-    return { ...state, isAutomatic: balancesDisks(settings, upgrade.has('spaceBalancing')) };
+    return { ...state, isAutomatic: balancesDisks(settings) };
   }
 
   return {
@@ -22,11 +21,9 @@ export function createDiskBalancing(context: HostContext) {
     apply: () => balance(true),
     /** The moves that are under way are the last. */
     async cancel() {
-      upgrade.require('rebalancingCancel');
       await storage.balanceDisks({ apply: false, cancel: true });
     },
     async setAutomatic(isOn: boolean) {
-      upgrade.require('balancing');
       await settings.change('balancing', (before) => ({ vms: false, ...before, disks: isOn }));
     },
   };

@@ -11,7 +11,6 @@ import { toCdrom } from '../../vms/definition/spec.ts';
 import { policyOf } from './changes.ts';
 
 const common = {
-  feature: 'isoReplacement',
   whileOff: 'lockHolder',
   toleratesLostDisks: true,
 } as const;

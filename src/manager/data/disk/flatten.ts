@@ -10,7 +10,6 @@ import type { ManagerContext } from '../../shared-context.ts';
 export function createDiskFlattening({ dispatcher, runner }: ManagerContext) {
   const flatten = dispatcher.define<{ disk: string }, DiskFlattened>({
     kind: 'disk.flatten',
-    feature: 'linkedClones',
     message: 'manager.flattenDisk',
     whileOff: 'lockHolder',
     describe: ({ name }, { disk }) => ({ title: `Flatten ${name}/${disk}`, bytesVerb: 'copied' }),

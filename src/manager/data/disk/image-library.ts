@@ -90,8 +90,7 @@ export class ImageLibrary {
 
   /** Refuses what is known to fail, whatever the image's size. */
   async #define(name: string, policy: ImageUploadBody['policy']): Promise<VmSpec> {
-    const { storage, upgrade, policies } = this.#context;
-    upgrade.require('imageLibrary', 'The image library');
+    const { storage, policies } = this.#context;
     assertName(name);
     await storage.caughtUp();
     const [other] = storage.vmsNamed(imagePrefix + name).map((it) => shortName(it.name));

@@ -19,7 +19,6 @@ export function createDiskMoving(context: ManagerContext) {
   const assertShared = createSharedPathCheck(context);
   const move = dispatcher.define<MoveOrder, { disk: string; to: string }>({
     kind: 'disk.move',
-    feature: 'diskMove',
     message: 'manager.moveDisk',
     whileOff: 'lockHolder',
     describe: ({ name }, { disk, to }) => ({

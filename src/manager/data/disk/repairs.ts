@@ -22,7 +22,7 @@ import { type Progress, sumProgress } from '../../../storage/api/progress.ts';
 import type { DiskRepair } from '../../../storage/api/storage.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 
-type Context = Pick<VmContext, 'storage' | 'upgrade' | 'settings' | 'clock'>;
+type Context = Pick<VmContext, 'storage' | 'settings' | 'clock'>;
 
 const maxNames = { listed: 20, inText: 5 };
 
@@ -34,19 +34,18 @@ export class Repairs {
   }
 
   async status(): Promise<RepairReply> {
-    const { storage, settings, clock, upgrade } = this.#context;
+    const { storage, settings, clock } = this.#context;
     const priority = repairPriorityOf(settings);
     return {
       priority,
-      partialReplicas: upgrade.has('partialReplicas') && hasPartialReplicas(settings),
+      partialReplicas: hasPartialReplicas(settings),
       ...repairShares[priority],
       ...outlookOf(await inSlices(clock, storage.repairs())),
     };
   }
 
   async setPartialReplicas(isOn: boolean): Promise<RepairReply & SettingWrite> {
-    const { settings, upgrade } = this.#context;
-    upgrade.require('partialReplicas');
+    const { settings } = this.#context;
     const written = await settings.change('partialReplicas', () => ({ isOn }));
     return { ...(await this.status()), ...written };
   }
@@ -55,8 +54,7 @@ export class Repairs {
     name: RepairPriority,
     condition?: Precondition,
   ): Promise<RepairReply & SettingWrite> {
-    const { settings, upgrade } = this.#context;
-    upgrade.require('clusterSetting');
+    const { settings } = this.#context;
     const written = await settings.change('repairPriority', () => ({ name }), '', condition);
     return { ...(await this.status()), ...written };
   }

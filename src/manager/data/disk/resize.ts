@@ -12,7 +12,6 @@ import { sizeWarningOf } from '../../size-warning.ts';
 export function createDiskResizing({ dispatcher, runner, storage }: ManagerContext) {
   const resize = dispatcher.define<{ disk: string; change: SizeChange }, DiskResized>({
     kind: 'disk.resize',
-    feature: 'diskResize',
     message: 'manager.resizeDisk',
     whileOff: 'lockHolder',
     describe: ({ name }, { disk }) => ({ title: `Resize ${name}/${disk}` }),

@@ -113,9 +113,8 @@ export class ImportTrials {
 
   #plan(request: VmRequest, options: TrialOptions, client: Client): Trial {
     const context = this.#context;
-    const { upgrade, random, views, self } = context;
+    const { random, views, self } = context;
     const { name, nics = [] } = request;
-    upgrade.require('importTrial');
     if (nics.length > 0 && context.privateBridges === undefined && !context.isWitness(self)) {
       const text = `The copy's cards need a private network, which ${self} cannot create: its daemon does not run QEMU as root`;
       const hint = 'Leave the cards out to see its screen and its agent: `--map-network none`.';

@@ -6,6 +6,6 @@ import type { CardFindings } from '../../../schema/import/trial.ts';
 import type { Wanted } from './neighbour.ts';
 
 export interface TrialMessages {
-  /** Tries the ports once more, and responds with what has been found so far. From feature level 5. */
+  /** Tries the ports once more, and responds with what has been found so far. */
   'importTrial.checkPorts': Message<Wanted & { readonly vm: VmId }, readonly CardFindings[]>;
 }

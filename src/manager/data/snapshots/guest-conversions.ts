@@ -9,10 +9,9 @@ import type {
 } from '../../../schema/vm/guest-conversion.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 
-export function createGuestConversions({ dispatcher, runner, upgrade, peer }: ManagerContext) {
+export function createGuestConversions({ dispatcher, runner, peer }: ManagerContext) {
   const conversion = dispatcher.define<GuestConversionRequest, GuestConversionResult>({
     kind: 'vm.convert',
-    feature: 'guestConversion',
     message: 'manager.convertGuest',
     whileOff: 'here',
     endsWithDaemon: true,
@@ -29,7 +28,6 @@ export function createGuestConversions({ dispatcher, runner, upgrade, peer }: Ma
       if (busy?.kind === 'guestConversion')
         throw new HoldfastError('conflict', `VM ${name} is busy: ${busy.text}`, { hint: '' });
       assertConvertible(spec);
-      if (staticIp !== undefined) upgrade.require('staticIp');
       assertStaticIp(name, spec.nics?.map((nic) => nic.name) ?? [], staticIp);
       await runner.snapshots.assertCanConvert();
     },
@@ -41,7 +39,6 @@ export function createGuestConversions({ dispatcher, runner, upgrade, peer }: Ma
       conversion.request(vm, user, () => request),
     /** Rejects if this host could convert no VM. */
     async check() {
-      upgrade.require('guestConversion');
       await runner.snapshots.assertCanConvert();
       return { host: peer.self };
     },

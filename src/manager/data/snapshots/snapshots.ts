@@ -28,7 +28,6 @@ type SnapshotTask<Change> = TaskDefinition<
 >;
 
 const common = {
-  feature: 'snapshot',
   message: 'manager.snapshot',
   whileOff: 'lockHolder',
 } as const;

@@ -89,7 +89,7 @@ function silentDaemons(
 ): ProblemText {
   const names = hosts.map(({ name }) => name);
   const graces = hosts.flatMap(({ grace }) => grace ?? []);
-  graces.sort((a, b) => (a.leftMs ?? 0) - (b.leftMs ?? 0));
+  graces.sort((a, b) => a.leftMs - b.leftMs);
   return {
     code: 'host-down',
     of: names,

@@ -178,10 +178,10 @@ function clashingWith({ storage, identities, views }: ManagerContext, vm: VmId):
 }
 
 function mayAccept(
-  { upgrade, storage }: ManagerContext,
+  { storage }: ManagerContext,
   { vm, canBeOpened, isSpare }: DamagedDisk,
 ): boolean {
   const view = storage.vm(vm);
-  if (view === null || !canBeOpened || isSpare || !upgrade.has('blockAcceptance')) return false;
+  if (view === null || !canBeOpened || isSpare) return false;
   return view.spec.standby === undefined && !temporaryMarks(storage, [vm]).has(vm);
 }

@@ -18,7 +18,6 @@ import type { VmFacts } from './vm-facts.ts';
 const outlooks: Readonly<Record<NetworkStay['cause'], string>> = {
   'opted-out': 'It keeps running there.',
   everywhere: 'It keeps running there.',
-  upgrade: 'HA migrates it when the upgrade is finished.',
   standstill: 'HA migrates it when that has ended.',
   delay: 'HA migrates it if the fault lasts for a few seconds.',
   flapping: 'HA migrates it if the fault lasts for a minute.',
@@ -53,8 +52,6 @@ export function networkRisks(facts: VmFacts): { clause: string; finding: Finding
 }
 
 function waysOut({ networkStay, ref }: VmFacts): Advice[] {
-  const isHeldBack = ['opted-out', 'upgrade', 'flapping', 'unsteady'].includes(
-    networkStay?.cause ?? '',
-  );
+  const isHeldBack = ['opted-out', 'flapping', 'unsteady'].includes(networkStay?.cause ?? '');
   return isHeldBack ? [run('Move it now', 'POST /v1/vms/:vm/migrate', { vm: ref })] : [];
 }

@@ -20,8 +20,6 @@ export interface Survey {
   /** `own` comes first. */
   readonly all: readonly Observation[];
   readonly members: readonly HostId[];
-  /** False if the cluster's feature level is too low to ask the other hosts. */
-  readonly hasAsked: boolean;
 }
 
 export class Surveyor {
@@ -35,10 +33,9 @@ export class Surveyor {
   }
 
   async survey(subject: Subject): Promise<Survey> {
-    const { ha, upgrade } = this.#context;
+    const { ha } = this.#context;
     const before = this.#observe(subject);
-    const hasAsked = upgrade.has('whySurvey');
-    const reached = hasAsked ? new Set([...before.ha, ...before.storage]) : new Set<HostId>();
+    const reached = new Set([...before.ha, ...before.storage]);
     reached.delete(before.by);
     const answers = await Promise.all(
       [...reached].sort().map((host) =>
@@ -49,7 +46,7 @@ export class Surveyor {
     );
     const own = this.#observe(subject); // the answers may have taken a second
     const members = ha.hosts().map(({ host }) => host);
-    return { own, all: [own, ...answers.flat()], members, hasAsked };
+    return { own, all: [own, ...answers.flat()], members };
   }
 
   /** The HA network, unless the host is silent there and the storage network reaches it. */
@@ -128,12 +125,12 @@ function isKill({ type, details }: ClusterEvent): boolean {
   return type === 'vm.exited' && details?.['cause'] !== undefined && details['cause'] !== 'revert';
 }
 
-export function viewpointOf({ own, all, members, hasAsked }: Survey): Viewpoint {
+export function viewpointOf({ own, all, members }: Survey): Viewpoint {
   const missingOnHa = members.filter((host) => !own.ha.includes(host));
   const missingOnStorage = members.filter((host) => !own.storage.includes(host));
   const neither = missingOnHa.filter((host) => missingOnStorage.includes(host));
   const only = (hosts: HostId[]) => hosts.filter((host) => !neither.includes(host));
-  const isSilent = (host: HostId) => hasAsked && !all.some(({ by }) => by === host);
+  const isSilent = (host: HostId) => !all.some(({ by }) => by === host);
   const parts: [HostId[], (names: string) => string][] = [
     [neither, (names) => `it reaches ${names} on neither network`],
     [only(missingOnHa), (names) => `it does not reach ${names} on the HA network`],
@@ -144,10 +141,8 @@ export function viewpointOf({ own, all, members, hasAsked }: Survey): Viewpoint 
   // A dead host hides nothing.
   const isPart =
     gaps.length > Number(neither.length > 0) || areTooManySilent(members.length, neither.length);
-  const texts = [
-    ...(isPart ? [`${own.by} sees only a part of the cluster: ${gaps.join('; ')}.`] : []),
-    ...(hasAsked ? [] : [`Until the upgrade is finished, ${own.by} does not ask other hosts.`]),
-  ];
-  const limitation = texts.length === 0 ? null : texts.join(' ');
+  const limitation = isPart
+    ? `${own.by} sees only a part of the cluster: ${gaps.join('; ')}.`
+    : null;
   return { answeredBy: own.by, master: own.master, missingOnHa, missingOnStorage, limitation };
 }

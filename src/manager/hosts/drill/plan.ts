@@ -53,8 +53,7 @@ export function faultOf(
   context: ManagerContext,
   { kind, name }: DrillSubject,
 ): Fault & DrillSubject {
-  const { views, ha, upgrade } = context;
-  upgrade.require('drill');
+  const { views, ha } = context;
   if (kind === 'vm') {
     const view = views.find(name);
     const host = views.running(view)?.host;

@@ -81,8 +81,7 @@ export async function assertPossible(
   context: ManagerContext,
   { disruptive, pullPower, networks = [] }: QualificationRequest,
 ): Promise<void> {
-  const { self, storage, upgrade, peers } = context;
-  upgrade.require('qualification');
+  const { self, storage, peers } = context;
   await storage.caughtUp();
   const rivals = await context.rivals.refusals({ kind: 'qualification' });
   if (rivals.length > 0) throw rivalRefusal(rivals);

@@ -3,7 +3,6 @@
 
 import type { ClusterEvent } from '../../../model/events.ts';
 import { type JsonValue } from '../../../model/json.ts';
-import { withoutDurations } from '../../../model/older-messages.ts';
 import { tally } from '../../../model/primitives/totals.ts';
 import { printable } from '../../../model/text/printable.ts';
 import { problemHeadline, problemLines } from '../../../model/text/problem-text.ts';
@@ -11,7 +10,7 @@ import type { Mail } from '../../../ports/notifications.ts';
 import type { ProblemReply } from '../../../schema/cluster/cluster.ts';
 
 export type MailedEvent = Pick<ClusterEvent, 'at' | 'host' | 'type' | 'text'> & {
-  /** The host that the event is about. Releases before 0.5.0 do not relay it. */
+  /** The host that the event is about. */
   readonly about?: JsonValue;
 };
 
@@ -71,8 +70,7 @@ function withoutRepeats(events: readonly MailedEvent[]): MailedEvent[] {
       type.startsWith('site.link');
     const isOfHost = /^host\.(failed|suspected|up|grace)/.test(type);
     if (!isOfHost && !isOfNetwork) return true;
-    const fact =
-      isOfHost && typeof about === 'string' ? `${type} ${about}` : withoutDurations(text);
+    const fact = isOfHost && typeof about === 'string' ? `${type} ${about}` : text;
     if (!observers.has(fact)) observers.set(fact, host);
     return observers.get(fact) === host;
   });

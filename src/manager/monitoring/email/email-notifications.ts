@@ -60,8 +60,7 @@ export class EmailNotifications {
   }
 
   async create(request: EmailRequestBody): Promise<EmailReply & SettingWrite> {
-    const { upgrade, clock } = this.#context;
-    upgrade.require('email');
+    const { clock } = this.#context;
     const notification = notificationOf(request, Math.round(clock.wallTime()));
     const written = await this.#channel.create(request.name, notification);
     return { ...this.#info(request.name, notification), ...written };

@@ -55,29 +55,26 @@ export class ReliefCheck {
   }
 
   #isAutomatic(): boolean {
-    const { settings, upgrade, clock } = this.#context;
-    const isOn = balancesDisks(settings, upgrade.has('spaceBalancing'));
+    const { settings, clock } = this.#context;
+    const isOn = balancesDisks(settings);
     return isOn && !isDisarmed(settings, clock.wallTime());
   }
 
   async #plan({ name, components }: DeviceView, { vms }: Users): Promise<Relief> {
-    const { self, storage, upgrade } = this.#context;
+    const { self, storage } = this.#context;
     if (components === 0) return 'none';
-    if (upgrade.has('balancing')) {
-      const { moves } = await storage.balanceDisks({ apply: false, withPlan: true });
-      const isLeaving = (it: Pick<ReplicaMoving, 'from' | 'fromDevices'>) =>
-        it.from === self && it.fromDevices.includes(name);
-      const leaving = moves.filter(isLeaving);
-      if ((await storage.replicaMoves()).some(isLeaving)) return 'moving';
-      // The other moves may go by the disks' sizes, and take only idle or empty ones.
-      const helpful = leaving.filter(
-        ({ reason, disk }) =>
-          reason === 'filling' || reason === 'system-drive' || disk.startsWith(`${vms[0]?.name}/`),
-      );
-      if (helpful.some(({ isAutomatic }) => isAutomatic)) return 'moving';
-      if (helpful.length > 0) return 'balance';
-    }
-    if (!upgrade.has('deviceDrain')) return 'none';
+    const { moves } = await storage.balanceDisks({ apply: false, withPlan: true });
+    const isLeaving = (it: Pick<ReplicaMoving, 'from' | 'fromDevices'>) =>
+      it.from === self && it.fromDevices.includes(name);
+    const leaving = moves.filter(isLeaving);
+    if ((await storage.replicaMoves()).some(isLeaving)) return 'moving';
+    // The other moves may go by the disks' sizes, and take only idle or empty ones.
+    const helpful = leaving.filter(
+      ({ reason, disk }) =>
+        reason === 'filling' || reason === 'system-drive' || disk.startsWith(`${vms[0]?.name}/`),
+    );
+    if (helpful.some(({ isAutomatic }) => isAutomatic)) return 'moving';
+    if (helpful.length > 0) return 'balance';
     const replicas = await storage.replicasOn(this.#store, true);
     return replicas.every(({ problem }) => problem === null) ? 'drain' : 'none';
   }

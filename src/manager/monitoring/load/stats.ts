@@ -4,7 +4,6 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { type LoadRange, loadRanges } from '../../../model/monitoring/load-ranges.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
 import type {
   ClusterLoadReply,
@@ -22,7 +21,7 @@ const defaultSpanMs = 15 * 60_000;
 interface Period {
   /** A wall time. */
   readonly after: number;
-  /** Absent: the last 15 minutes. That is also what 0.3.0 answers for any range. */
+  /** Absent: the last 15 minutes. */
   readonly range?: LoadRange;
 }
 
@@ -47,8 +46,7 @@ export class LoadStats {
   }
 
   async ofVm(nameOrId: string, period: Period): Promise<VmStatsReply> {
-    const { views, upgrade, members, isWitness } = this.#context;
-    upgrade.require('vmStats');
+    const { views, members, isWitness } = this.#context;
     const view = views.find(nameOrId);
     const { vm, name } = view;
     const host = hostOf(views, view);
@@ -71,7 +69,6 @@ export class LoadStats {
     const samples = await this.#peer
       .ask(host, 'stats.host', period, responseTimeoutMs)
       .catch((cause: unknown) => {
-        if (isFromOlderRelease(cause)) return [];
         throw new HoldfastError('unreachable', `Host ${host} is unreachable`, { cause });
       });
     return { host, intervalMs: loadRanges[period.range ?? 'hour'].intervalMs, samples };

@@ -8,19 +8,10 @@ import { hasSecurity, securityOf } from '../../../model/network/card-security.ts
 import { isBridged } from '../../../model/vm/nic.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import type { Upgrade } from '../../context/upgrade/upgrade.ts';
 import type { VmChange } from '../../requests.ts';
 import { addressValuesOf } from '../../services/identity/addresses.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 import { follows, ownCopy, usedGroups } from '../firewall/group-copies.ts';
-
-/** Call it before a change is forwarded: a host of an older release would ignore these fields. */
-export function assertSecurityLevel(change: VmChange, upgrade: Pick<Upgrade, 'require'>): void {
-  const { nics = {}, addNics = [], nicSecurity } = change;
-  const cards = [...Object.values(nics), ...addNics, ...Object.values(nicSecurity ?? {})];
-  if (cards.some((card) => card?.firewall)) upgrade.require('firewall');
-  if (nicSecurity || cards.some((card) => card?.filter)) upgrade.require('addressFilter');
-}
 
 function securities({ nics = [] }: VmSpec): Map<string, JsonValue> {
   const secured = nics.filter(isBridged).filter(hasSecurity);

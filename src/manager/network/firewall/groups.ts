@@ -5,9 +5,7 @@ import type { HostId, VmId } from '../../../model/ids.ts';
 import { counterOf } from '../../../model/network/firewall.ts';
 import { mayUse, type StoredGroup } from '../../../model/network/firewall-group.ts';
 import { ruleText } from '../../../model/network/rule-text.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { append } from '../../../model/primitives/multimap.ts';
-import type { Editor } from '../../../model/settings/settings.ts';
 import { counted } from '../../../model/text/counted.ts';
 import { namesText } from '../../../model/text/names-text.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
@@ -46,14 +44,10 @@ type Found = StoredGroup & { readonly id: string };
 export class FirewallGroups {
   readonly #context: Context;
   readonly #network: AnyNetwork<FirewallMessages>;
-  readonly #edit: Editor<GroupEdit, EditResult>;
 
   constructor(context: Context) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
-    this.#edit = context.settings.editor('firewall.edit', (edit, set) =>
-      editGroup({ ...context, set }, edit),
-    );
     this.#network.serve('firewall.counts', async (counters) => {
       const all = (await context.guests.ruleCounts?.()) ?? {};
       return Object.fromEntries(counters.flatMap((one) => (all[one] ? [[one, all[one]]] : [])));
@@ -83,7 +77,6 @@ export class FirewallGroups {
   }
 
   async create({ name, project, rules = [] }: FirewallGroupRequest): Promise<FirewallGroupSaved> {
-    this.#context.upgrade.require('firewall');
     const id = this.#context.random.id();
     const group = { name, ...(project && { project }), rules };
     const result = await this.#edit({ kind: 'create', id, group });
@@ -124,7 +117,7 @@ export class FirewallGroups {
     const asking = [...byHost].map(async ([host, vms]) => {
       const answers = await this.#network
         .ask(host, 'firewall.check', vms, askTimeoutMs)
-        .catch((error: unknown) => (isFromOlderRelease(error) ? [] : null));
+        .catch(() => null);
       for (const [at, vm] of vms.entries()) {
         const [reason] = answers?.[at] ?? [];
         if (answers === null) found.set(vm, { guest: 'unknown' });
@@ -136,9 +129,8 @@ export class FirewallGroups {
   }
 
   async counters(nameOrId: string): Promise<FirewallCountersReply> {
-    const { members, isWitness, upgrade } = this.#context;
+    const { members, isWitness } = this.#context;
     const { id, rules } = this.find(nameOrId);
-    upgrade.require('firewall');
     const counters = rules.map((rule) => counterOf(id, rule));
     const hosts = members().filter((host) => !isWitness(host));
     const answers = await Promise.all(
@@ -269,6 +261,11 @@ export class FirewallGroups {
     what: string,
   ): void {
     this.#context.emit(type, `Firewall group ${name} ${what}`, undefined, { group: name, id }, []);
+  }
+
+  #edit(edit: GroupEdit): Promise<EditResult> {
+    const context = this.#context;
+    return context.settings.edit((set) => editGroup({ ...context, set }, edit));
   }
 }
 

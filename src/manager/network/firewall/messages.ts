@@ -1,4 +1,4 @@
-// The messages about firewall groups. From feature level 4.
+// The messages about firewall groups.
 
 import type { VmId } from '../../../model/ids.ts';
 import type { FirewallRule } from '../../../model/network/firewall.ts';
@@ -38,6 +38,6 @@ export interface FirewallMessages {
   'firewall.apply': Message<VmAction, readonly string[]>;
   /** The receiver's counts for these counters. */
   'firewall.counts': Message<readonly string[], RuleCounts>;
-  /** For each of these VMs, why the receiver cannot load its rules. Older releases do not know it. */
+  /** For each of these VMs, why the receiver cannot load its rules. */
   'firewall.check': Message<readonly VmId[], readonly (readonly string[])[]>;
 }

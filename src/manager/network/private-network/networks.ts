@@ -14,7 +14,6 @@ import {
   type StoredPrivateNetwork,
   vniOf,
 } from '../../../model/network/private-networks.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { assertRoom } from '../../../model/settings/editor.ts';
 import { unknownProject } from '../../../model/settings/projects.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
@@ -86,8 +85,7 @@ export class PrivateNetworks {
 
   /** With `bridge`, it defines an orphan. The reply comes when the hosts have the bridge, or have had time to make it. */
   async create(request: PrivateNetworkRequest): Promise<PrivateNetworkSaved> {
-    const { settings, upgrade, emit } = this.#context;
-    upgrade.require('privateNetwork');
+    const { settings, emit } = this.#context;
     const { bridge, written } = await settings.edit(async (set) => {
       await this.#caughtUp();
       const network = this.#checked(request);
@@ -194,9 +192,7 @@ export class PrivateNetworks {
   async #stateOn(host: HostId, bridge: string): Promise<HostState> {
     const said = await this.#network
       .ask(host, 'privateNetwork.problem', bridge, askTimeoutMs)
-      .catch((error: unknown) =>
-        isFromOlderRelease(error) ? 'its release is too old' : undefined,
-      );
+      .catch(() => undefined);
     if (said === undefined) return { host, state: 'unknown', problem: 'it does not answer' };
     const { offer } = this.#context.ha.hosts().find((one) => one.host === host) ?? {};
     if (!offer?.bridges.includes(bridge))

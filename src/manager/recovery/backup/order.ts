@@ -13,7 +13,7 @@ export type BackupOrder = {
   /** The name of the schedule that orders it. */
   readonly schedule: string | null;
   readonly user: string | null;
-  /** Unreadable blocks do not fail the backup, if the cluster has the feature level for that. Absent: the command
+  /** Unreadable blocks do not fail the backup. Absent: the command
    * that orders it has no such option. */
   readonly skipUnreadable?: boolean;
   /** See `BackupSource`. */

@@ -201,7 +201,7 @@ export class StandbyVms {
   }
 
   async #find(nameOrId: string): Promise<VmView> {
-    const view = await this.#context.dispatcher.find('standbyVm', nameOrId);
+    const view = await this.#context.dispatcher.find(nameOrId);
     standbyOf(view.spec);
     return view;
   }
@@ -225,7 +225,6 @@ export class StandbyVms {
       throw refused('vlans', 'expected VLAN ids or `none` as keys');
     if (Object.keys(bridges).some((bridge) => !/^[\w.-]{1,15}$/.test(bridge)))
       throw refused('bridges', 'expected names of bridges as keys');
-    if (Object.keys(pools).length > 0) context.upgrade.require('passthrough');
     assertPoolMapping(context.settings, pools);
   }
 }

@@ -65,9 +65,8 @@ export class ClusterAddress {
 
   /** Does not wait for a holder: the request may have come through the former address. */
   async set(text: string): Promise<ClusterAddressReply> {
-    const { storage, upgrade } = this.#context;
+    const { storage } = this.#context;
     const { ip, text: address } = readClusterAddress(text);
-    upgrade.require('clusterAddress');
     await storage.caughtUp();
     this.#assertNoCardHas(ip);
     await this.#assertUsable(address, ip);

@@ -1,8 +1,8 @@
 // The definition of a task that runs where its VM is. A feature writes one for each kind, and dispatcher.ts does the rest.
 
 import type { HoldfastError } from '../../../model/errors.ts';
+import type { Feature } from '../../../model/features.ts';
 import type { VmId } from '../../../model/ids.ts';
-import type { Feature } from '../../../model/older-releases.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { StartedTask, TaskControl, TaskSpec } from '../tasks/registry.ts';
@@ -10,8 +10,8 @@ import type { StartedTask, TaskControl, TaskSpec } from '../tasks/registry.ts';
 /** `Order` travels between hosts and releases, as fields of `message`. */
 export interface TaskDefinition<Order extends object, Result> {
   readonly kind: string;
-  /** The host that is asked and the one that runs the task both check its feature level. */
-  readonly feature: Feature;
+  /** For a task that the last release does not know. The host that is asked and the one that runs the task both check its level. */
+  readonly feature?: Feature;
   /** The request on the HA network that begins the task on the receiver. */
   readonly message: string;
   /** Where kinds share a message: the key that this kind has in the order's `change`. */
@@ -45,7 +45,7 @@ export interface TaskDefinition<Order extends object, Result> {
 }
 
 export interface DefinedTask<Order, Result> {
-  /** Begins the task where it belongs. `prepare` makes the order, once the feature level and the VM are known. */
+  /** Begins the task where it belongs. `prepare` makes the order, once the VM is known. */
   request(
     nameOrId: string,
     user: string | null,

@@ -4,7 +4,6 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
-import type { Feature } from '../../../model/older-releases.ts';
 import { hasVmMoved } from '../../../model/operations/control.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
 import type { Task } from '../../../schema/tasks.ts';
@@ -50,7 +49,8 @@ export class TaskDispatcher {
     this.#definitions.push(definition);
     return {
       request: async (nameOrId, user, prepare) => {
-        const view = await this.find(definition.feature, nameOrId);
+        if (definition.feature) this.#context.upgrade.require(definition.feature);
+        const view = await this.find(nameOrId);
         const job = { definition, vm: view.vm, order: await prepare(view), user };
         const host = await this.#place(job);
         const begun = host === this.#peer.self ? this.#begin(job) : this.#send(host, job);
@@ -61,9 +61,8 @@ export class TaskDispatcher {
   }
 
   /** The first step of every request. */
-  async find(feature: Feature, nameOrId: string): Promise<VmView> {
-    const { upgrade, storage, views } = this.#context;
-    upgrade.require(feature);
+  async find(nameOrId: string): Promise<VmView> {
+    const { storage, views } = this.#context;
     await storage.caughtUp(); // a host that has just started may not know that the VM was powered on
     return views.find(nameOrId);
   }
@@ -103,7 +102,8 @@ export class TaskDispatcher {
   }
 
   async #admit({ definition, vm, order }: Job): Promise<void> {
-    this.#context.upgrade.require(definition.feature); // this host may be behind the sender
+    // This host may learn of a new level later than the sender.
+    if (definition.feature) this.#context.upgrade.require(definition.feature);
     const view = this.#context.views.find(vm);
     await assertMayLock(
       this.#context,

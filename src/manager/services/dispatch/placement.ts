@@ -12,8 +12,8 @@ export function hostFor(
   whileOff: 'lockHolder' | 'here',
   otherwise = context.peer.self,
 ): HostId {
-  const { views, upgrade } = context;
-  const mayQueue = whileOff === 'lockHolder' && upgrade.has('stoppedVmTaskQueue');
+  const { views } = context;
+  const mayQueue = whileOff === 'lockHolder';
   return views.running(view)?.host ?? (mayQueue ? workerOn(context, view) : null) ?? otherwise;
 }
 

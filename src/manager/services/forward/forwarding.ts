@@ -98,8 +98,6 @@ export class Forwarding {
   }
 
   async #send(host: HostId, call: Call): Promise<unknown> {
-    // The proxy checks the request, but one of an older release would store these limits and ignore them.
-    if (call.args.some(hasPolicyLimits)) this.#context.upgrade.require('policyLimits');
     const outcome = await this.#peer
       .ask(host, 'forward.call', call, silenceTimeoutMs)
       .catch((cause: unknown) => {
@@ -122,12 +120,6 @@ export class Forwarding {
       return { error: errorData(error) };
     }
   }
-}
-
-/** Whether an argument is a storage policy with limits, or a request that has one. */
-function hasPolicyLimits(argument: unknown): boolean {
-  const { policy = argument } = Object(argument) as { readonly policy?: unknown };
-  return 'failuresToTolerate' in Object(policy) && 'limits' in Object(policy);
 }
 
 export function runThere(error: HoldfastError, host: HostId): HoldfastError {

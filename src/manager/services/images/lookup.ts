@@ -54,9 +54,8 @@ export function readyImage(storage: StorageCatalog, from: string): ImageView {
   throw new HoldfastError('conflict', `Image ${shortName(view.name)} is ${state}`, { hint: '' });
 }
 
-export function knownFacts({ storage, upgrade }: HostContext): FactsOf {
+export function knownFacts({ storage }: HostContext): FactsOf {
   return (from) => {
-    upgrade.require('imageLibrary');
     return isUrl(from) ? undefined : readyImage(storage, from).spec.libraryImage;
   };
 }

@@ -34,7 +34,7 @@ export class ImageSources {
   async using<Result>(task: ImageTask, work: (open: Open) => Promise<Result>): Promise<Result> {
     const { promise: cancelled, resolve: cancel } = Promise.withResolvers<HoldfastError>();
     task.control.onCancel(cancel);
-    const { self, onStop, runner, storage, upgrade } = this.#context;
+    const { self, onStop, runner, storage } = this.#context;
     const forget = onStop(() =>
       cancel(new HoldfastError('stopped', `The daemon of ${self} is stopping`)),
     );
@@ -50,7 +50,7 @@ export class ImageSources {
         image.copyTo(disk, onPart).finally(() => task.control.assertWanted());
       const parentFor = async (disk: DiskSpec): Promise<LinkParent | null> => {
         const { id } = image;
-        if (id === undefined || !isRbdDisk(disk) || !upgrade.has('linkedClones')) return null;
+        if (id === undefined || !isRbdDisk(disk)) return null;
         task.progress(`Preparing ${from} in storage ${disk.storage}`);
         return runner.baseImages
           .parentIn(disk.storage, id, task.control, (base, flush) => copyTo(base).then(flush))

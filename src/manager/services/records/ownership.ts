@@ -21,7 +21,7 @@ const seenKey = 'seenHandover';
 export type Ownership = {
   /** Where the entry was won or found. */
   readonly repository: RepositoryAddress;
-  /** If it is of another copy, this VM is superseded. Number 0: a forced promotion below feature level 4, which gets its
+  /** If it is of another copy, this VM is superseded. Number 0: a forced promotion by a release before 0.5.0, which gets its
    * number when it is written. */
   readonly entry: Handover;
   /** A repository that has not heard of this VM's forced promotion yet. */
@@ -99,7 +99,6 @@ export function placeOf(
   context: HostContext,
   { vm, spec, revision }: VmView,
 ): Pick<BackupHeader, 'position' | 'heldUnder'> {
-  if (!context.upgrade.has('lineage')) return {};
   const now = ownershipOf(context, vm);
   const entry = now?.entry.vm === vm ? now.entry : now?.own;
   if (entry === undefined) {

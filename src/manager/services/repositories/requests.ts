@@ -3,7 +3,6 @@
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
-import type { BackupRepositories } from '../../../ports/backup-repositories.ts';
 import type { HostContext } from '../../context/host.ts';
 
 export interface RepositoryRequest {
@@ -15,11 +14,6 @@ export function addressOf({ repository: path, keyFile }: RepositoryRequest): Rep
   return keyFile === undefined ? { path } : { path, keyFile };
 }
 
-export function repositoriesOf(context: HostContext): BackupRepositories {
-  context.upgrade.require('backupRepository');
-  return requireRepositories(context);
-}
-
 /** Keeps prunes from the backup's data between the restores of its disks, each of which holds it by itself. */
 export function betweenDisks<Result>(
   context: HostContext,
@@ -27,7 +21,7 @@ export function betweenDisks<Result>(
   { id, disks }: Pick<Backup, 'id' | 'disks'>,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  return disks.length > 1 ? repositoriesOf(context).holding(at, [id], work) : work();
+  return disks.length > 1 ? requireRepositories(context).holding(at, [id], work) : work();
 }
 
 export function requireRepositories<Port>(host: {

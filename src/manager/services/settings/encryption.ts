@@ -53,8 +53,7 @@ export class DeviceEncryption {
   /** Resolves when the setting is saved; replicas and votes move afterwards. Unless forced, rejects with `conflict` if one
    * of them could not. */
   async set({ required, force }: Request): Promise<EncryptionReply & SettingWrite> {
-    const { settings, upgrade } = this.#context;
-    if (required) upgrade.require('encryptedDevices');
+    const { settings } = this.#context;
     if (required && force !== true && !requiresEncryption(settings)) await this.#assertPossible();
     const wanted = required ? { isRequired: true } : null;
     const written = await settings.change('encryptedDevices', () => wanted);

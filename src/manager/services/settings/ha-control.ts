@@ -16,7 +16,7 @@ import type { HaStatusReply } from '../../../schema/cluster/ha.ts';
 import type { HostContext } from '../../context/host.ts';
 
 export function createHaControl(context: HostContext) {
-  const { ha, settings, upgrade, clock } = context;
+  const { ha, settings, clock } = context;
   const inForce = () => (isDisarmed(settings, clock.wallTime()) ? settings.get('disarmed') : null);
 
   function status(): HaStatusReply {
@@ -27,8 +27,8 @@ export function createHaControl(context: HostContext) {
       disarmedUntil: disarmed?.until ?? null,
       timingProfile: timingProfileOf(settings),
       secondPath: hasSecondPath(settings),
-      graceMs: upgrade.has('keeper') ? daemonGraceMs(settings) : 0,
-      voteRetreat: upgrade.has('voteRetreat') && hasVoteRetreat(settings),
+      graceMs: daemonGraceMs(settings),
+      voteRetreat: hasVoteRetreat(settings),
       preferredSite: preferredSiteOf(settings),
       master: ha.master(),
       // An agent's copy of the wait list is some seconds old.
@@ -36,12 +36,10 @@ export function createHaControl(context: HostContext) {
     };
   }
 
-  async function write(
-    feature: 'disarm' | 'keeper' | 'preferredSite' | 'secondPath' | 'timingProfile' | 'voteRetreat',
-    store: () => Promise<SettingWrite>,
+  async function statusAfter(
+    writing: Promise<SettingWrite>,
   ): Promise<HaStatusReply & SettingWrite> {
-    upgrade.require(feature);
-    const written = await store();
+    const written = await writing;
     return { ...status(), ...written };
   }
 
@@ -51,19 +49,16 @@ export function createHaControl(context: HostContext) {
     disarm({ forMs }: { readonly forMs?: number | undefined }) {
       const now = Math.round(clock.wallTime());
       const until = forMs === undefined ? null : now + forMs;
-      return write('disarm', () =>
-        settings.set('disarmed', { since: inForce()?.since ?? now, until }),
-      );
+      return statusAfter(settings.set('disarmed', { since: inForce()?.since ?? now, until }));
     },
-    arm: () => write('disarm', () => settings.set('disarmed', null)),
-    setGrace: (ms: number) => write('keeper', () => settings.change('daemonGrace', () => ({ ms }))),
-    setSecondPath: (isOn: boolean) =>
-      write('secondPath', () => settings.change('secondPath', () => ({ isOn }))),
+    arm: () => statusAfter(settings.set('disarmed', null)),
+    setGrace: (ms: number) => statusAfter(settings.change('daemonGrace', () => ({ ms }))),
+    setSecondPath: (isOn: boolean) => statusAfter(settings.change('secondPath', () => ({ isOn }))),
     setVoteRetreat: (isOn: boolean) =>
-      write('voteRetreat', () => settings.change('voteRetreat', () => ({ isOn }))),
+      statusAfter(settings.change('voteRetreat', () => ({ isOn }))),
     /** Null: no site is preferred. */
     setPreferredSite: (name: string | null) =>
-      write('preferredSite', () =>
+      statusAfter(
         settings.change('preferredSite', () => {
           if (name === null) return null;
           assertRunsVms(context.hostSites(), name);
@@ -71,9 +66,7 @@ export function createHaControl(context: HostContext) {
         }),
       ),
     setTimingProfile: (name: TimingProfile) =>
-      write('timingProfile', () =>
-        settings.change('timingProfile', () => (name === 'default' ? null : { name })),
-      ),
+      statusAfter(settings.change('timingProfile', () => (name === 'default' ? null : { name }))),
   };
 }
 

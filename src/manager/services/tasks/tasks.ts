@@ -232,10 +232,6 @@ export class Tasks {
     type: Name,
     body: TaskMessages[Name]['request'],
   ) {
-    if (!this.#context.upgrade.has('clusterTasks')) {
-      const text = `${host} was not asked: the tasks of other hosts need \`holdfast cluster upgrade finish\``;
-      throw new HoldfastError('upgrade-required', text);
-    }
     return this.#network.ask(host, type, body, taskLimits.requestTimeoutMs);
   }
 }

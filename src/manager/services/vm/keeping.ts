@@ -11,16 +11,13 @@ import type { HostContext } from '../../context/host.ts';
 import { temporaryMarks } from '../records/temporary.ts';
 import { binItemOf } from './bin-items.ts';
 
-type Context = Pick<HostContext, 'storage' | 'settings' | 'upgrade' | 'clock'>;
+type Context = Pick<HostContext, 'storage' | 'settings' | 'clock'>;
 
 /** Part of a task's order. Without `keep`, `whyNot` says why, unless the user has asked for that. */
 export type Keeping = Disposal & { readonly whyNot?: string };
 
-export const belowLevel = 'the upgrade of the cluster is not finished';
-
 /** Why the cluster has no recycle bin; null if it has one. */
-export function whyNoBin({ settings, upgrade }: Context): string | null {
-  if (!upgrade.has('recycleBin')) return belowLevel;
+export function whyNoBin({ settings }: Context): string | null {
   return binKeepMs(settings) === 0 ? 'the recycle bin is off' : null;
 }
 

@@ -58,9 +58,9 @@ export class RecycleBin {
   }
 
   setting(): BinSetting {
-    const { settings, upgrade } = this.#context;
+    const { settings } = this.#context;
     const keepMs = binKeepMs(settings);
-    return { keepMs, isOn: keepMs > 0 && upgrade.has('recycleBin') };
+    return { keepMs, isOn: keepMs > 0 };
   }
 
   async setKeep(keepMs: number, condition?: Precondition): Promise<BinSetting & SettingWrite> {

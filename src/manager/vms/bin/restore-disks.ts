@@ -26,7 +26,6 @@ type ReturnTask = TaskDefinition<Order, BinRestored>;
 
 const common = {
   kind: 'bin.restore',
-  feature: 'recycleBin',
   whileOff: 'lockHolder',
   toleratesLostDisks: true,
 } as const;

@@ -44,7 +44,7 @@ export class CloneJob {
   async run(source: VmView): Promise<CloneResult> {
     const task = this.#task;
     const { name, snapshot, start } = this.#request;
-    const link = linkRequestOf(this.#context, this.#request);
+    const link = linkRequestOf(this.#request);
     const capture = await this.#context.captures.open(source, {
       purpose: 'cloned',
       isReadOnce: true,

@@ -50,12 +50,13 @@ export function planClone(
 }
 
 /** Undefined: all disks are copied. A storage policy puts them into the built-in store. */
-export function linkRequestOf(
-  { upgrade }: HostContext,
-  { full, policy, storage }: CloneRequestBody,
-): LinkRequest | undefined {
+export function linkRequestOf({
+  full,
+  policy,
+  storage,
+}: CloneRequestBody): LinkRequest | undefined {
   const isWanted = full !== true && policy === undefined;
-  return isWanted && upgrade.has('linkedClones') ? { storage } : undefined;
+  return isWanted ? { storage } : undefined;
 }
 
 /** For the disks that the user would expect to be linked. */

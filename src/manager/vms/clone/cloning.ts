@@ -18,7 +18,6 @@ export function createCloning(context: ManagerContext) {
   const clone = context.dispatcher.define<{ request: CloneRequestBody }, CloneResult>({
     kind: 'vm.clone',
     addsObjectsTo: (_source, { vm }) => vm,
-    feature: 'clone',
     message: 'manager.cloneVm',
     whileOff: 'lockHolder',
     endsWithDaemon: true,
@@ -27,10 +26,7 @@ export function createCloning(context: ManagerContext) {
     work: (view, { request }, task) => new CloneJob(context, request, task).run(view),
   });
   return (nameOrId: string, request: CloneRequestBody, user: string | null) =>
-    clone.request(nameOrId, user, () => {
-      if (request.skipUnreadable === true) context.upgrade.require('incompleteCopy');
-      return { request };
-    });
+    clone.request(nameOrId, user, () => ({ request }));
 }
 
 /** Refuses a mistake before the source is frozen or waited for. The creation checks again. */

@@ -13,7 +13,7 @@ import { maxChannels } from './channels.ts';
 import { createConsoles } from './consoles.ts';
 import { chunkBytes, maxPendingRequests } from './rpc.ts';
 
-const names = ['a', 'b', 'c', 'old'];
+const names = ['a', 'b', 'c', 'silent'];
 const encode = (text) => new TextEncoder().encode(text);
 const decode = (bytes) => new TextDecoder().decode(bytes);
 
@@ -104,7 +104,7 @@ function createHost(self) {
   const stops: (() => void)[] = [];
   const onStop = (stop: () => void) => stops.push(stop);
   const options = { peer, consoles: guests, onStop, views, storage, ha, clock, timings };
-  const consoles = self === 'old' ? null : createConsoles(options as unknown as VmContext);
+  const consoles = self === 'silent' ? null : createConsoles(options as unknown as VmContext);
   peer.start();
   transport.setPeers(new Map(names.filter((name) => name !== self).map((name) => [name, name])));
   return { consoles, guests, stop: () => stops.map((stop) => stop()) };
@@ -174,11 +174,11 @@ describe('the log', () => {
 
   it('comes from the last host of a VM that is off, or from the host that is named', async () => {
     place = null;
-    await expect(read()).rejects.toThrow(/Found no log of VM web; .*: old$/);
+    await expect(read()).rejects.toThrow(/Found no log of VM web; .*: silent$/);
     hosts.b.guests.print('first\n');
     await clock.run(10);
     hosts.c.guests.print('second\n');
-    expect(await read()).toMatchObject({ bytes: encode('second\n'), skippedHosts: ['old'] });
+    expect(await read()).toMatchObject({ bytes: encode('second\n'), skippedHosts: ['silent'] });
     expect(await read({ host: 'b' })).toMatchObject({ bytes: encode('first\n') });
     await expect(read({ host: 'z' })).rejects.toMatchObject({ code: 'unknown-host' });
     await expect(read({ cursor: 'v1,b:1:-1' })).rejects.toMatchObject({ code: 'bad-request' });
@@ -220,7 +220,6 @@ describe('serial input', () => {
     ['off', () => (place = null), 'not-running', /is not running/],
     ['paused', () => runOn('b', 'paused'), 'not-running', /is paused on b/],
     ['on a dead host', () => network.detach('b'), 'unreachable', /Host b is unreachable/],
-    ['on an older release', () => runOn('old'), 'upgrade-required', /Host old runs an older/],
     ['without sockets', () => (hosts.b.guests.hasSockets = false), 'conflict', /no interactive/],
   ])('is refused for a VM that is %s', async (_what, arrange, code, message) => {
     arrange();

@@ -137,7 +137,7 @@ export class LogReader {
 
 function noLog(name: string, skippedHosts: readonly HostId[]): HoldfastError {
   if (skippedHosts.length > 0) {
-    const others = `not asked (unreachable, or an older release): ${skippedHosts.join(', ')}`;
+    const others = `not asked (unreachable): ${skippedHosts.join(', ')}`;
     const hint = advise`Run ${action('GET /v1/hosts')} to see their state and version.`;
     return new HoldfastError('unreachable', `Found no log of VM ${name}; ${others}`, { hint });
   }

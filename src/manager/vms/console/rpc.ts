@@ -5,7 +5,6 @@
 import { errorData, errorFrom, HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { HostId } from '../../../model/ids.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { type Caller, WithPayload } from '../../../peer/api.ts';
 import { noPayload } from '../../../peer/frame.ts';
 import type { Peer } from '../../../peer/peer.ts';
@@ -82,10 +81,6 @@ export function overloaded(host: HostId): HoldfastError {
 }
 
 function callFailure(host: HostId, cause: HoldfastError): HoldfastError {
-  if (isFromOlderRelease(cause)) {
-    const text = `Host ${host} runs an older release of Holdfast that has no consoles`;
-    return new HoldfastError('upgrade-required', text, { cause, hint: `Upgrade ${host}.` });
-  }
   return new HoldfastError('unreachable', `Host ${host} is unreachable`, {
     cause,
     hint: advise`Run ${action('GET /v1/hosts')} to see its state.`,

@@ -94,7 +94,6 @@ export async function checkChange(
 
 /** Makes the checks that must wait for other hosts. The result makes the rest, on the definition that the register has. */
 async function checkedEditor(context: VmContext, vm: VmId, change: VmChange): Promise<SpecEditor> {
-  context.upgrade.require('definitionChange');
   if (change.boot !== undefined) await assertBootable(context, change.boot);
   await context.identities.owners.caughtUp(); // for the names and MAC addresses of other VMs
   if (change.name !== undefined) assertFreeName(context, change.name, vm);
@@ -121,14 +120,13 @@ export function assertFreeName({ storage }: VmContext, name: string, own?: VmId)
   });
 }
 
-/** Unlike `changeVm`, it also works at feature level 0. */
 export async function setBoot(
   context: VmContext,
   { vm }: VmView,
   boot: string,
   condition?: VmCondition,
 ): Promise<void> {
-  const { storage, upgrade } = context;
+  const { storage } = context;
   await assertBootable(context, boot);
   const withBoot: SpecEditor = (spec) => {
     assertFirmware(spec, boot);
@@ -136,15 +134,14 @@ export async function setBoot(
     return { ...spec, boot };
   };
   const check = specCheck(vm, condition);
-  if (upgrade.has('definitionChange')) await storage.changeSpec(vm, withBoot, check);
-  else await storage.changeSpec(vm, { boot }, check);
+  await storage.changeSpec(vm, withBoot, check);
 }
 
-/** Whether the image is ejected. A plain flag is for the first drive, as hosts of every release forward it. */
+/** Whether the image is ejected. A plain flag is for the first drive, as release 0.8.0 forwards it. */
 export type CdromChange = boolean | { readonly drive: CdromName; readonly ejected: boolean };
 
 export async function setCdromEjected(
-  { storage, upgrade }: VmContext,
+  { storage }: VmContext,
   { vm, name, spec }: VmView,
   wanted: CdromChange,
   condition?: VmCondition,
@@ -154,9 +151,7 @@ export async function setCdromEjected(
   const cdrom = cdromOf(spec, drive);
   const what = drive === cdromName ? 'CD-ROM' : 'second CD-ROM';
   if (cdrom === null) {
-    const hint = upgrade.has('isoReplacement')
-      ? `Name an ISO image: \`holdfast vm cdrom insert ${name} FILE --drive ${drive}\`.`
-      : `A VM gets one when it is created: \`holdfast vm create --${drive} FILE\`.`;
+    const hint = `Name an ISO image: \`holdfast vm cdrom insert ${name} FILE --drive ${drive}\`.`;
     throw new HoldfastError('bad-request', `VM ${name} has no ${what}`, { hint });
   }
   const edit: SpecEditor = (current) => ({

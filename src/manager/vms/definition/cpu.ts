@@ -7,20 +7,13 @@ import {
   portableCpu,
   threadsNeedTopoext,
 } from '../../../model/cpu/baseline.ts';
-import {
-  autoCpuModel,
-  basicCpuModels,
-  cpuChoiceOf,
-  type GuestCpu,
-} from '../../../model/cpu/cpu.ts';
+import { autoCpuModel, cpuChoiceOf, type GuestCpu } from '../../../model/cpu/cpu.ts';
 import { canonicalFlags, flagConflict } from '../../../model/cpu/flags.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { formatSize } from '../../../model/quantities.ts';
 import type { Offer } from '../../../model/vm/capabilities.ts';
 import { memorySlots } from '../../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { HostContext } from '../../context/host.ts';
-import type { Upgrade } from '../../context/upgrade/upgrade.ts';
 import { refused } from '../../refused.ts';
 
 export type CpuRequest = Partial<Omit<GuestCpu, 'addressBits'>>;
@@ -31,21 +24,19 @@ export interface Hypervisors {
   readonly offers: readonly Offer[];
   /** Hosts that may run VMs, and have announced nothing since this daemon started. */
   readonly unknown: readonly string[];
-  readonly upgrade: Pick<Upgrade, 'level' | 'has' | 'require'>;
 }
 
 export function offersOf(hosts: readonly Pick<HaHostView, 'offer'>[]): Offer[] {
   return hosts.flatMap(({ offer }) => (offer?.machineTypes.length ? [offer] : []));
 }
 
-export function hypervisorsOf({ ha, isWitness, upgrade }: HostContext): Hypervisors {
+export function hypervisorsOf({ ha, isWitness }: HostContext): Hypervisors {
   const hosts = ha.hosts();
   return {
     offers: offersOf(hosts),
     unknown: hosts
       .filter(({ host, offer }) => offer === undefined && !isWitness(host))
       .map(({ host }) => host),
-    upgrade,
   };
 }
 
@@ -65,13 +56,12 @@ function addressBitsFor(memoryBytes: number): number {
 }
 
 function modelOf(wanted: CpuRequest, hosts: Hypervisors, before: GuestCpu | undefined): GuestCpu {
-  const { offers, unknown, upgrade } = hosts;
+  const { offers, unknown } = hosts;
   const { cpuModel = before?.cpuModel ?? autoCpuModel } = wanted;
   if (cpuModel === before?.cpuModel) return before;
   if (cpuModel !== autoCpuModel) return { cpuModel, baseCpuFlags: wanted.baseCpuFlags ?? [] };
-  if (upgrade.has('hostCpuModels') && unknown.length === 0) return baselineCpu(offers);
+  if (unknown.length === 0) return baselineCpu(offers);
   if (before === undefined) return portableCpu(offers);
-  upgrade.require('hostCpuModels', `The CPU model ${autoCpuModel}`);
   const text = `cpuModel: the processor of ${unknown.join(', ')} is unknown`;
   throw new HoldfastError('unreachable', text, {
     hint: 'Try again when all hosts are up, or name a model.',
@@ -85,16 +75,12 @@ export function chooseCpu(
   hosts: Hypervisors,
   before?: GuestCpu,
 ): GuestCpu {
-  const { offers, unknown, upgrade } = hosts;
+  const { offers, unknown } = hosts;
   const { cpuModel, baseCpuFlags = [] } = modelOf(wanted, hosts, before);
   const cpuFlags = canonicalFlags(wanted.cpuFlags ?? before?.cpuFlags ?? []);
   const conflict = flagConflict(cpuFlags);
   if (conflict !== null) throw refused('cpuFlags', conflict);
-  if (!basicCpuModels.includes(cpuModel))
-    upgrade.require('hostCpuModels', `The CPU model ${cpuModel}`);
-  if (cpuFlags.length + baseCpuFlags.length > 0) upgrade.require('cpuFlags');
-  const hasThreads =
-    (spec.topology?.threads ?? 1) > 1 && upgrade.has('hostCpuModels') && unknown.length === 0;
+  const hasThreads = (spec.topology?.threads ?? 1) > 1 && unknown.length === 0;
   const forThreads = hasThreads && threadsNeedTopoext(offers) ? ['+topoext'] : [];
   const cpu = cpuChoiceOf({
     cpuModel,
@@ -103,19 +89,14 @@ export function chooseCpu(
   });
   const memoryBytes = addressedBytes(spec);
   if (memoryBytes <= maxNarrowMemoryBytes) return cpu;
-  // Under KVM this model has the address width of its host, in every release.
-  if (cpuModel === 'host' && !upgrade.has('wideAddresses')) return cpu;
-  upgrade.require('wideAddresses', `More than ${formatSize(maxNarrowMemoryBytes)} of memory`);
   return { ...cpu, addressBits: addressBitsFor(memoryBytes) };
 }
 
 export function suggestedCpu(
   { hardware }: VmSpec,
-  { offers, unknown, upgrade }: Hypervisors,
+  { offers, unknown }: Hypervisors,
 ): GuestCpu | null {
-  return hardware && upgrade.has('hostCpuModels') && unknown.length === 0
-    ? betterCpu(hardware, offers)
-    : null;
+  return hardware && unknown.length === 0 ? betterCpu(hardware, offers) : null;
 }
 
 /** Without an IOMMU, interrupts reach only the ids 0 to 254. */

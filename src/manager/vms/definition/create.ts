@@ -4,7 +4,6 @@ import type { VmId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import { isOnTestNetwork, privateBridgesOf } from '../../../model/network/private-networks.ts';
 import { type LinkParents, linkedTo } from '../../../model/storage/links.ts';
-import { withoutDeviceLabels } from '../../../model/vm/device-labels/labels.ts';
 import { type VmSpec } from '../../../model/vm/vm.ts';
 import type { Creation } from '../../../storage/api/storage.ts';
 import { untilOffered } from '../../network/cards/private-cards.ts';
@@ -99,13 +98,9 @@ function marksOf({ idempotency, origin, source, follows }: VmRequest): Partial<V
 }
 
 async function define(context: VmContext, draft: Draft, vm: VmId): Promise<VmSpec> {
-  const { runner, policies, identities, upgrade } = context;
+  const { runner, policies, identities } = context;
   const { origin, layout } = draft;
-  const possible =
-    needs(origin, 'labelLevel') || upgrade.has('deviceLabel')
-      ? draft.request
-      : withoutDeviceLabels({ ...draft.request, removalLock: false });
-  const sized = sizedVm(possible, knownFacts(context));
+  const sized = sizedVm(draft.request, knownFacts(context));
   const request = withDefaultStorage(sized, runner.cephPools.defaultStorage());
   let spec = await toSpec(request, policies);
   if (spec.uuid !== undefined && !isOnTestNetwork(request)) {

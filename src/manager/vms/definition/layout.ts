@@ -13,7 +13,7 @@ export interface DeviceLayout {
   readonly nics: readonly string[];
   /** The empty CD-ROM drives. */
   readonly ejected: readonly string[];
-  /** The disks are on the root bus and have small blocks, as at feature level 0. */
+  /** The disks are on the root bus and have small blocks, as in release 0.1.0. */
   readonly hasLegacyDisks: boolean;
 }
 

@@ -17,8 +17,7 @@ export type Aspect =
   | ('template' | 'project' | 'tags' | 'after' | 'pci' | 'usb');
 
 export type Check =
-  | ('project' | 'pools' | 'cardFilter' | 'labelLevel')
-  | ('projectLimits' | 'freeAddresses' | 'otherRules');
+  ('project' | 'pools' | 'cardFilter') | ('projectLimits' | 'freeAddresses' | 'otherRules');
 
 interface Treatment {
   readonly drops: readonly Aspect[];
@@ -29,7 +28,7 @@ interface Treatment {
 /** A second instance must take neither an address nor a host that its source needs. */
 const addresses = ['identity', 'filterAddresses', 'staticAddresses', 'forwards'] as const;
 /** The source may be from another cluster, and the user cannot edit its definition. */
-const copy = ['project', 'pools', 'cardFilter', 'labelLevel'] as const;
+const copy = ['project', 'pools', 'cardFilter'] as const;
 /** A recovery rescues data that the project has already. */
 const rescue = [...copy, 'projectLimits', 'otherRules'] as const;
 /** A temporary VM binds no other VM, takes no device, and is not found by the tags of its source. */

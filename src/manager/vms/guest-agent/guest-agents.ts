@@ -4,7 +4,6 @@
 import { HoldfastError, reworded } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { backoffMs } from '../../../model/primitives/backoff.ts';
 import { agentLimits } from '../../../model/vm/guest-agent.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
@@ -143,10 +142,8 @@ export class GuestAgents {
       return { kind: 'notNow', why: 'no reachable host runs it' };
     try {
       return await peer.ask(host, 'guestAgent.run', call, silenceTimeoutMs);
-    } catch (cause) {
-      if (!isFromOlderRelease(cause)) return { kind: 'lost', why: `${host} does not answer` };
-      const text = `Host ${host} runs an older release of Holdfast that has no guest agent commands`;
-      throw new HoldfastError('upgrade-required', text, { cause, hint: `Upgrade ${host}.` });
+    } catch {
+      return { kind: 'lost', why: `${host} does not answer` };
     }
   }
 

@@ -1,4 +1,4 @@
-// The message that takes one command to a guest's agent. Release 0.3.0 does not know it.
+// The message that takes one command to a guest's agent.
 
 import type { VmId } from '../../../model/ids.ts';
 import type { Message } from '../../../peer/typed-peer.ts';

@@ -12,7 +12,6 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import { createVmControl } from '../../cluster/power/control.ts';
 import { servePowerRequests } from '../../cluster/power/power-server.ts';
 import { sortedByName } from '../../name-order.ts';
-import { assertSecurityLevel } from '../../network/cards/changes.ts';
 import type { VmDetail } from '../../replies.ts';
 import type { VmRequest } from '../../requests.ts';
 import { runThere } from '../../services/forward/forwarding.ts';
@@ -26,7 +25,6 @@ import { sizeWarningOf } from '../../size-warning.ts';
 import { setBoot } from '../definition/change.ts';
 import { createVm, requested } from '../definition/create.ts';
 import { hasParts } from '../definition/partial-change.ts';
-import { assertRequestLevel } from '../definition/parts/devices.ts';
 import { assertObjectDisk } from '../definition/spec.ts';
 import { IdempotentCreation, keyReused } from './idempotency.ts';
 import { createLiveChanges } from './live-change.ts';
@@ -75,8 +73,6 @@ export function createVmRequests(context: ManagerContext) {
     rebootVm: routed('rebootVm', (vm) => after(vm, (view) => control(view, 'reboot'))),
     resetVm: routed('resetVm', (vm) => after(vm, (view) => control(view, 'reset'))),
     changeVm: async (...[vm, change, ...condition]: Parameters<typeof changeVm>) => {
-      assertSecurityLevel(change, context.upgrade);
-      assertRequestLevel(change, context.upgrade);
       if (hasParts(change) && context.forwarding.proxies.mayHelp([vm]))
         context.upgrade.require('partialChange');
       return changeVm(vm, change, ...condition);
@@ -146,7 +142,7 @@ function creationRequests(context: ManagerContext) {
 
 /** Sets whether the VM needs this disk to be started and to be accessible. */
 async function setRequired(
-  { storage, views, upgrade }: ManagerContext,
+  { storage, views }: ManagerContext,
   nameOrId: string,
   disk: string,
   required: boolean,
@@ -154,9 +150,6 @@ async function setRequired(
 ): Promise<VmInfo> {
   const view = views.find(nameOrId);
   assertObjectDisk(view, disk);
-  if (!required && view.spec.snapshots && disk.startsWith('disk')) {
-    upgrade.require('optionalDiskWithSnapshots');
-  }
   await storage.changeSpec(view.vm, { disk, required }, specCheck(view.vm, condition), 'operation');
   return views.again(view.vm);
 }

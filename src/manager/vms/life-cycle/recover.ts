@@ -24,7 +24,7 @@ import { createCopy, type Fill, planCopy } from '../definition/copy.ts';
 export function createVmRecoverer(context: ManagerContext) {
   const { storage, views } = context;
 
-  function refusalFor({ namespace, disks, outdatedHosts }: VmSurvey): string | null {
+  function refusalFor({ namespace, disks }: VmSurvey): string | null {
     const { vm, name, lifecycle } = namespace;
     const spec = specOf(namespace) as VmSpec;
     if (lifecycle !== 'ready') return `VM ${name} is being created or removed`;
@@ -48,9 +48,6 @@ export function createVmRecoverer(context: ManagerContext) {
       return `The disks of VM ${name} are on Ceph; remove the VM once its lost hosts are removed, and run \`holdfast vm recover --from ${image.storage}\``;
     }
     if (!hasDisks) return `VM ${name} has only disks on shared storage`;
-    if (outdatedHosts.length > 0) {
-      return `Some data of VM ${name} is only on hosts whose release cannot recover disks; upgrade ${outdatedHosts.join(', ')}`;
-    }
     if (disks.some(({ state }) => state !== 'lost')) return null;
     return `No reachable host has any data of VM ${name}; if a drive of its hosts still works, take it over with \`holdfast host add-device --adopt\``;
   }

@@ -12,7 +12,7 @@ import { knownValue } from '../../../storage/api/metadata.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { binItemOf } from '../../services/vm/bin-items.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
-import { assertBinTakes, belowLevel, whyNoBin } from '../../services/vm/keeping.ts';
+import { assertBinTakes, whyNoBin } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { routedRemove } from './routing.ts';
 
@@ -28,18 +28,15 @@ export interface RemovalRequest {
 export function removalRequests(context: ManagerContext) {
   const { forwarding } = context;
   const [purge, discard] = [removeVm.bind(null, context), remove.bind(null, context)];
-  const forGood = routedRemove(context, purge, forwarding.offer('removeVm', purge));
   const toBin = routedRemove(context, discard, forwarding.offer('discardVm', discard));
   return {
     /** For good. */
-    removeVm: forGood,
+    removeVm: routedRemove(context, purge, forwarding.offer('removeVm', purge)),
     /** What a user asks for. */
     async discardVm(vm: string, how: RemovalRequest = {}): Promise<Removal> {
       // No host reaches a lost VM, so that request is not forwarded.
       if (how.lost === true) return remove(context, vm, how);
-      if (context.upgrade.has('recycleBin')) return toBin(vm, how);
-      await (how.condition ? forGood(vm, how.condition) : forGood(vm));
-      return { binItem: null, whyNotKept: how.purge === true ? null : belowLevel };
+      return toBin(vm, how);
     },
   };
 }

@@ -17,8 +17,7 @@ export async function importResumably(
   request: VmRequest,
   source: ImportMark,
 ): Promise<VmImport> {
-  const { storage, imports, upgrade } = context;
-  upgrade.require('resumableImport');
+  const { storage, imports } = context;
   if (hostSourcesOf(request).size > 0)
     throw new HoldfastError('bad-request', 'source: its disks cannot come from an image or a URL');
   const find = (): VmView | undefined => {

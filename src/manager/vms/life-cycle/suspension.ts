@@ -18,7 +18,6 @@ function suspendTask(
   return {
     kind: 'vm.suspend',
     addsObjectsTo: ({ vm }) => vm,
-    feature: 'suspend',
     message: 'manager.suspend',
     whileOff: 'here',
     describe: ({ name }) => ({ title: `Suspend VM ${name}`, bytesVerb: 'saved' }),

@@ -12,7 +12,7 @@ import { faultyTargetText } from '../../cluster/power/faulty-target.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 
 export function createMigrations(context: ManagerContext) {
-  const { views, upgrade, forwarding, settings } = context;
+  const { views, forwarding, settings } = context;
   const { migrations } = context.ha;
   /** The limits of migrations that have none of their own. */
   const defaults = (): MigrationDefaults => ({
@@ -23,7 +23,6 @@ export function createMigrations(context: ManagerContext) {
   return {
     defaults,
     async setDefaults(change: MigrationDefaultsChange, condition?: Precondition) {
-      upgrade.require('defaultMigrationLimit');
       const changed = (before: MigrationDefaultsChange | null) => {
         const { bandwidthBytesPerSecond, ...others } = { ...before, ...change };
         return bandwidthBytesPerSecond ? { ...others, bandwidthBytesPerSecond } : others;
@@ -33,8 +32,6 @@ export function createMigrations(context: ManagerContext) {
     },
     /** Resolves when the migration is queued, with those of the VM's `together` group after it. */
     start: forwarding.routed('startMigration', async (nameOrId, request: MigrationRequest) => {
-      upgrade.require('migration');
-      if (request.maxDowntimeMs !== undefined) upgrade.require('downtimeLimit');
       const queued = await migrations.request(views.find(nameOrId).vm, 'user', request);
       return queued.map((one): Migration & { readonly warning?: string } => {
         const spec = context.storage.vm(one.vm)?.activeSpec;
@@ -44,7 +41,6 @@ export function createMigrations(context: ManagerContext) {
     }),
     /** Cancels the migrations of the VM and its group. */
     cancel: forwarding.routed('cancelMigration', async (nameOrId) => {
-      upgrade.require('migration');
       await migrations.cancel(views.find(nameOrId).vm);
     }),
     list: () => migrations.list(),

@@ -22,7 +22,7 @@ import { totalOf, usageOf } from '../../context/quotas/usage.ts';
 import { bridgeNamed } from '../../network/cards/private-cards.ts';
 import { checkedRange } from '../../network/cards/security.ts';
 import { refused } from '../../refused.ts';
-import { repositoriesOf } from '../../services/repositories/requests.ts';
+import { requireRepositories } from '../../services/repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 
 const maxProjects = 200;
@@ -190,7 +190,7 @@ export class Projects {
     repository: string,
     id: string,
   ): Promise<{ project: string | null; vmName: string }> {
-    const { backup } = await repositoriesOf(this.#context).read({ path: repository }, id);
+    const { backup } = await requireRepositories(this.#context).read({ path: repository }, id);
     return { project: this.ofBackup(backup), vmName: backup.vmName };
   }
 
@@ -208,7 +208,6 @@ export class Projects {
   }
 
   #edit(work: (set: SetSetting) => Saved, condition?: Precondition): Saved {
-    this.#context.upgrade.require('project');
     return this.#context.settings.edit(work, condition);
   }
 
@@ -223,8 +222,6 @@ export class Projects {
       if (from >= 1 && from <= to && to <= 4094) continue;
       throw refused('networks', `expected ascending VLANs from 1 to 4094, found ${network}`);
     }
-    if (change.filter || change.addresses?.length) this.#context.upgrade.require('addressFilter');
-    if (change.pools?.length) this.#context.upgrade.require('passthrough');
     const addresses = change.addresses?.map((one) => checkedRange('addresses', one));
     const project = {
       ...before,

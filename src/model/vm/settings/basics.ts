@@ -19,7 +19,7 @@ export const bootDevices: readonly DeviceName[] = [
 ];
 
 const size = { stored: 'always', applies: 'start', copy: 'kept' } as const;
-const firmware = { feature: 'firmware', applies: 'off', copy: 'kept', isChosen: true } as const;
+const firmware = { applies: 'off', copy: 'kept', isChosen: true } as const;
 
 export const basicSettings = {
   cpus: {
@@ -55,7 +55,6 @@ export const basicSettings = {
       maxItems: bootDevices.length,
       description: 'a list of boot devices',
     },
-    feature: 'bootOrder',
     applies: 'start',
     copy: 'kept',
     meaning:

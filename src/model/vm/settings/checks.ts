@@ -3,7 +3,7 @@
 import { checkLimits, checkSyntax } from '../service-checks.ts';
 import { type SettingTable } from './setting.ts';
 
-const check = { feature: 'serviceCheck', applies: 'now', copy: 'kept' } as const;
+const check = { applies: 'now', copy: 'kept' } as const;
 
 export const checkSettings = {
   checks: {

@@ -8,7 +8,7 @@ const maxVcpusPerCore = 20;
 
 export const leastCpuLimit = (cpus: number): number => Math.max(0.1, cpus / maxVcpusPerCore);
 
-const share = { feature: 'cpuShare', applies: 'now', copy: 'kept' } as const;
+const share = { applies: 'now', copy: 'kept' } as const;
 
 export const cpuShareSettings = {
   cpuWeight: {

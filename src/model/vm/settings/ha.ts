@@ -6,7 +6,6 @@ import { type Affinity, flag, type SettingTable } from './setting.ts';
 
 const rule = { applies: 'now', copy: 'kept' } as const;
 const choice = { ...rule, stored: 'ifGiven', acceptsNull: true } as const;
-const advanced = { ...rule, feature: 'advancedPlacement' } as const;
 
 const groupName = {
   kind: 'text',
@@ -17,13 +16,13 @@ const groupName = {
 
 type Groups = string | readonly string[];
 
-/** A single group is a string, which is all that older releases read. */
+/** A single group is stored as a string. */
 export function normalGroups(groups: Groups): Groups | undefined {
   const distinct = [...new Set([groups].flat())];
   return distinct.length > 1 ? distinct : distinct[0];
 }
 
-/** Drops ranks and a failback that only spell out the default, so that older releases can read the rest. A request
+/** Drops ranks and a failback that only spell out the default. A request
  * may leave `hosts` out. */
 function normalAffinity(affinity: Partial<Affinity>): Affinity {
   const { hosts = [], sites = [], ranks = {}, failback, ...rest } = affinity;
@@ -96,9 +95,7 @@ export const ruleSettings = {
       description: `${groupName.description}, or a list of at most ${limits.maxSeparateLabels}`,
     },
     normalise: normalGroups,
-    ...advanced,
-    featureUse: (groups: Groups) =>
-      Array.isArray(groups) ? 'More than one anti-affinity group' : null,
+    ...rule,
     meaning:
       'Anti-affinity group, or several: VMs of one group are placed on different hosts where possible.',
     fileKey: 'antiAffinity',
@@ -111,8 +108,7 @@ export const ruleSettings = {
     type: flag,
     default: false,
     acceptsNull: true,
-    ...advanced,
-    featureUse: () => 'Required anti-affinity',
+    ...rule,
     meaning: 'Never share a host with a VM of its anti-affinity groups: the VM waits instead.',
     option: '--separate-required <yes|no>',
     help: 'whether it waits rather than share a host with a VM of its anti-affinity groups',
@@ -122,7 +118,6 @@ export const ruleSettings = {
     default: 'host',
     acceptsNull: true,
     ...rule,
-    feature: 'siteRule',
     meaning:
       'With `site`, the VMs of its anti-affinity groups are kept in different sites, even those without this setting.',
     option: '--separate-by <level>',
@@ -130,8 +125,7 @@ export const ruleSettings = {
   },
   together: {
     type: { ...groupName, mark: 'together' },
-    ...advanced,
-    featureUse: () => 'A together group',
+    ...rule,
     meaning: 'VMs with the same label run on one host. They fail over and migrate as one.',
     option: '--together <group>',
     help: 'run VMs of this group on one host',
@@ -143,12 +137,7 @@ export const ruleSettings = {
     },
     normalise: normalAffinity,
     comparable: ({ required, ...rest }: Affinity) => (required ? { ...rest, required } : rest),
-    ...advanced,
-    featureUse({ ranks, failback }: Affinity): string | null {
-      if (ranks !== undefined) return 'An affinity with ranks';
-      return failback ? 'Failback' : null;
-    },
-    laterFeature: ({ sites }: Affinity) => (sites === undefined ? null : 'siteRule'),
+    ...rule,
     meaning: 'The hosts or sites that the VM prefers or requires.',
     changeMeaning: 'Keys that are absent stay as they are. Null removes the affinity.',
     option: '--affinity <hosts>',
@@ -173,8 +162,7 @@ export const ruleSettings = {
   },
   maxRestarts: {
     type: { kind: 'count', min: 0, max: limits.maxRestartLimit },
-    ...advanced,
-    featureUse: () => 'A restart limit',
+    ...rule,
     meaning:
       'Restarts in a row that may fail, or end with a guest that exits, before HA leaves the VM in the error state.',
     defaultText: 'no limit',

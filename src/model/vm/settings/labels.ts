@@ -5,7 +5,7 @@ import { maxDescriptionLength, maxTags, tagPattern } from '../machine-settings.t
 import { templateNeed } from '../template.ts';
 import { flag, type SettingTable } from './setting.ts';
 
-const label = { feature: 'labels', applies: 'now', copy: 'kept' } as const;
+const label = { applies: 'now', copy: 'kept' } as const;
 
 export const labelSettings = {
   project: {
@@ -16,7 +16,6 @@ export const labelSettings = {
       mark: 'project',
     },
     ...label,
-    feature: 'project',
     isChosen: true,
     meaning: 'The project that the VM belongs to.',
     changeMeaning:
@@ -66,7 +65,6 @@ export const labelSettings = {
     type: flag,
     default: false,
     ...label,
-    feature: 'template',
     need: templateNeed,
     meaning: 'A template is only cloned, and cannot be started.',
     changeMeaning: 'Marks a VM that is off as a template, or unmarks it.',
@@ -78,7 +76,6 @@ export const labelSettings = {
     type: flag,
     default: false,
     ...label,
-    feature: 'removalLock',
     copy: 'identity',
     meaning: 'Refuse to remove the VM, and to remove or replace its disks.',
     option: '--removal-lock',

@@ -11,12 +11,10 @@ import { flag, type SettingTable, type VmShape } from './setting.ts';
 
 const hardware = { applies: 'start', copy: 'kept', isHardware: true } as const;
 const machine = {
-  feature: 'guestDevices',
   need: guestDevicesNeed,
   applies: 'start',
   copy: 'kept',
 } as const;
-const maximum = { ...machine, feature: 'growth' } as const;
 const passed = {
   type: {
     kind: 'list',
@@ -29,7 +27,6 @@ const passed = {
     description: `a list of at most ${maxDevicesPerBus} device pools`,
   },
   default: [],
-  feature: 'passthrough',
   need: passthroughNeed,
   copy: 'kept',
   defaultText: 'none',
@@ -49,7 +46,6 @@ export const machineSettings = {
       description: 'a versioned q35 machine type such as pc-q35-7.2',
     },
     ...hardware,
-    feature: 'machineType',
     isChosen: true,
     meaning: 'QEMU machine type. The VM runs only on hosts that offer it.',
     defaultText: 'the newest that all online hosts have',
@@ -66,7 +62,6 @@ export const machineSettings = {
       description: 'a CPU model such as auto, host, x86-64-v3 or EPYC-Rome-v2',
     },
     ...hardware,
-    feature: 'cpuModel',
     isChosen: true,
     meaning: 'CPU model of the guest. The VM runs only on hosts that offer it.',
     defaultText: '`auto`: the best that all hosts can run, with their mitigation flags',
@@ -88,7 +83,6 @@ export const machineSettings = {
     default: [],
     normalise: canonicalFlags,
     ...hardware,
-    feature: 'cpuFlags',
     meaning: 'Flags to add to the CPU model or to remove from it.',
     option: '--cpu-flags <flags>',
     help: 'flags to add to the CPU model or to remove from it, such as +vmx,-hle',
@@ -144,7 +138,6 @@ export const machineSettings = {
     default: 1,
     problem: numaProblem,
     ...machine,
-    feature: 'numaNodes',
     need: 'numa-nodes',
     meaning:
       'The guest sees this many NUMA nodes on every host, each with an equal part of its vCPUs and memory.',
@@ -165,7 +158,7 @@ export const machineSettings = {
       if (count % perSocket === 0) return null;
       return `expected a multiple of ${perSocket}, the vCPUs of one socket, found ${count}`;
     },
-    ...maximum,
+    ...machine,
     meaning: 'vCPUs can be added to the running guest up to this number.',
     option: '--max-cpus <number>',
     help: 'let the running guest grow to this many vCPUs',
@@ -174,7 +167,7 @@ export const machineSettings = {
   },
   maxMemoryBytes: {
     type: { kind: 'memory' },
-    ...maximum,
+    ...machine,
     meaning: 'Memory can be added to the running guest up to this size.',
     option: '--max-memory <size>',
     help: 'let the running guest grow to this much memory',
@@ -186,7 +179,6 @@ export const machineSettings = {
     problem: (_: number, { os }: VmShape): string | null =>
       os === 'windows' ? 'Windows cannot use the swap of Linux; give it a scratch disk' : null,
     ...machine,
-    feature: 'swap',
     need: 'swap',
     meaning:
       'Size of a swap disk for a Linux guest, with the label `holdfast-swap`. It has one replica, and is made anew at each start. A guest with cloud-init settings uses it by itself.',
@@ -237,7 +229,6 @@ export const machineSettings = {
     default: false,
     problem: hugepagesProblem,
     ...machine,
-    feature: 'hugepages',
     need: 'hugepages',
     meaning:
       "Back the guest's memory with huge pages of 2 MiB. The VM runs only on a host that has enough of them free.",
@@ -255,7 +246,6 @@ export const machineSettings = {
     type: flag,
     default: false,
     ...machine,
-    feature: 'smallSectors',
     need: 'small-sectors',
     meaning:
       'The disks report physical sectors of 512 bytes instead of 4096, as on most other hypervisors. An import sets it.',
@@ -273,7 +263,6 @@ export const machineSettings = {
     type: flag,
     default: false,
     ...machine,
-    feature: 'scsiPerDisk',
     need: 'scsi-per-disk',
     meaning:
       'Each SCSI disk has a controller of its own, so that the disks can use several I/O threads. That needs QEMU 8.2.2 or later.',

@@ -7,7 +7,6 @@ export const operationSettings = {
   freeze: {
     type: flag,
     default: true,
-    feature: 'freezeOff',
     applies: 'now',
     copy: 'kept',
     meaning:
@@ -24,7 +23,6 @@ export const operationSettings = {
   },
   shutdownGraceMs: {
     type: { kind: 'duration', min: 1000, max: maxShutdownGraceMs },
-    feature: 'shutdownGrace',
     applies: 'now',
     copy: 'kept',
     meaning: 'How long the guest may take to shut down before it is killed.',
@@ -41,7 +39,6 @@ export const operationSettings = {
   whenNetworkFails: {
     type: { kind: 'choice', choices: ['migrate', 'stay'] },
     default: 'migrate',
-    feature: 'networkMigration',
     applies: 'now',
     copy: 'kept',
     meaning:

@@ -1,7 +1,7 @@
 // What the declaration of a VM's setting says. It is plain data, so the core, the schemas, the CLI and the web UI can
 // all read it. CONTRIBUTING.md has the steps under "Add a setting".
 
-import type { Feature } from '../../older-releases.ts';
+import type { Feature } from '../../features.ts';
 import type { FirmwareChoice } from '../firmware.ts';
 import type { Topology } from '../machine-settings.ts';
 
@@ -117,12 +117,8 @@ export interface Setting {
   /** Why the VM cannot have this value; null if it can. */
   readonly problem?: (value: never, vm: VmShape) => string | null;
 
-  /** The row of `older-releases.ts` that has its feature level; absent: every release knows the setting. */
+  /** For a setting that the last release does not know: its row in `features.ts`. */
   readonly feature?: Feature;
-  /** Names the part of a value that needs the feature, for the refusal; null if no part does. */
-  readonly featureUse?: (value: never) => string | null;
-  /** The feature of a part that came with a later release; null if the value has no such part. */
-  readonly laterFeature?: (value: never) => Feature | null;
   /** The entry in the record's `needs`, if a host that ignored the setting would run the VM wrongly. */
   readonly need?: string;
   /** `start`: a running guest keeps its value, a snapshot records it, and a revert restores it. `off`: like `start`, but

@@ -4,7 +4,7 @@ import { shareSerial } from '../share.ts';
 import { clientSyntax, clientsProblem, maxShareClients, normalClients } from '../share-clients.ts';
 import { flag, type SettingTable } from './setting.ts';
 
-const share = { feature: 'share', copy: 'kept' } as const;
+const share = { copy: 'kept' } as const;
 
 export const shareSettings = {
   share: {

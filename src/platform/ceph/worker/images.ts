@@ -2,7 +2,7 @@
 // takes it for a guest, and it never asks for the exclusive lock.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { ImageDescription, NewImageOptions } from '../../../ports/disk-provider.ts';
+import type { ImageDescription } from '../../../ports/disk-provider.ts';
 import { type Connection, plainAddress } from './connection.ts';
 import { errno, must } from './errors.ts';
 import { type Handle, libraries, stringAt, stringsIn } from './library.ts';
@@ -17,10 +17,13 @@ export const features = {
   fastDiff: 16,
   deepFlatten: 32,
 };
-const plainFeatures = features.layering | features.deepFlatten;
 /** Ceph's default features. The object map needs the exclusive lock. */
 export const newFeatures =
-  plainFeatures | features.exclusiveLock | features.objectMap | features.fastDiff;
+  features.layering |
+  features.deepFlatten |
+  features.exclusiveLock |
+  features.objectMap |
+  features.fastDiff;
 /** sizeof(rbd_linked_image_spec_t) and sizeof(rbd_snap_spec_t) */
 const parentBytes = { image: 48, snapshot: 24 };
 
@@ -65,12 +68,10 @@ export async function createImage(
   { io }: Connection,
   name: string,
   sizeBytes: number,
-  { hasObjectMap = true }: NewImageOptions = {},
 ): Promise<void> {
   assertSize(sizeBytes);
   assertName(name);
-  const bits = hasObjectMap ? newFeatures : plainFeatures;
-  must(await libraries().rbd.create(io, name, sizeBytes, bits, [0]), `create image ${name}`);
+  must(await libraries().rbd.create(io, name, sizeBytes, newFeatures, [0]), `create image ${name}`);
 }
 
 export async function sizeOf(image: Handle): Promise<number> {

@@ -60,9 +60,9 @@ export class Service {
         await work(connection);
       });
     return {
-      create: (name, sizeBytes, options) =>
+      create: (name, sizeBytes) =>
         creating(async (connection) => {
-          await createImage(connection, name, sizeBytes, options);
+          await createImage(connection, name, sizeBytes);
           await pinOptions(connection, name);
         }),
       clone: (parent, snapshot, name) =>

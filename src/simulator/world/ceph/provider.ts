@@ -8,7 +8,6 @@ import type {
   FenceRequest,
   ImageDescription,
   ImageProvider,
-  NewImageOptions,
   OpenImage,
   OpenImageOptions,
   PoolUsage,
@@ -48,10 +47,9 @@ export class VirtualProvider implements ImageProvider {
     this.#prober = new VirtualProber(ceph, this.#client, access);
   }
 
-  create(name: string, sizeBytes: number, options?: NewImageOptions): Promise<void> {
+  create(name: string, sizeBytes: number): Promise<void> {
     return this.#request('create', 'write', [directoryGroup, headerGroupOf(name)], () => {
-      const hasObjectMap = options?.hasObjectMap !== false && this.#ceph.createsWithLock;
-      this.#add(name, sizeBytes).hasExclusiveLock = hasObjectMap;
+      this.#add(name, sizeBytes).hasExclusiveLock = this.#ceph.createsWithLock;
     });
   }
 

@@ -3,7 +3,7 @@
 import type { Member } from '../../../host/members.ts';
 import type { HostOptions } from '../../../host/options.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { type Build, formatLevelFile, newClusterLevels } from '../../../model/feature-level.ts';
+import { formatLevelFile, newClusterLevels } from '../../../model/feature-level.ts';
 import { type HostId } from '../../../model/ids.ts';
 import type { DirectoryFault, HostFaults } from '../../../model/monitoring/host-faults.ts';
 import type { SmallFile } from '../../../ports/small-file.ts';
@@ -66,7 +66,7 @@ export class StoredConfig {
     );
   }
 
-  attach(process: Process, build: Build) {
+  attach(process: Process) {
     return {
       members: this.#members(process),
       policyFile: {
@@ -83,7 +83,7 @@ export class StoredConfig {
           if (process.isAlive) this.settingsFile = content;
         },
       },
-      levelFile: this.#levelFile(process, build),
+      levelFile: this.#levelFile(process),
     } satisfies Partial<HostOptions>;
   }
 
@@ -123,11 +123,9 @@ export class StoredConfig {
     return gone.length + joined.length > 0;
   }
 
-  #levelFile(process: Process, build: Build): SmallFile {
-    // The first release does not know the file, so it must be kept out without it.
-    const isKnown = build.supportedLevel > 0;
+  #levelFile(process: Process): SmallFile {
     return {
-      read: async () => (isKnown ? this.levelFile : null),
+      read: async () => this.levelFile,
       write: async (content) => {
         if (this.levelWriteMs > 0) await this.#world.time.pause(this.levelWriteMs, process);
         if (this.levelWriteFailure !== null) throw this.levelWriteFailure;

@@ -53,7 +53,7 @@ export class InventoryServer {
       return;
     }
     this.responder.respond(reply, request.component, device, async () => {
-      if (request.thick === true && request.store !== undefined)
+      if (request.thick === true)
         await makeRoom?.(request.store, request.sizeBytes, () => reply.working());
       await inventory.create(request, device, {
         onProgress: () => reply.working(),

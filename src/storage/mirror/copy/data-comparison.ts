@@ -21,7 +21,7 @@ const maxBackoff = 31;
 
 type Narrowed = (differing: readonly Range[]) => void;
 
-/** One for each reconciliation or resync. It backs off while little is equal, or a host runs an older release. */
+/** One for each reconciliation or resync. It backs off while little is equal. */
 export class DataComparison {
   readonly #stripe: Pick<Stripe, 'gate'>;
   #backoff = 0;

@@ -53,7 +53,7 @@ interface PartialRepairOptions
   readonly isReachable: StoreReachable;
   readonly isMember: (host: HostId) => boolean;
   readonly failingReplicas: Pick<FailingReplicas, 'hasFailedFor'>;
-  /** The feature level and the cluster's setting allow partial replicas. */
+  /** The cluster's setting allows partial replicas. */
   readonly isOn: () => boolean;
 }
 

@@ -76,6 +76,4 @@ export const goals = {
   automatic,
   /** A user also gets disks spread that hold little yet. */
   requested: [...automatic, provisioned],
-  /** Below feature level 6 nothing is measured. */
-  unmeasured: [provisioned],
 } satisfies Record<string, readonly Goal[]>;

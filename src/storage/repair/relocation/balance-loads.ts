@@ -58,9 +58,9 @@ export class DeviceLoad {
   readonly #bytes: Record<Measure, number>;
   readonly #components: Readonly<Record<string, number>>;
 
-  constructor(host: PlacementHost, state: PlacementDevice, measured: Measurements | null) {
+  constructor(host: PlacementHost, state: PlacementDevice, measured: Measurements) {
     const { store, totalBytes = 0, freeBytes, placedBytes = 0, isCapped } = state;
-    const use = measured?.get(store);
+    const use = measured.get(store);
     const otherBytes = isCapped
       ? Math.max(0, totalBytes - freeBytes - placedBytes)
       : (use?.otherBytes ?? 0);
@@ -128,12 +128,12 @@ export class DeviceLoads {
   readonly #byStore: ReadonlyMap<StoreId, DeviceLoad>;
 
   /** A device whose measurement is missing is left out, as a source and as a target. */
-  constructor(hosts: readonly PlacementHost[], measured: Measurements | null) {
+  constructor(hosts: readonly PlacementHost[], measured: Measurements) {
     this.byHost = hosts
       .filter(({ kind }) => kind === 'full')
       .map((host) =>
         devicesAt(host)
-          .filter(({ store }) => measured?.has(store) ?? true)
+          .filter(({ store }) => measured.has(store))
           .map((state) => new DeviceLoad(host, state, measured)),
       )
       .filter(({ length }) => length > 0);

@@ -1,5 +1,5 @@
 // Finds the best move of one replica off a device, for one goal. Within a host one stripe moves alone. A move to another
-// host, and any move below feature level 6, copies all stripes.
+// host copies all stripes.
 
 import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
@@ -41,7 +41,6 @@ interface SearchOptions {
   readonly loads: DeviceLoads;
   readonly sites: Sites;
   readonly goal: Goal;
-  readonly mayMoveStripes: boolean;
   readonly slots: { isFree(store: StoreId): boolean; mayReceive(host: HostId): boolean };
   /** A disk has one move at a time. */
   readonly moved: ReadonlySet<ObjectId>;
@@ -124,7 +123,7 @@ export class MoveSearch {
 
   /** The most promising first. */
   #candidates(source: DeviceLoad, isCritical: boolean): Candidate[] {
-    const { goal, moved, slots, mayMoveStripes } = this.#options;
+    const { goal, moved, slots } = this.#options;
     const { store, totalBytes = 0 } = source.state;
     // Even an empty replica leaves a system drive, or a full device on which its guest would wait.
     const takesAny =
@@ -147,7 +146,7 @@ export class MoveSearch {
         const bestScore = (efficiency * freedBytes) / Math.max(1, totalBytes);
         found.push({ disk, replica, stripe, way, source, isCritical, efficiency, bestScore });
       };
-      const hasTwoWays = mayMoveStripes && stripes.length > 1;
+      const hasTwoWays = stripes.length > 1;
       if (hasTwoWays) add('stripe', [stripe]);
       if (stripes.every((one) => slots.isFree(one.store)))
         add(hasTwoWays ? 'away' : 'replica', here, stripes);

@@ -89,9 +89,9 @@ function plan(devices: readonly string[], placed: readonly Disk[], more: More = 
   );
   const sites = { ...sitesOf(), of: more.siteOf ?? (() => '') };
   const wanted = { goals: more.goals ?? goals.automatic, isImmediate: more.goals === undefined };
-  return atOnce(
-    planBalance({ hosts, disks, sites, measured, running: [], mayMoveStripes: true, ...wanted }),
-  ).map(({ relocation: it }) => `${it.disk}: ${it.fromDevices.join()} > ${it.toDevices.join()}`);
+  return atOnce(planBalance({ hosts, disks, sites, measured, running: [], ...wanted })).map(
+    ({ relocation: it }) => `${it.disk}: ${it.fromDevices.join()} > ${it.toDevices.join()}`,
+  );
 }
 
 const twice = (disk: Disk): Disk[] => [disk, disk];

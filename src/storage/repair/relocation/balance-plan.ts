@@ -23,9 +23,8 @@ export interface BalanceInput {
   /** All disks, also those that cannot move. */
   readonly disks: readonly BalancedDisk[];
   readonly sites: Sites;
-  readonly measured: Measurements | null;
+  readonly measured: Measurements;
   readonly goals: readonly Goal[];
-  readonly mayMoveStripes: boolean;
   /** The moves that are under way. */
   readonly running: readonly PlannedRelocation[];
   /** All moves of the plan can begin now. Otherwise some wait for earlier ones. */
@@ -41,7 +40,7 @@ export interface PlannedRelocation {
 }
 
 export function* planBalance(input: BalanceInput): Work<PlannedRelocation[]> {
-  const { sites, mayMoveStripes } = input;
+  const { sites } = input;
   const loads = new DeviceLoads(input.hosts, input.measured);
   const largestFirst = input.disks.toSorted(
     (a, b) => b.record.sizeBytes - a.record.sizeBytes || (a.name < b.name ? -1 : 1),
@@ -56,14 +55,14 @@ export function* planBalance(input: BalanceInput): Work<PlannedRelocation[]> {
     const stuck = new Set<DeviceLoad>();
     while (!isComplete()) {
       const slots = new Slots(occupying());
-      const search = new MoveSearch({ loads, sites, mayMoveStripes, goal, slots, moved });
+      const search = new MoveSearch({ loads, sites, goal, slots, moved });
       const move = yield* firstMove(search, stuck);
       if (move === null) break;
       moved.add(move.disk.record.id);
       plan.push(taken(loads, goal, move));
     }
     const [fullest] = stuck;
-    if (goal.claimsRoom && fullest !== undefined) yield* claimRoom(loads, input, fullest);
+    if (goal.claimsRoom && fullest !== undefined) yield* claimRoom(loads, sites, fullest);
   }
   return plan;
 }

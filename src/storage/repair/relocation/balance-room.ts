@@ -23,11 +23,7 @@ interface Claim extends HeldReplica {
 }
 
 /** `source` is a critical device for which no move was found. */
-export function* claimRoom(
-  loads: DeviceLoads,
-  { sites, mayMoveStripes }: { readonly sites: Sites; readonly mayMoveStripes: boolean },
-  source: DeviceLoad,
-): Work<void> {
+export function* claimRoom(loads: DeviceLoads, sites: Sites, source: DeviceLoad): Work<void> {
   const data = loads.all.filter(({ isSystemDrive }) => !isSystemDrive);
   const capacityBytes = sum(data.map((one) => bytesAt(one, 1)));
   if (sum(data.map((one) => bytesAt(one, one.level('used')))) > maxMeanLevel * capacityBytes)
@@ -45,7 +41,7 @@ export function* claimRoom(
         replicasOf(disk.record).every((one) => one.host !== host) &&
         keepsSites(sites, disk.record, replica.host, host);
       if (maintenance !== undefined || !(host === replica.host || isFree)) continue;
-      const count = host === replica.host && mayMoveStripes ? 1 : replica.stripes.length;
+      const count = host === replica.host ? 1 : replica.stripes.length;
       const isLastResort = source.level('used') >= source.fullAt;
       const claim = claimOn(devices, held, { count, stripeBytes }, isLastResort);
       if (claim !== null && claim.lackingBytes < (best?.lackingBytes ?? Infinity)) best = claim;

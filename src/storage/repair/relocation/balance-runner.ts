@@ -63,8 +63,7 @@ export class BalanceRunner {
   #beginWaiting(): void {
     const passed: PlannedRelocation[] = [];
     for (const move of this.waiting) {
-      const isAlone = this.#context.goesByUse() || this.running.length === 0;
-      if (isAlone && new Slots([...this.running, ...passed]).admits(move)) {
+      if (new Slots([...this.running, ...passed]).admits(move)) {
         this.running = [...this.running, move];
         void this.#run(move);
       } else passed.push(move);

@@ -124,7 +124,7 @@ export class BalanceSurvey {
   }
 
   /** All disks. Those that are `skipped` stay where they are. */
-  disks(measured: Measurements | null, skipped: (disk: ObjectId) => boolean): Work<BalancedDisk[]> {
+  disks(measured: Measurements, skipped: (disk: ObjectId) => boolean): Work<BalancedDisk[]> {
     const { directory, clock } = this.#context;
     this.#growth.forgetBefore(clock.now() - dayMs);
     return flatMapOf(directory.entries(), ({ record }): BalancedDisk[] => {
@@ -133,8 +133,8 @@ export class BalanceSurvey {
       if (isInBin(vm, record.id)) return [];
       // What an import writes is no growth.
       const growth = vm?.lifecycle === 'ready' ? this.#growth : new DiskGrowth();
-      const use = measured && growth.update(record, measured, clock.now());
-      const isKnown = measured === null || use !== null;
+      const use = growth.update(record, measured, clock.now());
+      const isKnown = use !== null;
       const disk: BalancedDisk = {
         record,
         use,
@@ -148,7 +148,7 @@ export class BalanceSurvey {
   }
 
   #reachOf(record: DiskRecord, vm: NamespaceRecord): BalancedDisk['reach'] {
-    const { relocations, isStoreReachable, deviceOf, goesByUse } = this.#context;
+    const { relocations, isStoreReachable, deviceOf } = this.#context;
     const isUsable = (one: Component): boolean => {
       const device = isStoreReachable(one.host, one.store) ? deviceOf(one) : null;
       // A replica that has fallen out of sync on a full device would wait for `repairDelay`.
@@ -161,7 +161,7 @@ export class BalanceSurvey {
       components(record.blueprint).every(isUsable) &&
       !relocations.hasLeavingReplica(record);
     if (!isMovable) return 'nowhere';
-    if (record.pinned === true) return goesByUse() ? 'host' : 'nowhere';
+    if (record.pinned === true) return 'host';
     // A scratch disk follows its guest, and would come back at once.
     const isScratchDisk = () =>
       (specOf(vm).disks ?? []).some((one) => one.name === record.name && isScratch(one));

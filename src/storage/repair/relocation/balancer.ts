@@ -62,10 +62,9 @@ export class Balancer {
     return { moves: [], isRunning: false, blocker: `${coordinator} is unreachable`, error: null };
   }
 
-  /** Older releases take the lowest name, whether its host is reachable or not. */
   #coordinator(): HostId {
-    const { members, peer, goesByUse } = this.#context;
-    const isAble = (host: HostId) => host === peer.self || !goesByUse() || peer.isConnected(host);
+    const { members, peer } = this.#context;
+    const isAble = (host: HostId) => host === peer.self || peer.isConnected(host);
     return members().toSorted().find(isAble) ?? peer.self;
   }
 
@@ -75,8 +74,9 @@ export class Balancer {
     const needsPlan = () =>
       runner.waiting.length === 0 && (apply || withPlan === true || runner.running.length === 0);
     const blocker = this.#blocker();
-    const all = this.#context.goesByUse() ? goals.requested : goals.unmeasured;
-    const fresh = needsPlan() ? await this.#plan(blocker === null ? all : null, false) : [];
+    const fresh = needsPlan()
+      ? await this.#plan(blocker === null ? goals.requested : null, false)
+      : [];
     // Another plan may have begun meanwhile.
     const plan = needsPlan() ? fresh.filter(({ order }) => !runner.has(order.disk)) : [];
     if (apply) runner.add(plan);
@@ -89,19 +89,19 @@ export class Balancer {
   }
 
   #isOn(): boolean {
-    const { settings, clock, goesByUse } = this.#context;
+    const { settings, clock } = this.#context;
     const isPaused = settings !== undefined && isDisarmed(settings, clock.wallTime());
-    return balancesDisks(settings, goesByUse()) && !isPaused;
+    return balancesDisks(settings) && !isPaused;
   }
 
   /** Whether `automaticRun` will come to a move that was planned on request. */
   #makesByItself({ goal, order }: PlannedRelocation): boolean {
-    const isOnlyOnRequest = this.#context.goesByUse() && goal.measure === 'provisioned';
+    const isOnlyOnRequest = goal.measure === 'provisioned';
     return this.#isOn() && !isOnlyOnRequest && !this.#runner.hasFailedLately(order.disk);
   }
 
   async #automaticRun(): Promise<void> {
-    const { clock, timings, peer, placementHosts, goesByUse } = this.#context;
+    const { clock, timings, peer, placementHosts } = this.#context;
     const isDue = (): boolean =>
       this.#isOn() && this.#coordinator() === peer.self && this.#runner.waiting.length === 0;
     if (this.#coordinator() !== peer.self) return;
@@ -111,14 +111,15 @@ export class Balancer {
       .map(({ store }) => store)
       .join();
     if (devices !== this.#steady.devices) this.#steady = { devices, sinceMs: clock.now() };
-    if (!isDue() || (goesByUse() ? !hosts.some(mayNeedMoves) : this.#runner.running.length > 0))
-      return;
+    if (!isDue() || !hosts.some(mayNeedMoves)) return;
     const isSteady = clock.now() - this.#steady.sinceMs >= timings.repairDelayMs * settleShare;
-    const all = goesByUse() ? goals.automatic : goals.unmeasured;
-    const plan = await this.#plan(isSteady && this.#blocker() === null ? all : null, true);
+    const plan = await this.#plan(
+      isSteady && this.#blocker() === null ? goals.automatic : null,
+      true,
+    );
     if (!isDue()) return;
     const free = plan.filter(({ order }) => !this.#runner.has(order.disk));
-    this.#runner.add(goesByUse() ? free : free.slice(0, 1));
+    this.#runner.add(free);
   }
 
   /** Why only critical devices are relieved now. Repair comes first, and a host that is away may bring space back. */
@@ -142,9 +143,9 @@ export class Balancer {
 
   /** Without `wanted` goals, it plans only for critical devices. */
   async #plan(wanted: readonly Goal[] | null, isAutomatic: boolean): Promise<PlannedRelocation[]> {
-    const { clock, placementHosts, sites, settings, goesByUse } = this.#context;
-    if (settings?.get('shutdown') != null || (wanted === null && !goesByUse())) return [];
-    const measured = goesByUse() ? await this.#survey.measure() : null;
+    const { clock, placementHosts, sites, settings } = this.#context;
+    if (settings?.get('shutdown') != null) return [];
+    const measured = await this.#survey.measure();
     const runner = this.#runner;
     const disks = await inSlices(
       clock,
@@ -157,7 +158,6 @@ export class Balancer {
         disks,
         sites,
         measured,
-        mayMoveStripes: this.#context.mayMoveStripes(),
         goals: wanted ?? goals.critical,
         running: runner.running,
         isImmediate: isAutomatic,

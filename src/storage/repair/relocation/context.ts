@@ -27,7 +27,6 @@ export interface RelocationContext extends ClusterView {
   readonly progressOf: (disk: ObjectId) => Progress | null;
   /** For a device of this host; null if it is not in use. */
   readonly measureUse: (store: StoreId) => Promise<DeviceUse | null>;
-  readonly mayMoveStripes: () => boolean;
   readonly members: () => readonly HostId[];
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'> | undefined;
 }

@@ -21,7 +21,6 @@ interface DrainedReplica extends ReplicaAt {
 export function drainedReplica(
   record: DiskRecord,
   isDrained: (store: StoreId) => boolean,
-  mayMoveStripes: boolean,
 ): DrainedReplica | undefined {
   const leaving = replicasOf(record).filter(({ stripes }) =>
     stripes.some(({ store }) => isDrained(store)),
@@ -29,7 +28,7 @@ export function drainedReplica(
   const isBehind = ({ id }: Component): boolean => !record.inSync.includes(id);
   const replica = leaving.find(({ stripes }) => stripes.some(isBehind)) ?? leaving[0];
   if (replica === undefined) return undefined;
-  const able = mayMoveStripes && replica.stripes.length > 1 ? replica.stripes : [];
+  const able = replica.stripes.length > 1 ? replica.stripes : [];
   const alone = able.filter(({ store }) => isDrained(store));
   return { ...replica, alone: alone.sort((a, b) => Number(isBehind(b)) - Number(isBehind(a))) };
 }
@@ -94,9 +93,9 @@ function placePending(
   { record, leaving, usedShare }: PendingMove,
   dataBytes: number,
 ): Place | null {
-  const known = { ...view, goesByUse: () => usedShare !== null };
+  const needsFullSize = usedShare === null;
   return ifRoom(() =>
-    placeSuccessor(known, hosts, record, { ...leaving, reason: 'drain', dataBytes }),
+    placeSuccessor(view, hosts, record, { ...leaving, reason: 'drain', dataBytes, needsFullSize }),
   );
 }
 

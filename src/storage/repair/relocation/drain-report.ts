@@ -204,7 +204,7 @@ function* shortagesOf(
       devices: devicesAt(host).filter(({ store }) => !isDrained(store)),
     }));
   const moves = yield* flatMapOf(disks, (record): PendingMove[] => {
-    const leaving = drainedReplica(record, isDrained, context.mayMoveStripes());
+    const leaving = drainedReplica(record, isDrained);
     if (leaving === undefined || !hasPolicyLayout(record)) return [];
     return [{ record, leaving, usedShare: shareOf(record, leaving) }];
   });
@@ -217,7 +217,6 @@ async function measureDrained(
   context: RelocationContext,
   stores: ReadonlySet<StoreId>,
 ): Promise<Measurements> {
-  if (!context.goesByUse()) return new Map();
   const isWanted = ({ store }: PlacementDevice): boolean =>
     stores.has(store) || context.relocations.isDrained(store);
   const hosts = context

@@ -7,13 +7,12 @@ import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
 /** One replica is to relocate. */
 export type RelocationOrder = {
   readonly disk: ObjectId;
-  /** The replica's components. From feature level 6, a move within a host may name only one of them. */
+  /** The replica's components. A move within a host may name only one of them. */
   readonly from: readonly ComponentId[];
   /** The new device of each of those. */
   readonly to: { readonly host: HostId; readonly stores: readonly StoreId[] };
-  /** `filling` and `system-drive` are sent from feature level 6 on. */
   readonly why: 'filling' | 'system-drive' | 'balance' | 'locality';
-  /** The disk may be marked as overcommitted, if only its data fits there. From feature level 6. */
+  /** The disk may be marked as overcommitted, if only its data fits there. */
   readonly isOvercommitted?: true;
 };
 
@@ -28,7 +27,7 @@ export type DeviceUse = {
 export interface RelocationMessages {
   /** To the host that coordinates the rebalancing. */
   'storage.balance': Message<BalanceRequest, DiskBalance>;
-  /** Measures those of the receiver's devices that answer in time. From feature level 6. */
+  /** Measures those of the receiver's devices that answer in time. */
   'storage.deviceUse': Message<readonly StoreId[], readonly DeviceUse[]>;
   /** To the host that is responsible for the disk's repair. The response says only that it will try. */
   'storage.moveReplica': Message<RelocationOrder>;
@@ -37,7 +36,7 @@ export interface RelocationMessages {
     null,
     readonly { readonly disk: ObjectId; readonly text: string }[]
   >;
-  /** The orders that the receiver is carrying out. Since release 0.7.0. */
+  /** The orders that the receiver is carrying out. */
   'storage.orders': Message<null, readonly RelocationOrder[]>;
   /** Whether the receiver is still at it. */
   'storage.isMoving': Message<{ readonly disk: ObjectId }, boolean>;

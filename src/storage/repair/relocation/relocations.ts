@@ -45,7 +45,6 @@ interface RelocationOptions {
   readonly placementHosts: () => PlacementHost[];
   /** The devices that have been slower than their peers for long, by their hosts' reports. */
   readonly slowStores: () => readonly StoreId[];
-  readonly mayMoveStripes: () => boolean;
   /** A step may show in the record only when it ends. */
   readonly isStepRunning: (disk: ObjectId) => boolean;
 }
@@ -223,8 +222,7 @@ export class Relocations {
   ): Move {
     const replicas = replicasOf(record);
     const isNamed = ({ id }: Component): boolean => from.includes(id);
-    const mayGoAlone = (host: HostId): boolean =>
-      from.length === 1 && host === to.host && this.#options.mayMoveStripes();
+    const mayGoAlone = (host: HostId): boolean => from.length === 1 && host === to.host;
     const leaving = replicas.find(({ host, stripes }) =>
       mayGoAlone(host) ? stripes.some(isNamed) : stripes.every(isNamed),
     );

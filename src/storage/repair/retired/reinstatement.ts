@@ -34,7 +34,6 @@ export interface ReinstatementOptions {
   readonly directory: Directory;
   readonly records: Records;
   readonly isReachable: StoreReachable;
-  readonly mayRetirePartials: () => boolean;
   readonly emit: (type: EventType, text: string, vm: { vm: VmId; name: string }) => void;
 }
 
@@ -104,7 +103,7 @@ export class Reinstatement {
     await records.changeDisk(record.id, (current) => {
       const next = current.revision === record.revision ? reinstated(current, chosen) : null;
       if (next === null) throw new HoldfastError('conflict', `the record of ${name} has changed`);
-      return this.#options.mayRetirePartials() ? retainingPartials(current, next) : next;
+      return retainingPartials(current, next);
     });
     // Two hosts that reach the voters but not each other would otherwise take the disk from each other in turn.
     this.#notBeforeMs.set(record.id, clock.now() + timings.repairDelayMs);

@@ -1,9 +1,8 @@
 // Carries the component protocol between the workers and the control thread's sessions, in both directions and in order.
 // This is the slow path: for hosts without workers, on a detour, and while no lane can be had.
 
-import { errorData, errorFrom, HoldfastError } from '../../../model/errors.ts';
+import { errorData, errorFrom, HoldfastError, isError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
-import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import type { Peer, Reply } from '../../../peer/peer.ts';
 import { failing } from '../../../peer/replies.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
@@ -91,7 +90,7 @@ export function startRelay(options: RelayOptions): Procedures {
       // A lane would take the storage network, which has failed or is not trusted yet.
       if (peer.isDetoured(host)) throw new HoldfastError('unreachable', `${host} is on a detour`);
       return typed.ask(host, 'component.workers', { object }, timeoutMs).catch((error: unknown) => {
-        if (isFromOlderRelease(error)) return 0;
+        if (isError(error, 'bad-request')) return 0; // a host without workers does not serve this message
         throw error;
       });
     },

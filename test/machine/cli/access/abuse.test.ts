@@ -5,7 +5,6 @@ import type { Socket } from 'node:net';
 import { connect } from 'node:tls';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createVmMetadata } from '../../../../src/manager/vms/metadata/metadata.ts';
-import { HoldfastError } from '../../../../src/model/errors.ts';
 import { accessLimits, type Role } from '../../../../src/model/settings/access.ts';
 import { patiently } from '../../patience.ts';
 import { password, remoteHost } from './remote-host.ts';
@@ -120,8 +119,8 @@ it('hides user data from viewers in a list that is sent in parts', async () => {
   expect(await seen('operator')).toEqual(vms);
 });
 
-it('records writes to an import once, and refuses them below feature level 2', async () => {
-  const { call, manager, tokenOf, events } = await remoteHost();
+it('records writes to an import once', async () => {
+  const { call, tokenOf, events } = await remoteHost();
   const [operator, viewer] = [await tokenOf('operator'), await tokenOf('viewer')];
   const route = 'PUT /v1/imports/web/disks/disk0?offset=0';
   const upload = async (token: string) =>
@@ -131,11 +130,6 @@ it('records writes to an import once, and refuses them below feature level 2', a
     ['audit.change', 'operator'],
     ['audit.refused', 'viewer'],
   ]);
-  const require = () => {
-    throw new HoldfastError('upgrade-required', 'Not yet');
-  };
-  Object.assign(manager, { upgrade: { require } });
-  expect(await upload(operator)).toBe('upgrade-required');
 });
 
 it('records the first use of a console after any number of others', async () => {

@@ -59,8 +59,6 @@ export async function remoteHost({
     ldapDirectory: createLdapDirectory(),
     secrets: createSecrets({ N: 16, r: 1, p: 1 }),
     clock: { now: () => time.ms, wallTime: () => time.ms },
-    upgrade: { require() {} },
-    level: () => 2,
     addEvent: (event) => events.push(event),
   });
   const host = await served(cluster, {

@@ -151,8 +151,6 @@ export class RouteWorld {
         checkPassword: async (text, hash) => hash === `hash ${text}`,
       },
       clock: { now: () => cluster.now(), wallTime: () => Date.UTC(2026, 0) + cluster.now() },
-      upgrade: host.manager.upgrade,
-      level: () => host.levels().level,
       addEvent: (event) => host.addEvent(event),
     });
     this.#access = access;

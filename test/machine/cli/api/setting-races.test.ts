@@ -35,8 +35,6 @@ function clientOf(cluster: Cluster, name: string) {
     random: createRandom(),
     secrets: createSecrets({ N: 16, r: 1, p: 1 }),
     clock: { now: () => cluster.now(), wallTime: () => machine.virtual.wallTimeMs },
-    upgrade: manager.upgrade,
-    level: () => manager.upgrade.level,
     addEvent() {},
   });
   const https = {

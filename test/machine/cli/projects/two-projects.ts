@@ -53,7 +53,7 @@ function addRepository(cluster: Cluster): void {
 
 function accessOf(cluster: Cluster): Access {
   const { host, name, virtual } = cluster.machine('host-1');
-  const { settings, manager } = host!;
+  const { settings } = host!;
   return createAccess({
     ...offlineSignIn,
     self: name,
@@ -69,8 +69,6 @@ function accessOf(cluster: Cluster): Access {
     random: createRandom(),
     secrets: createSecrets({ N: 16, r: 1, p: 1 }),
     clock: { now: () => cluster.now(), wallTime: () => virtual.wallTimeMs },
-    upgrade: manager.upgrade,
-    level: () => host!.levels().level,
     addEvent: (event) => host!.addEvent(event),
   });
 }

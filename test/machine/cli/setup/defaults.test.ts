@@ -133,7 +133,6 @@ describe('cluster init with --dir', () => {
     const { out } = await init('--storage-address', '127.0.9.11', '--ha-address', '127.0.9.11');
     expect(out).toMatch(/Storage address +127.0.9.11:7440\nHA address +127.0.9.11:7441\n/);
     expect(out).toContain('Start the daemon: holdfast host run');
-    // Older releases need the ports in the file.
     expect(readFileSync(join(folder, 'h1/config.yaml'), 'utf8')).toContain('127.0.9.11:7441');
   });
 

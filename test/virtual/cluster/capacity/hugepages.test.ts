@@ -3,7 +3,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { type Cluster, GiB } from '../../../support/cluster.ts';
-import { upgradedCluster } from '../../../support/upgrades.ts';
 import { disks, MiB, offer, threeHosts } from '../vm/support.ts';
 
 let cluster: Cluster;
@@ -154,12 +153,10 @@ it('refuses a size that huge pages cannot have, and a change that no host could 
   await expect(change('a', { maxMemoryBytes: 4 * GiB })).rejects.toThrow('maximum of memory');
 });
 
-it('is kept from hosts that do not know huge pages, by its need and by the feature level', async () => {
+it('is kept from hosts that do not know huge pages by its need', async () => {
   await withPools(2);
   await create('db', 1);
   expect(cluster.ledger.namespaces()).toMatchObject([{ needs: ['hugepages'] }]);
-  cluster = await upgradedCluster();
-  await expect(create('db', 1)).rejects.toThrow('A VM with huge pages needs feature level 4');
 });
 
 it('refuses to take the pages from a VM that no host could hold without them', async () => {

@@ -1,11 +1,9 @@
 // Linked clones of VMs on Ceph, and `disk flatten`. The oracle of the source judges whether a clone is of one instant.
 
 import { expect, it } from 'vitest';
-import { formatLevelFile } from '../../../../src/model/feature-level.ts';
 import { maxLinkDepth, maxParentSnapshots } from '../../../../src/model/storage/links.ts';
 import type { CloneRequestBody } from '../../../../src/schema/vm/clone.ts';
 import { Pages } from '../../../../src/simulator/world/disk/pages.ts';
-import { Cluster } from '../../../support/cluster.ts';
 import { linksOf } from './links.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
@@ -141,19 +139,6 @@ it('needs room in the quota for the whole clone, and none for its snapshot', asy
   expect(await it.clone('a')).toMatchObject({ linked: ['disk0'] });
   expect((await it.ended(it.begin('b'))).error?.code).toBe('quota-exceeded');
   expect([it.snapshots(), it.ceph.images.size]).toEqual([[0, 0], 2]);
-});
-
-it('makes a full copy while a host may be unable to remove a parent', async () => {
-  const cluster = new Cluster({ hosts: 3, ceph: true });
-  for (const { virtual } of cluster.machines)
-    virtual.config.levelFile = formatLevelFile({ floor: 6, level: 6 });
-  await cluster.start();
-  await cluster.addCeph();
-  const { manager } = cluster.machine('host-2');
-  const { done, imageOf } = linksOf({ cluster, manager, ceph: cluster.world.ceph });
-  await cluster.wait(manager.createVm({ name: 'web', memoryBytes: 96 * MiB, disks: [onCeph] }));
-  await done(manager.cloneVm('web', { name: 'a' }, null));
-  expect(imageOf('a').parent).toBeNull();
 });
 
 it('links a VM that is suspended', async () => {

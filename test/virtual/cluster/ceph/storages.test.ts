@@ -2,7 +2,6 @@
 
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
-import { formatLevelFile } from '../../../../src/model/feature-level.ts';
 import type { StorageRecoveryBody } from '../../../../src/schema/storage/ceph.ts';
 import { vmRequestProblem } from '../../../../src/schema/vm/vm-request-check.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
@@ -91,15 +90,6 @@ it('keeps the namespace of a storage, and gives each namespace to one storage', 
   await cluster.run(1000);
   const shown = await cluster.wait(cluster.machine('host-3').manager.storages.show('blue'));
   expect(shown).toMatchObject({ user: 'second', namespace: 'blue' });
-});
-
-it('refuses a namespace while hosts may ignore it', async () => {
-  const cluster = new Cluster({ hosts: 3, ceph: true });
-  for (const { virtual } of cluster.machines)
-    virtual.config.levelFile = formatLevelFile({ floor: 6, level: 6 });
-  await cluster.start();
-  const adding = cluster.machine('host-2').manager.storages.add({ ...fast, namespace: 'blue' });
-  await expect(cluster.wait(adding)).rejects.toThrow('namespace needs feature level 7');
 });
 
 it('serves new images for an import, and removes them if it is aborted', async () => {

@@ -1,14 +1,12 @@
 // Replicas leave devices that fill up, with default settings. The data is really written, to devices of a few dozen MiB.
 
 import { expect, it } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { sum } from '../../../../src/model/primitives/totals.ts';
 import { MiB } from '../../../support/cluster.ts';
 import { firstOf } from '../../../support/effort.ts';
-import { install } from '../../../support/upgrades.ts';
-import { double, drive, single, site } from './small-drives.ts';
+import { double, drive, site } from './small-drives.ts';
 
 it('relieves a drive at 90% beside empty ones on request, so that both of its disks can be filled', async () => {
   const { cluster, asked, crowd, open, places } = await site();
@@ -191,20 +189,6 @@ it('empties the system drive, also of images and of the layers and the saved mem
   await cluster.until(() => onMain().join() === '0,0,0' && isSettled(), 120_000, 500);
   expect(moves()).toEqual(Array(10).fill(expect.stringContaining('off the system drive')));
   expect(cluster.boots('web')).toBe(1);
-});
-
-it('begins only when the upgrade is finished', async () => {
-  const { cluster, asked, moves } = await site({ isFirstRelease: true });
-  await install(cluster, 'host-1', thisBuild);
-  const { disk } = cluster.machine('host-1').virtual.device('d1');
-  const request = { memoryBytes: 96 * MiB, disks: [{ sizeBytes: MiB }], policy: single };
-  await cluster.wait(asked().createVm({ name: 'a', ...request }));
-  expect(asked().object('a/disk0').components).toMatchObject([{ device: 'd1' }]);
-  disk.capacityBytes = disk.usedBytes;
-  await cluster.run(10_000);
-  expect(moves()).toEqual([]);
-  await cluster.wait(asked().upgrade.finish());
-  await cluster.until(() => moves().length === 1, 10_000, 500);
 });
 
 it.each(

@@ -428,9 +428,3 @@ it('removes no device that has files of unknown disks, or whose host is down', a
   await remove('old', true);
   expect(device('old').disk.files.has('components/unknown.m0.s0.data')).toBe(true);
 });
-
-it('needs feature level 4', async () => {
-  const { drain, remove } = await site({ isFirstRelease: true });
-  await expect(drain()).rejects.toThrow('needs feature level 4');
-  await expect(remove()).rejects.toThrow('needs feature level 4');
-});

@@ -254,8 +254,3 @@ it('is refused with no encrypted host, and while a host has not reported', async
     'unknown',
   ]);
 });
-
-it('is refused while a host runs an older release', async () => {
-  const { require } = await site([], { hosts: 3, isFirstRelease: true });
-  await expect(require(true)).rejects.toMatchObject({ code: 'upgrade-required' });
-});

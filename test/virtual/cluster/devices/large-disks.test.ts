@@ -1,12 +1,10 @@
 // Disks that are larger than a device get stripes, at their creation or later. The guests check every block that they read.
 
 import { expect, it, vi } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
 import { type Cluster, type ClusterOptions, GiB, MiB } from '../../../support/cluster.ts';
 import { slowWrites } from '../../../support/effort.ts';
-import { install } from '../../../support/upgrades.ts';
 import { expectWarningsInWhy } from '../../../support/warnings-in-why.ts';
 import { drives, overcommitting } from './several-drives.ts';
 
@@ -222,17 +220,4 @@ it('frees a guest that waits for space, if its data fits on no single device', a
   await cluster.run(3000);
   expect([widths(), object().problems]).toEqual([[2, 2], []]);
   expect(cluster.writes('web')).toBeGreaterThan(writes + 2);
-});
-
-it('keeps the stripes of the policy until an upgrade is finished, and says so', async () => {
-  const { cluster, manager, create, widths, hasWidth, tooLarge } = await site({
-    isFirstRelease: true,
-  });
-  for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
-  expect((await create(160)).warning).toContain('`holdfast cluster upgrade finish`');
-  await cluster.run(3000);
-  expect([widths(), tooLarge().length]).toEqual([[1, 1], 1]);
-  await cluster.wait(manager().upgrade.finish());
-  await hasWidth(2);
-  expect(tooLarge()).toEqual([]);
 });

@@ -89,19 +89,6 @@ it('gives its replica to another device of its host if no other host can take it
   expect(managerOf(cluster).object('web/disk0').problems).toEqual([]);
 });
 
-it('keeps its replica on its device while an older release could meet two replicas on one host', async () => {
-  const devices = ['d1', 'd2'].map(
-    (name) => ({ name, class: 'fast', diskBytes: 1000 * MiB }) as const,
-  );
-  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' };
-  const options = { hosts: 3, witnesses: ['host-3'], devices, isFirstRelease: true };
-  const cluster = await withWeb(options, { policy });
-  cluster.machine('host-2').virtual.device('d1').disk.slowerByMs = 150;
-  await cluster.run(settleMs);
-  expect(slowHosts(cluster)).toEqual(['host-2']);
-  expect(replicas(cluster)).toEqual(['host-1/d1', 'host-2/d1']);
-});
-
 it('loses the only replica of a disk to a faster one', async () => {
   const policy = { failuresToTolerate: 0, stripes: 1 };
   const cluster = await withWeb({ hosts: 3 }, { policy, hosts: [hostId('host-1')] });

@@ -2,12 +2,10 @@
 // The guests check every block that they read.
 
 import { expect, it } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { components, stripeMoveOf } from '../../../../src/model/record.ts';
 import { type Cluster, MiB } from '../../../support/cluster.ts';
 import { seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
-import { install } from '../../../support/upgrades.ts';
 import { double, drive, single, site } from './small-drives.ts';
 
 const recordOf = ({ ledger }: Cluster) => ledger.disks()[0] as ReturnType<typeof ledger.disks>[0];
@@ -120,18 +118,6 @@ it('keeps the copies of an aborted restriping while the last replica is out of r
   await cluster.run(10_000);
   expect(recordOf(cluster).retired).toHaveLength(2);
   expect(filesOf(cluster)).toHaveLength(3);
-});
-
-it('copies all stripes until the upgrade is finished', async () => {
-  const { cluster, asked } = await site({ isFirstRelease: true });
-  await install(cluster, 'host-1', { ...thisBuild, supportedLevel: 5 });
-  await cluster.wait(asked().upgrade.finish());
-  const policy = { ...single, stripes: 2 };
-  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], policy });
-  const before = idsOf(cluster);
-  await cluster.wait(asked().deviceDrains.start('host-1', 'd1'));
-  await cluster.until(() => idsOf(cluster).length === 4, 10_000, 1);
-  await cluster.until(() => idsOf(cluster).every((id) => !before.includes(id)), 10_000, 100);
 });
 
 const steps = ['mirror.added', 'resync.joining', 'disk.inSyncChanged', 'mirror.removed'] as const;

@@ -2,10 +2,8 @@
 // faults of a daemon.
 
 import { expect, it } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
-import { install } from '../../../support/upgrades.ts';
 
 async function withWeb(
   options: Partial<ClusterOptions> = {},
@@ -17,8 +15,6 @@ async function withWeb(
     writeIntervalMs: 2000,
     ...options,
   });
-  if (options.isFirstRelease)
-    for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
   await cluster.runWeb({ disks: [{ sizeBytes: MiB }], ...rules });
   const [home, other] = [cluster.machine('host-1'), cluster.machine('host-2')];
   const restartsWithin = (ms: number) => cluster.until(() => cluster.boots('web') === 2, ms);
@@ -384,12 +380,4 @@ it('kills no daemon when the whole machine wakes from a freeze', async () => {
   home.virtual.freezeFor(30_000);
   await cluster.run(33_000);
   expect(home.host).toBe(host);
-});
-
-it('asks for nothing until the upgrade of the cluster is finished', async () => {
-  const { home, other, setGrace, restartsWithin } = await withWeb({ isFirstRelease: true });
-  expect(other.manager.ha.status().graceMs).toBe(0);
-  await expect(setGrace(10_000)).rejects.toThrow('A grace for a silent daemon');
-  home.killDaemon();
-  await restartsWithin(4500);
 });

@@ -1,12 +1,11 @@
 // Live restores onto Ceph. The guest checks all that it reads, and the simulator that no former writer reaches an image.
 
 import { expect, it } from 'vitest';
-import { formatLevelFile } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { cephClientsKey, readClients } from '../../../../src/model/storage/clients.ts';
 import { runnerService } from '../../../../src/model/vm/vm.ts';
 import { onCeph, storage, WebOnCeph } from '../ceph/web-on-ceph.ts';
-import { MiB, QuietCluster } from '../maintenance/fixture.ts';
+import { MiB } from '../maintenance/fixture.ts';
 import { ended } from '../tasks/support.ts';
 import { outdated } from './outdated-web.ts';
 import { blocks, RestoredWeb } from './restored-web.ts';
@@ -238,20 +237,6 @@ it('replaces the disks of a mixed VM, gives them back in a full pool, and replac
   await web.until(() => stored().length === former.length);
   expect(stored().filter((one) => former.includes(one))).toHaveLength(1);
   expect(web.vm.spec.disks[0]).toMatchObject({ storage });
-});
-
-it('is refused until all hosts know it', async () => {
-  const cluster = new QuietCluster({ hosts: 3, ceph: true });
-  for (const machine of cluster.world.machines) {
-    machine.build = { ...machine.build, supportedLevel: 6 };
-    machine.config.levelFile = formatLevelFile({ floor: 6, level: 6 });
-  }
-  await cluster.start();
-  await cluster.addCeph();
-  const web = new RestoredWeb(cluster);
-  await web.addBackupOf('web', { disks: [onCeph] });
-  await expect(web.begin()).rejects.toThrow('onto Ceph needs feature level 7');
-  await web.restore({ storage: 'builtin' });
 });
 
 it('keeps a guest that has booted on a served image when the voters fail during its launch', async () => {

@@ -171,19 +171,6 @@ it('starts a whole cluster by priority and order, also on Ceph, but no template'
   await web.until(() => kept.pins.size === 0);
 });
 
-it('is refused until all hosts know live restores', async () => {
-  const cluster = new QuietCluster({ hosts: 3 });
-  for (const machine of cluster.world.machines) {
-    machine.build = { ...machine.build, supportedLevel: 4 };
-    machine.config.levelFile = null;
-  }
-  await cluster.start();
-  const begun = cluster
-    .at(1)
-    .restores.asNewVm('any', { repository: '/kept', live: true }, checks, null);
-  await expect(cluster.wait(begun)).rejects.toThrow(/A live restore.* 5/);
-});
-
 it('lets a scheduled backup wait for its end', async () => {
   const web = await RestoredWeb.restoring();
   const { cluster, manager, kept } = web;

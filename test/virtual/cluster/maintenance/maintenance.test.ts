@@ -1,7 +1,6 @@
 // `host maintenance` and `host ok-to-stop`.
 
 import { expect, it } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { MiB, QuietCluster } from './fixture.ts';
 
@@ -126,17 +125,4 @@ it('evacuates the only replica of a disk, and refuses that where no host could t
   await cluster.run(3000);
   expect(await cluster.wait(maintenance.status('host-1'))).toMatchObject({ replicas: 0, votes: 0 });
   expect(await cluster.wait(maintenance.okToStop(['host-1']))).toMatchObject({ ok: true });
-});
-
-it('needs feature level 2', async () => {
-  const cluster = new QuietCluster({ hosts: 1, isFirstRelease: true });
-  cluster.machine('host-1').virtual.build = thisBuild;
-  await cluster.start();
-  const { maintenance, shutdown } = cluster.at(1);
-  for (const refused of [() => maintenance.set('host-1', on), shutdown.host, shutdown.cluster]) {
-    await expect(cluster.wait<unknown>(refused())).rejects.toMatchObject({
-      code: 'upgrade-required',
-    });
-  }
-  expect(cluster.at(1).hosts()).toMatchObject([{ maintenance: false, drain: null }]);
 });

@@ -40,14 +40,14 @@ async function create(name: string, more: Partial<VmRequest> = {}, on?: number) 
   return cluster.wait(manager.startVm(name, on ? { on: hostId(`host-${on}`) } : {}));
 }
 
-async function setUp(vms: Record<string, Partial<VmRequest> & { on: number }>, level?: number) {
+async function setUp(vms: Record<string, Partial<VmRequest> & { on: number }>) {
   cluster = await MigrationCluster.with(
     {},
     {
       hosts: 3,
       parts: () => ({
         createHa(options) {
-          const ha = createHa({ ...options, level: () => level ?? options.level() });
+          const ha = createHa(options);
           modules.set(options.self, { ha, storage: options.storage, runner: options.runner });
           return ha;
         },
@@ -241,14 +241,6 @@ describe('a fault of one host', () => {
     await cluster.run(4000);
     await cluster.wait(settings.set('disarmed', null));
     await cluster.untilOn('web', 3, 5000);
-  });
-
-  it('moves nothing while older hosts may be members, and says so', async () => {
-    await setUp({ web: { on: 2 } }, 3);
-    announce(2, br0);
-    await cluster.run(15_000);
-    expect(await cluster.history()).toEqual([]);
-    expect(warnings()[0]?.text).toContain('feature level 4');
   });
 
   it('cancels the queued migrations when it ends', async () => {

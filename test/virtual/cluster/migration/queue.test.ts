@@ -44,11 +44,6 @@ it('refuses a migration beforehand, with the reason', async () => {
   expect(cluster.running('off')).toEqual([]);
 });
 
-it('refuses migrations below feature level 2', async () => {
-  const cluster = await MigrationCluster.with({ a: { on: 1 } }, { hosts: 3, isFirstRelease: true });
-  await expect(cluster.migrate('a', 2)).rejects.toMatchObject({ code: 'upgrade-required' });
-});
-
 it('runs two migrations of a host at once, shows them on every host, and cancels them', async () => {
   const cluster = await MigrationCluster.with({
     a: { on: 2 },

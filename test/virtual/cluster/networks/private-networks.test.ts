@@ -2,10 +2,8 @@
 
 import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/requests.ts';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { isPrivateBridge, vniOf } from '../../../../src/model/network/private-networks.ts';
 import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
-import { install } from '../../../support/upgrades.ts';
 
 async function started(options: Partial<ClusterOptions> = {}) {
   const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 5000, ...options });
@@ -137,10 +135,4 @@ it('refuses a card that cannot work, and plans no change for one that names its 
   await addVm('web', backend);
   const plans = await cluster.wait(on(1).manager.planVms([definition('web', backend)]));
   expect(plans).toMatchObject([{ action: 'none' }]);
-});
-
-it('is refused while an older host may be there', async () => {
-  const { cluster, create } = await started({ isFirstRelease: true });
-  await install(cluster, 'host-1', thisBuild);
-  await expect(create('backend')).rejects.toMatchObject({ code: 'upgrade-required' });
 });

@@ -97,13 +97,11 @@ it('takes a snapshot while one data device is lost', async () => {
   expect(disks()[1]?.problems.join()).toContain('2 of the 3 complete replicas');
 });
 
-it('refuses more replicas than voters, and extra ones before the upgrade is finished', async () => {
-  const cluster = await Cluster.started({ hosts: 3, isFirstRelease: true });
+it('refuses more replicas than voters', async () => {
+  const cluster = await Cluster.started({ hosts: 3 });
   const { policies } = cluster.machine('host-1').manager;
   const create = (replicas: number) =>
     cluster.wait(policies.create('some', { ...triple, replicas }));
   await expect(create(4)).rejects.toThrow('replicas: expected 2 to 3');
-  await expect(create(3)).rejects.toThrow('feature level 3');
-  await expect(policies.resolve('policy', triple)).rejects.toThrow('feature level 3');
   expect(await create(2)).toMatchObject({ replicas: 2 });
 });

@@ -1,12 +1,10 @@
 // A removed VM is hidden like one that is gone, and comes back whole or not at all.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Locks } from '../../../../src/storage/lock/locks.ts';
 import { VmRemover } from '../../../../src/storage/objects/remove.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
-import { install } from '../../../support/upgrades.ts';
 import { webWithSnapshots } from '../snapshots/web-with-snapshots.ts';
 import { binOf } from './bin.ts';
 
@@ -203,20 +201,6 @@ it('expires by the time that has passed, whatever the clocks say', async () => {
   await cluster.makeWeb({ disks });
   expect(await bin.remove()).toEqual({ binItem: null, whyNotKept: 'the recycle bin is off' });
   expect(bin.files()).toEqual([]);
-});
-
-it('removes for good until the upgrade is finished, which announces the bin', async () => {
-  const cluster = await Cluster.started({ hosts: 3, isFirstRelease: true });
-  for (const { name } of cluster.machines)
-    await install(cluster, name, { ...thisBuild, supportedLevel: 6 });
-  await cluster.wait(cluster.machine('host-1').manager.upgrade.finish());
-  for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
-  const bin = binOf(cluster);
-  await cluster.makeWeb({ disks });
-  expect((await bin.remove()).whyNotKept).toContain('upgrade');
-  expect(bin.files()).toEqual([]);
-  await bin.settled(bin.at().upgrade.finish());
-  expect(bin.events('cluster.upgraded')[0]).toContain('stays in a recycle bin for 7 days');
 });
 
 it("comes back although an admin's rule binds a VM of another project to it", async () => {

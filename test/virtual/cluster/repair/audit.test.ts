@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { Pages } from '../../../../src/simulator/world/disk/pages.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
-import { upgradedCluster } from '../../../support/upgrades.ts';
+import { withFormatOne } from '../../../support/old-data.ts';
 
 const timings = { scrubIntervalMs: 20_000 };
 
@@ -118,17 +118,16 @@ it('rebuilds a replica whose files are deleted under a running guest', async () 
   expect(cluster.boots('web')).toBe(1);
 });
 
-describe('after the upgrade is finished', () => {
-  const finish = (cluster: Cluster) => cluster.wait(manager(cluster).upgrade.finish());
-
+describe('with replicas of format 1', () => {
   it.each(['running', 'stopped'])('the disk of a %s VM is converted', async (state) => {
-    const cluster = await upgradedCluster();
+    const beginAudits = withFormatOne();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     await cluster.run(12_000);
     if (state === 'stopped') await cluster.wait(manager(cluster).stopVm('web', { force: true }));
     expect(diskOf(cluster).format).toBeUndefined();
     const { inSync } = diskOf(cluster);
-    await finish(cluster);
+    beginAudits();
     await cluster.until(() => diskOf(cluster).format === 2, 30_000);
     expect(diskOf(cluster).inSync).toEqual(inSync);
     expect(events(cluster, 'storage.copyLost')).toEqual([]);
@@ -137,9 +136,10 @@ describe('after the upgrade is finished', () => {
   });
 
   it('a degraded disk is converted as far as it can be, and in full once its replica is back', async () => {
-    const cluster = await upgradedCluster();
+    const beginAudits = withFormatOne();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
-    await finish(cluster);
+    beginAudits();
     const { machine } =
       replicaFiles(cluster, '.data').find((one) => !one.machine.isRunning('web')) ??
       expect.unreachable();
@@ -152,7 +152,8 @@ describe('after the upgrade is finished', () => {
   });
 
   it('blocks in which two replicas differ are unreadable, until the operator chooses', async () => {
-    const cluster = await upgradedCluster();
+    const beginAudits = withFormatOne();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     await cluster.run(1000);
     const [hurt] = replicaFiles(cluster, '.data');
@@ -164,7 +165,7 @@ describe('after the upgrade is finished', () => {
     await cluster.run(3000);
     const whole = replicaFiles(cluster, '.data')[1] ?? expect.unreachable();
     const right = Buffer.from(whole.content.bytesAt(0, 4 * MiB));
-    await finish(cluster);
+    beginAudits();
     await cluster.until(() => diskOf(cluster).unreadable !== undefined, 40_000);
     expect(areEqual(cluster)).toBe(false);
     const accept = (host: string) =>

@@ -1,7 +1,6 @@
 // A device that its host knows to be dead is rebuilt without the repair delay. Other faults of devices wait.
 
 import { expect, it } from 'vitest';
-import { formatLevelFile } from '../../../../src/model/feature-level.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, type ClusterOptions, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
 
@@ -183,16 +182,4 @@ it('takes neither a full nor a slow drive for dead', async () => {
   Object.assign(drive, { isFull: false, slowerByMs: 20_000 });
   await cluster.run(45_000);
   expect(rebuilds()).toBe(0);
-});
-
-it('waits for the repair delay while the cluster would delete the replaced replica', async () => {
-  const cluster = new Cluster({ hosts: 3, devices });
-  for (const { virtual } of cluster.machines)
-    virtual.config.levelFile = formatLevelFile({ floor: 5, level: 5 });
-  await cluster.start();
-  await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], policy: fastPolicy });
-  const [one, two] = cluster.machines;
-  two.virtual.device(one.manager.object('web/disk0').components[1].device).disk.isFailed = true;
-  await cluster.run(50_000);
-  expect(one.manager.status().repair?.waits[0]?.secondsToRebuild).toBeGreaterThan(3500);
 });

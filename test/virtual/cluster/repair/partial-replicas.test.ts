@@ -2,13 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import { haLimits } from '../../../../src/ha/limits.ts';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
 import { Cluster, type ClusterOptions, GiB, MiB } from '../../../support/cluster.ts';
 import { slowHeartbeats } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
-import { install } from '../../../support/upgrades.ts';
 
 /** A VM that runs on host-1, with replicas there and on host-2. */
 async function setUp(options: Partial<ClusterOptions> = {}, stripes = 1) {
@@ -308,29 +306,6 @@ it('removes them when they are turned off', async () => {
   await removed();
   await cluster.run(10_000);
   expect(disk().partials).toBeUndefined();
-});
-
-it('makes none until the upgrade from 0.6.0 is finished', async () => {
-  const cluster = new Cluster({ hosts: 3, isFirstRelease: true, writeIntervalMs: 1000 });
-  const before = { ...thisBuild, version: '0.6.0', supportedLevel: 5 };
-  for (const { virtual } of cluster.machines) virtual.build = before;
-  await cluster.start();
-  const [one, two] = cluster.machines;
-  await cluster.wait(one.manager.upgrade.finish());
-  for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
-  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
-  const partials = () => one.manager.object('web/disk0').partials;
-  two.crash();
-  await cluster.run(25_000);
-  expect([one.manager.upgrade.level, partials()]).toEqual([5, undefined]);
-  await expect(cluster.wait(one.manager.repairs.setPartialReplicas(true))).rejects.toThrow(
-    /upgrade|level/,
-  );
-  await two.boot();
-  await cluster.run(5000);
-  await cluster.wait(one.manager.upgrade.finish());
-  two.crash();
-  await cluster.until(() => partials() !== undefined, 25_000, 500);
 });
 
 it('costs at most twice the random 4 KiB writes of ten minutes, on a thin disk of 1 TiB', async () => {

@@ -1,11 +1,8 @@
 // Votes retreat from absent hosts where that gains, and return.
 
 import { expect, it } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
-import { hostId } from '../../../../src/model/ids.ts';
 import { homeVoters } from '../../../../src/model/record.ts';
 import { Cluster, type Machine } from '../../../support/cluster.ts';
-import { install } from '../../../support/upgrades.ts';
 import {
   disks,
   expectWriting,
@@ -14,7 +11,6 @@ import {
   recordsOf,
   retreatsOf,
   started,
-  timings,
   twoNodes,
   untilVoters,
   votersOf,
@@ -232,24 +228,4 @@ it.each(['voters.joint', 'voters.changed'])('goes on after a crash at %s', async
   await crashOnce();
   await untilVoters(cluster, home);
   await expectWriting(cluster);
-});
-
-it('waits for feature level 6', async () => {
-  const witnesses = ['host-3'];
-  const cluster = new Cluster({ hosts: 3, witnesses, timings, isFirstRelease: true });
-  await cluster.start();
-  const [own, other] = cluster.machines as [Machine, Machine];
-  const previous = { ...thisBuild, supportedLevel: 5 };
-  for (const { name } of cluster.machines) await install(cluster, name, previous);
-  await cluster.wait(own.manager.upgrade.finish());
-  for (const name of ['host-1', 'host-3']) await install(cluster, name, thisBuild);
-  await cluster.runWeb({ disks, hosts: home.split(' ').map(hostId) });
-  other.killDaemon();
-  await cluster.run(8000);
-  expect(own.manager.upgrade.level).toBe(5);
-  expect([votersOf(cluster), own.manager.ha.status().voteRetreat]).toEqual([[home], false]);
-  await install(cluster, other.name, thisBuild);
-  await cluster.wait(own.manager.upgrade.finish());
-  other.crash();
-  await untilVoters(cluster, 'host-1');
 });

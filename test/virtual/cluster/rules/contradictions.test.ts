@@ -1,7 +1,7 @@
 // Rules that contradict each other are refused when VMs are created, changed or planned.
 
 import { expect, it } from 'vitest';
-import { upgradedCluster } from '../../../support/upgrades.ts';
+import { Cluster } from '../../../support/cluster.ts';
 import { clusterWith, definition } from './support.ts';
 
 const rivalOn = (...hosts: string[]) => ({
@@ -46,19 +46,11 @@ it('a plan compares the rules as they will be in the end', async () => {
   expect(manager.vm('a').spec).not.toHaveProperty('skipRuleCheck');
 });
 
-it('below feature level 2 the new rules are refused, and their defaults are not stored', async () => {
-  const cluster = await upgradedCluster();
+it('the defaults of rules are not stored', async () => {
+  const cluster = await Cluster.started({ hosts: 3 });
   const { manager } = cluster.machine('host-1');
   const create = (rules: Parameters<typeof definition>[1]) =>
     cluster.wait(manager.createVm(definition('a', rules)));
-  for (const rules of [
-    rivalOn('host-1'),
-    { together: 'g' },
-    { separate: ['x', 'y'] },
-    { maxRestarts: 0 },
-  ]) {
-    await expect(create(rules)).rejects.toMatchObject({ code: 'upgrade-required' });
-  }
   const affinity = { hosts: ['host-1'], ranks: { 'host-1': 0 }, failback: false };
   const { spec } = await create({ separate: ['x'], separateRequired: false, affinity });
   expect([spec.separate, spec.separateRequired, spec.affinity]).toEqual([

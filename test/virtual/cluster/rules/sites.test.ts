@@ -2,7 +2,6 @@
 
 import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
-import { formatLevelFile, thisBuild } from '../../../../src/model/feature-level.ts';
 import { Cluster, type ClusterOptions, GiB } from '../../../support/cluster.ts';
 import { definition, start } from './support.ts';
 
@@ -196,25 +195,4 @@ it('a host keeps its site if required rules could no longer hold without that', 
   // A contradiction that is there already blocks no change.
   await set('host-5', 'office');
   await set('host-4', 'west');
-});
-
-it('nothing names a site until the upgrade is finished', async () => {
-  const cluster = new Cluster(layout);
-  for (const { virtual } of cluster.machines) {
-    virtual.build = { ...thisBuild, supportedLevel: 5 };
-    virtual.config.levelFile = formatLevelFile({ floor: 5, level: 5 });
-  }
-  await cluster.start();
-  const { manager } = cluster.machine('host-1');
-  await cluster.wait(manager.createVm(definition('a', { separate: 'db' })));
-  const requests: (() => Promise<unknown>)[] = [
-    () => manager.createVm(definition('b', { affinity: inEast })),
-    () => manager.changeVm('a', { affinity: inEast }),
-    () => manager.changeVm('a', { separateBy: 'site' }),
-    () => manager.capacity.admission.set({ siteFailure: true }),
-    () => manager.maintenance.ofSite.set('east', { on: true }),
-    () => manager.sites.set('host-1', { site: 'west' }),
-  ];
-  for (const request of requests)
-    await expect(cluster.wait(request())).rejects.toThrow('needs feature level 6');
 });

@@ -1,9 +1,7 @@
-// Edits of the settings while hosts die, stall, lose each other, or run an older release.
+// Edits of the settings while hosts die, stall or lose each other.
 
 import { expect, it } from 'vitest';
 import { createHa } from '../../../../src/ha/ha.ts';
-import { hostId } from '../../../../src/model/ids.ts';
-import { unknownMessage } from '../../../../src/model/older-releases.ts';
 import type { Peer } from '../../../../src/peer/peer.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
@@ -109,7 +107,7 @@ it('names each change that a partition has lost, without its values, and none th
   expect(JSON.stringify(losses())).not.toContain('secret');
 });
 
-it('neither overwrites nor misreports what an older host writes without a turn', async () => {
+it('neither overwrites nor misreports what is written without a turn', async () => {
   const { cluster, at, words, append, after, losses } = await threeHosts();
   await cluster.wait(append(1, 'a'));
   cluster.world.isolate('both', 'host-1');
@@ -122,26 +120,6 @@ it('neither overwrites nor misreports what an older host writes without a turn',
   cluster.world.heal('both');
   await cluster.run(8000);
   expect([words(1), losses()]).toEqual(['acb', []]);
-});
-
-it("serves an older host's edit of a pool, and sends its own to an older first host", async () => {
-  const { cluster, peers, at, words } = await threeHosts();
-  const edit = { kind: 'create', name: 'gpu', pool: { bus: 'pci', description: 'a' } };
-  await cluster.wait(peers.get('host-3')![0]!.ask(hostId('host-1'), 'pool.edit', edit, 30_000));
-  expect(words(2)).toBe('a');
-
-  for (const peer of peers.get('host-2')!) {
-    const { ask } = peer;
-    peer.ask = async (to, type, ...rest) => {
-      if (to === 'host-1' && type === 'settings.takeTurn') throw unknownMessage(to, type);
-      if (to !== 'host-1' || type !== 'pool.edit') return ask(to, type, ...rest);
-      return {
-        ...(await at(1).settings.set('devicePool', { bus: 'pci', description: 'b' }, 'gpu')),
-      };
-    };
-  }
-  await cluster.wait(at(2).manager.pools.describe('gpu', 'b'));
-  expect([words(2), at(2).settings.versionOf('devicePool', 'gpu')?.[1]]).toEqual(['b', 'host-1']);
 });
 
 it('disarms and shuts down during a flood of edits, and lets another host edit next', async () => {

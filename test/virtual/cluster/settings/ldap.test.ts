@@ -33,8 +33,6 @@ async function company() {
       },
       random: { id: unique },
       clock: { now: () => time.ms, wallTime: () => time.ms },
-      upgrade: host!.manager.upgrade,
-      level: () => host!.levels().level,
       addEvent: ({ type }) => events.push(type),
     });
   }
@@ -147,7 +145,7 @@ it('sends the directory no local or empty password, and a new server no saved on
   expect(directory.asked).toEqual([]);
 });
 
-it('stores nothing by which an older release would admit the user', async () => {
+it('stores no role and no password of the user', async () => {
   const { cluster, one, login } = await company();
   const { settings } = cluster.machine('host-1').host!;
   await expect(one.users.setRole(login.userId, 'admin')).rejects.toThrow('LDAP directory');

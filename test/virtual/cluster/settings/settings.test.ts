@@ -94,11 +94,3 @@ it('drops the settings of a removed host', async () => {
   expect(settingsOf(cluster, 2).all('maintenance').size).toBe(0);
   expect(cluster.machine('host-2').virtual.config.settingsFile).not.toContain('host-4');
 });
-
-it('writes nothing below feature level 2', async () => {
-  const cluster = await QuietCluster.started({ hosts: 1, isFirstRelease: true });
-  await expect(cluster.wait(settingsOf(cluster, 1).set('balancing', on))).rejects.toMatchObject({
-    code: 'upgrade-required',
-  });
-  expect(cluster.machine('host-1').virtual.config.settingsFile).toBeNull();
-});

@@ -31,8 +31,6 @@ function accessAt(cluster: QuietCluster, number: number): Access {
       now: () => cluster.world.time.now(),
       wallTime: () => Date.UTC(2026, 0) + cluster.world.time.now(),
     },
-    upgrade: host.manager.upgrade,
-    level: () => host.levels().level,
     addEvent: (event) => events.push(event),
   });
 }
@@ -108,31 +106,6 @@ it('admits nobody while the settings are damaged, and drops expired tokens from 
     expect(virtual.config.settingsFile).toContain('ann');
     expect(virtual.config.settingsFile).not.toContain('short-lived');
   }
-});
-
-it('opens no port and records nothing below feature level 2', async () => {
-  const cluster = await QuietCluster.started({ hosts: 1, isFirstRelease: true });
-  const access = accessAt(cluster, 1);
-  const refusal = { code: 'upgrade-required' };
-  await expect(access.setEnabled(true)).rejects.toMatchObject(refusal);
-  await expect(access.users.create({ name: 'a', role: 'admin', password })).rejects.toMatchObject(
-    refusal,
-  );
-  access.audit(
-    'change',
-    {
-      user: null,
-      userId: null,
-      tokenId: null,
-      source: 'socket',
-      method: 'POST',
-      path: '/v1/vms',
-      fields: {},
-      result: 'ok',
-    },
-    'text',
-  );
-  expect(events).toEqual([]);
 });
 
 async function withSecondFactor() {

@@ -1,10 +1,6 @@
 // A witness behind 200 ms, a line of 2 Mbit/s and a tunnel that drops large frames slows no guest and blocks no failover.
 
 import { describe, expect, it } from 'vitest';
-import { createHa } from '../../../../src/ha/ha.ts';
-import { formatLevelFile } from '../../../../src/model/feature-level.ts';
-import type { Peer } from '../../../../src/peer/peer.ts';
-import { probePayload } from '../../../../src/storage/link/messages.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 import { firstOf } from '../../../support/effort.ts';
 
@@ -180,44 +176,4 @@ describe('a host that is left with the witness', () => {
       { host: 'h2' },
     ]);
   });
-});
-
-it('lets no probe through a black hole while a host of release 0.6.0 could trust it', async () => {
-  const peers = new Map<string, Peer | undefined>();
-  const cluster = new Cluster({
-    hosts: 4,
-    hostPrefix: 'h',
-    witnesses: ['h4'],
-    parts: ({ name }) => ({
-      createHa: (options) => {
-        peers.set(name, options.storagePeer);
-        return createHa(options);
-      },
-    }),
-  });
-  for (const { virtual } of cluster.machines)
-    virtual.config.levelFile = formatLevelFile({ floor: 5, level: 5 });
-  await cluster.start();
-  const witness = cluster.machine('h4').name;
-  /** That release evicts replicas after any probe that has come back, also from a witness. */
-  async function passes(): Promise<boolean> {
-    const peer = peers.get('h1');
-    await cluster.until(() => peer?.isConnected(witness) === true, 10_000, 10);
-    return cluster.wait(
-      new Promise<boolean>((resolve) =>
-        peer?.request(witness, 'link.probe', null, probePayload, 30_000, (error) =>
-          resolve(error === null),
-        ),
-      ),
-    );
-  }
-  expect(await passes()).toBe(true);
-  cluster.world.dropLargeFrames('storage', 'h1');
-  expect(await passes()).toBe(false);
-  cluster.world.heal('both');
-  await cluster.run(5000);
-  await cluster.wait(cluster.machine('h2').manager.upgrade.finish());
-  cluster.world.dropLargeFrames('storage', 'h1');
-  await passes(); // a session from before keeps its segments until it stalls
-  expect(await passes()).toBe(true);
 });

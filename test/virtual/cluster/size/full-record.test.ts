@@ -1,11 +1,10 @@
 // However much users put into a VM's record, HA can restart the VM, and the user can make room again.
 
-import { expect, it } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
+import { expect, it, vi } from 'vitest';
 import { vmId } from '../../../../src/model/ids.ts';
+import { limits } from '../../../../src/model/limits.ts';
 import type { Storage } from '../../../../src/storage/api/storage.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
-import { install } from '../../../support/upgrades.ts';
 import { webWithSnapshots } from '../snapshots/web-with-snapshots.ts';
 import { SitePair } from '../standby/site-pair.ts';
 
@@ -56,20 +55,15 @@ it('refuses whatever a user would add to a full record, and restarts the VM', as
 });
 
 it('restarts a VM whose record an older release has let fill up, and lets the record shrink', async () => {
-  const cluster = new Cluster({ hosts: 3, isFirstRelease: true });
-  const before = { ...thisBuild, version: '0.7.0', supportedLevel: 6 };
-  for (const { virtual } of cluster.machines) virtual.build = before;
-  await cluster.start();
-  const { manager: first } = cluster.machine('host-1');
-  await cluster.wait(first.upgrade.finish());
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.runWeb({ disks: [{ sizeBytes: MiB }] });
   const [store, vm] = [storeOf(cluster), idOf(cluster)];
   const write = (key: string, value: string) =>
     cluster.wait(store.setMetadata(vm, 'tool', key, value));
-  expect(await fill(write)).toContain('the limit is 256 KiB');
-  for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
+  const overdraft = vi.spyOn(limits, 'recordOverdraftBytes', 'get').mockReturnValue(0);
+  const refusal = await fill(write).finally(() => overdraft.mockRestore());
+  expect(refusal).toContain('the limit is 256 KiB');
   const { manager } = cluster.machine('host-2');
-  await cluster.wait(manager.upgrade.finish());
   await expectFailover(cluster);
   const change = (value: string | null) =>
     cluster.wait(manager.setMetadata([{ vm: 'web', service: 'other', key: 'k', value }]));

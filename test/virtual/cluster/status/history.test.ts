@@ -2,7 +2,6 @@
 
 import { expect, it } from 'vitest';
 import type { HistoryQuery } from '../../../../src/manager/cluster/history/history.ts';
-import { firstRelease, thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { eventKey, type HistoryEvent } from '../../../../src/model/monitoring/history.ts';
 import type { TimelineEntryReply } from '../../../../src/schema/monitoring/history.ts';
@@ -199,23 +198,4 @@ it('gives no downtime for a failure that no host saw', async () => {
   await cluster.until(() => cluster.running('web').length === 1, 15_000);
   await cluster.run(200);
   expect(await timeline('host-2')).toMatchObject([{ outcome: 'restarted', downtimeMs: null }]);
-});
-
-it('writes and asks nothing before the upgrade is finished', async () => {
-  const { cluster, files, search } = await started({ hosts: 3, isFirstRelease: true });
-  expect(cluster.machines[0].virtual.build).toBe(firstRelease);
-  for (const { virtual } of cluster.machines) {
-    virtual.build = thisBuild;
-    virtual.restartDaemon();
-  }
-  await cluster.run(3000);
-  const before = await search('host-1', {});
-  expect(new Set(before.events.map(({ host }) => host))).toEqual(new Set(['host-1']));
-  expect(before.gaps.map(({ reason }) => reason)).toEqual(['upgradePending', 'upgradePending']);
-  expect(files.map((it) => it.files.size)).toEqual([0, 0, 0]);
-  await cluster.wait(cluster.machine('host-1').manager.upgrade.finish());
-  await cluster.run(3000);
-  expect(files.map((it) => it.files.size)).toEqual([3, 3, 3]);
-  const after = await search('host-3', { hosts: ['host-1'] });
-  expect(after.events.slice(0, before.events.length)).toEqual(before.events);
 });

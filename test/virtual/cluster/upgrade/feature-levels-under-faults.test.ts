@@ -1,25 +1,26 @@
 // `cluster upgrade finish` amid crashes, partitions, rollbacks and a join, at moments that a seed chooses. Checked
-// throughout: no host is at the new level while the first release could open the store of any member.
+// throughout: no host is at the new level while the last release could open the store of any member.
 
 import { expect, it } from 'vitest';
-import { firstRelease, thisBuild } from '../../../../src/model/feature-level.ts';
+import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { SeededRandom } from '../../../../src/simulator/world/random.ts';
-import type { Cluster, Machine } from '../../../support/cluster.ts';
+import { type Cluster, lastRelease, type Machine } from '../../../support/cluster.ts';
 import { seedCount } from '../../../support/effort.ts';
 import { levelsOf, withLateHost } from '../../../support/upgrades.ts';
 
 const seeds = seedCount(3, 15);
 
 /** Watches the superblocks as they are written, independently of what the hosts report. */
-function watchFormats(cluster: Cluster): (machine: Machine) => boolean {
-  const formats = new Map<string, number>();
+function watchFloors(cluster: Cluster): (machine: Machine) => boolean {
+  const floors = new Map<string, number>();
   cluster.world.observe({
     wrote({ name }, file, _offset, bytes) {
-      const [, format] = /"format":(\d)/.exec(new TextDecoder().decode(bytes)) ?? [];
-      if (/superblock\.[ab]$/.test(file)) formats.set(`${name}${file.at(-1)}`, Number(format));
+      const [, floor] = /"floor":(\d)/.exec(new TextDecoder().decode(bytes)) ?? [];
+      if (/superblock\.[ab]$/.test(file)) floors.set(`${name}${file.at(-1)}`, Number(floor));
     },
   });
-  return ({ name }) => formats.get(`${name}a`) === 3 && formats.get(`${name}b`) === 3;
+  return ({ name }) =>
+    ['a', 'b'].every((copy) => floors.get(name + copy) === thisBuild.supportedLevel);
 }
 
 function restart({ virtual }: Machine, build = thisBuild): void {
@@ -35,7 +36,7 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
   const random = new SeededRandom(seed).stream('upgrade faults');
   const pick = <T>(all: readonly T[]) => all[Math.floor(random.next() * all.length)] as T;
   const members = machines.slice(0, 3);
-  const isLockedOut = watchFormats(cluster);
+  const isLockedOut = watchFloors(cluster);
   for (const { virtual } of machines) virtual.config.levelWriteMs = random.next() * 4;
 
   let wasRaised = false;
@@ -44,8 +45,8 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
     if (!wasRaised) return;
     for (const member of members) {
       expect(isLockedOut(member), `${member.name} can be rolled back`).toBe(true);
-      const runsOld = member.host !== null && member.virtual.build === firstRelease;
-      expect(runsOld, `${member.name} runs the first release`).toBe(false);
+      const runsOld = member.host !== null && member.virtual.build === lastRelease;
+      expect(runsOld, `${member.name} runs the last release`).toBe(false);
     }
   }
   function run(ms: number, everyMs: number): Promise<void> {
@@ -62,7 +63,7 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
     if (virtual.build === thisBuild) host?.manager.upgrade.finish().catch(() => {});
   };
   const joinOldHost = () => {
-    if (members.length === 3 && join(pick(members).name, firstRelease)) {
+    if (members.length === 3 && join(pick(members).name, lastRelease)) {
       members.push(cluster.machine('host-4'));
     }
   };
@@ -71,11 +72,11 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
     () => pick(members).crash(),
     () => pick(members).killDaemon(),
     () => restart(pick(members)),
-    () => restart(pick(members), firstRelease),
+    () => restart(pick(members), lastRelease),
     () => {
       const machine = pick(members);
       machine.crash();
-      restart(machine, firstRelease);
+      restart(machine, lastRelease);
     },
     () => {
       const machine = pick(members);

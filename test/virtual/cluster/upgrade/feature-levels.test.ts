@@ -1,9 +1,9 @@
-// Rolling upgrades from the first release, and the feature level that ends them.
+// Rolling upgrades from the last release, and the feature level that ends them.
 
 import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
-import { firstRelease, supportedLevel, thisBuild } from '../../../../src/model/feature-level.ts';
-import { Cluster, MiB } from '../../../support/cluster.ts';
+import { formatLevelFile, supportedLevel, thisBuild } from '../../../../src/model/feature-level.ts';
+import { Cluster, lastRelease, MiB } from '../../../support/cluster.ts';
 import { install, levelsOf, upgradedCluster, withLateHost } from '../../../support/upgrades.ts';
 
 const allNewest = [supportedLevel, supportedLevel, supportedLevel];
@@ -16,7 +16,7 @@ const untilNewestLevel = (cluster: Cluster) =>
   cluster.until(() => levelsOf(cluster).every((level) => level === supportedLevel), 60_000);
 
 /** Starts an older release on a host, and returns whether its daemon came up. */
-async function rollBack(cluster: Cluster, name: string, build = firstRelease): Promise<boolean> {
+async function rollBack(cluster: Cluster, name: string, build = lastRelease): Promise<boolean> {
   const machine = cluster.machine(name);
   machine.killDaemon();
   machine.virtual.build = build;
@@ -40,61 +40,40 @@ describe('a new cluster', () => {
 
 describe('before finish', () => {
   it('features are refused with the hosts to upgrade, and rollback works', async () => {
-    const cluster = await Cluster.started({ hosts: 3, isFirstRelease: true });
+    const cluster = await Cluster.started({ hosts: 3, isLastRelease: true });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     await install(cluster, 'host-1', thisBuild);
     const { manager } = cluster.machine('host-1');
     expect(manager.hosts().map(({ version }) => version)).toEqual([
       thisBuild.version,
-      '0.1.0',
-      '0.1.0',
+      '0.8.0',
+      '0.8.0',
     ]);
-    expect(() => manager.upgrade.require('nic')).toThrow(
+    expect(() => manager.upgrade.require('relayReconnect')).toThrow(
       expect.objectContaining({
         code: 'upgrade-required',
         message:
-          'A network card needs feature level 1, and the cluster is at level 0. Hosts still to upgrade: host-2 (0.1.0), host-3 (0.1.0)',
+          'Changing a storage whose disks the daemon relays needs feature level 8, and the cluster is at level 7. Hosts still to upgrade: host-2 (0.8.0), host-3 (0.8.0)',
         hint: `Upgrade host-2, host-3 to ${thisBuild.version}. Then run \`holdfast cluster upgrade finish\`.`,
       }),
     );
-    await expect(finish(cluster)).rejects.toThrow('host-2 runs 0.1.0; host-3 runs 0.1.0');
-    expect(await status(cluster)).toMatchObject({ state: 'waiting', level: 0 });
+    await expect(finish(cluster)).rejects.toThrow('host-2 runs 0.8.0; host-3 runs 0.8.0');
+    expect(await status(cluster)).toMatchObject({ state: 'waiting', level: 7 });
 
     for (const name of ['host-2', 'host-3']) await install(cluster, name, thisBuild);
     await cluster.run(60_000);
-    expect(await status(cluster)).toMatchObject({ state: 'ready', level: 0 });
-    expect(() => manager.upgrade.require('nic')).toThrow('is not finished');
+    expect(await status(cluster)).toMatchObject({ state: 'ready', level: 7 });
+    expect(() => manager.upgrade.require('relayReconnect')).toThrow('is not finished');
     for (const { name } of cluster.machines) expect(await rollBack(cluster, name)).toBe(true);
     expect(cluster.boots('web')).toBe(1);
   });
 
   it('a cluster whose stores are all replaced does not become a new one', async () => {
     const cluster = await upgradedCluster();
-    await install(cluster, 'host-3', firstRelease);
+    await install(cluster, 'host-3', lastRelease);
     for (const machine of cluster.machines) machine.virtual.replaceDisk();
     await cluster.run(30_000);
-    expect(levelsOf(cluster)).toEqual([0, 0, 0]);
-  });
-});
-
-describe.each([
-  { version: '0.2.0', supportedLevel: 1 },
-  { version: '0.3.0', supportedLevel: 2 },
-])('a cluster of $version', (older) => {
-  it('keeps its features and can be rolled back, until its level is raised', async () => {
-    const cluster = new Cluster({ hosts: 3, isFirstRelease: true });
-    for (const { virtual } of cluster.machines) virtual.build = older;
-    await cluster.start();
-    await finish(cluster);
-    for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
-    await install(cluster, 'host-3', older);
-    expect(levelsOf(cluster)).toEqual(cluster.machines.map(() => older.supportedLevel));
-    await expect(finish(cluster)).rejects.toThrow(`host-3 runs ${older.version}`);
-
-    await install(cluster, 'host-3', thisBuild);
-    await finish(cluster);
-    expect(levelsOf(cluster)).toEqual(allNewest);
-    expect(await rollBack(cluster, 'host-3', older)).toBe(false);
+    expect(levelsOf(cluster)).toEqual([7, 7, 7]);
   });
 });
 
@@ -136,7 +115,7 @@ describe('finish', () => {
 
     // The removed host must learn of its removal, whatever its build.
     const removed = cluster.machine('host-3');
-    removed.virtual.build = firstRelease;
+    removed.virtual.build = lastRelease;
     await removed.boot();
     await cluster.until(() => removed.virtual.config.removed.has(removed.name), 10_000);
   });
@@ -161,7 +140,7 @@ describe('finish', () => {
     const { virtual } = cluster.machine('host-2');
     virtual.config.levelWriteFailure = new HoldfastError('disk-full', 'no space for level.json');
     await expect(finish(cluster)).rejects.toThrow(/not finished yet: host-2 .*no space/);
-    expect(await status(cluster)).toMatchObject({ state: 'finishing', level: 0 });
+    expect(await status(cluster)).toMatchObject({ state: 'finishing', level: 7 });
     virtual.config.levelWriteFailure = null;
     await untilNewestLevel(cluster);
   });
@@ -169,23 +148,24 @@ describe('finish', () => {
   it('waits for an old host that has just joined at another member', async () => {
     const { cluster, join } = await withLateHost();
     const finishing = cluster.machine('host-1').manager.upgrade.finish();
-    join('host-3', firstRelease);
+    join('host-3', lastRelease);
     await expect(cluster.wait(finishing)).rejects.toThrow('host-4 does not answer');
-    expect(levelsOf(cluster)).toEqual([0, 0, 0, 0]);
+    expect(levelsOf(cluster)).toEqual([7, 7, 7, 7]);
     await install(cluster, 'host-4', thisBuild);
     await untilNewestLevel(cluster);
   });
 });
 
 describe('after finish', () => {
-  it('the first release does not open the store, and is not admitted with an empty one', async () => {
+  it('the last release does not open the store, and is not admitted with an empty one', async () => {
     const cluster = await upgradedCluster();
     await finish(cluster);
     expect(await rollBack(cluster, 'host-2')).toBe(false);
     expect(cluster.log.join('\n')).toContain(
-      `requires feature level ${supportedLevel}, and Holdfast 0.1.0`,
+      `requires feature level ${supportedLevel}, and Holdfast 0.8.0`,
     );
 
+    cluster.machine('host-2').virtual.config.levelFile = formatLevelFile({ floor: 7, level: 7 });
     cluster.machine('host-2').virtual.replaceDisk();
     await cluster.run(10_000);
     const reached = cluster.machine('host-2').manager.hosts();

@@ -2,13 +2,12 @@
 // VMs whose ids were shed. See docs/internals/protocols/register.md, "Forgotten objects".
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { type ObjectId, objectId } from '../../../../src/model/ids.ts';
-import { maxMixedIds } from '../../../../src/storage/directory/shedding.ts';
+import { maxMixedIds, Shedding } from '../../../../src/storage/directory/shedding.ts';
 import { GroupCommitJournal } from '../../../../src/storage/journal/journal.ts';
 import { decodeEntry, encodeEntry } from '../../../../src/storage/register/acceptor-state.ts';
 import { Cluster, type Machine, MiB } from '../../../support/cluster.ts';
-import { install, levelsOf } from '../../../support/upgrades.ts';
+import { editNewRecords } from '../../../support/old-data.ts';
 
 const timings = { tombstoneAgeMs: 15_000, tombstoneIntervalMs: 2000 };
 const collectionMs = timings.tombstoneAgeMs + 3 * timings.tombstoneIntervalMs;
@@ -100,20 +99,20 @@ describe('a removed layer that comes back', () => {
 });
 
 describe('the mixed ids of a cluster that has aged under release 0.7.0', () => {
-  const lastRelease = { version: '0.7.0', supportedLevel: 6 };
   const ids = Array.from({ length: maxMixedIds }, (_, index) => objectId(`layer-${index}`));
   const areKept = (cluster: Cluster) =>
     cluster.machines.map((one) => journalOf(one).includes('"layer-'));
 
   /** Until the result is called, journals get what that release writes for a dropped tombstone, and once all of `ids`. */
-  function writeAsLastRelease(): () => void {
+  function writeAsOldRelease(): () => void {
     const { append } = GroupCommitJournal.prototype;
     const aged = new Set<GroupCommitJournal>();
     const spy = vi.spyOn(GroupCommitJournal.prototype, 'append');
     onTestFinished(() => spy.mockRestore());
     spy.mockImplementation(function (this: GroupCommitJournal, bytes, done) {
       const entry = bytes instanceof Uint8Array ? decodeEntry(bytes) : {};
-      if (!('forgotten' in entry && 'object' in entry)) return append.call(this, bytes, done);
+      if ('forgottenVms' in entry) return done(null);
+      if (!('dropped' in entry && 'object' in entry)) return append.call(this, bytes, done);
       const forgottenIds = [entry.object as ObjectId, ...(aged.has(this) ? [] : ids)];
       aged.add(this);
       append.call(this, encodeEntry({ committed: [], forgottenIds }), () => {});
@@ -122,34 +121,37 @@ describe('the mixed ids of a cluster that has aged under release 0.7.0', () => {
     return () => spy.mockRestore();
   }
 
-  /** `web` ran on host-2's image, and is forgotten. `kept` exists. All hosts run this build, at level 6. */
+  /** `web` ran on host-2's image, and is forgotten. `kept` exists. No store sheds until `allowShedding` is called. */
   async function aged(hosts = 3): Promise<Cluster> {
-    const cluster = new Cluster({ ...options, hosts, isFirstRelease: true });
-    for (const { virtual } of cluster.machines) virtual.build = lastRelease;
-    await cluster.start();
+    vi.spyOn(Shedding.prototype, 'look').mockImplementation(() => {});
+    onTestFinished(allowShedding);
+    const endEdits = editNewRecords((record) => ({
+      ...record,
+      voters: record.voters.map(({ level: _, ...voter }) => voter),
+    }));
+    const cluster = await Cluster.started({ ...options, hosts });
     const { manager } = cluster.machine('host-1');
-    await cluster.wait(manager.upgrade.finish());
     await cluster.makeWeb({ name: 'kept', disks: [disk] });
     await cluster.runWeb({ disks: [{ path: '/mnt/nfs/web.img' }] });
     cluster.machine('host-2').disk.takeImage();
-    const end = writeAsLastRelease();
+    const end = writeAsOldRelease();
     await cluster.wait(manager.stopVm('web', { force: true }));
     await cluster.wait(manager.removeVm('web'));
     await cluster.run(collectionMs);
+    for (const machine of cluster.machines) machine.killDaemon();
     end();
-    for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
+    endEdits();
+    for (const machine of cluster.machines) await machine.boot();
     await cluster.run(5000);
-    expect(new Set(levelsOf(cluster))).toEqual(new Set([6]));
     expect(areKept(cluster)).not.toContain(false);
     return cluster;
   }
 
-  const finish = (cluster: Cluster) =>
-    cluster.wait(cluster.machine('host-1').manager.upgrade.finish());
+  const allowShedding = () => vi.spyOn(Shedding.prototype, 'look').mockRestore();
 
-  it('are shed at level 7, and still no removed VM starts', async () => {
+  it('are shed, and still no removed VM starts', async () => {
     const cluster = await aged();
-    await finish(cluster);
+    allowShedding();
     await cluster.run(10_000);
     expect(areKept(cluster)).toEqual([false, false, false]);
     await restoreUnnoticed(cluster, 'host-2');
@@ -172,7 +174,7 @@ describe('the mixed ids of a cluster that has aged under release 0.7.0', () => {
 
   it('leave the VMs of that time able to get new voters, and new VMs to be made', async () => {
     const cluster = await aged(5);
-    await finish(cluster);
+    allowShedding();
     await cluster.run(10_000);
     expect(areKept(cluster)).not.toContain(true);
     const { manager } = cluster.machine('host-1');
@@ -192,7 +194,7 @@ describe('the mixed ids of a cluster that has aged under release 0.7.0', () => {
 
   it('stay while a member is away, whose records may name this voter', async () => {
     const cluster = await aged();
-    await finish(cluster);
+    allowShedding();
     cluster.machine('host-3').crash();
     await cluster.run(20_000);
     expect(areKept(cluster)).toEqual([true, true, true]);

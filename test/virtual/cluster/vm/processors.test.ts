@@ -2,9 +2,7 @@
 
 import { afterEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
-import { chooseCpu } from '../../../../src/manager/vms/definition/cpu.ts';
 import { withOfferedHardware } from '../../../../src/manager/vms/definition/parts/hardware.ts';
-import { type Feature, features } from '../../../../src/model/older-releases.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { disks, MiB, offer, threeHosts } from './support.ts';
 
@@ -123,21 +121,6 @@ it('suggests mitigations to a VM that was created while a host emulated', async 
   offer(cluster, 'host-3', skylake);
   await cluster.run(2000);
   expect(await reasons()).toContain('basic-cpu');
-});
-
-it('allows 1 TiB at feature level 2 only with the model host', async () => {
-  cluster = await threeHosts([skylake, skylake, skylake]);
-  await create();
-  const spec = { ...manager().vm('web').spec, memoryBytes: 2 ** 40 };
-  const upgrade = {
-    level: 2,
-    has: () => false,
-    require: (feature: Feature) => expect.unreachable(`level ${features[feature].level}`),
-  };
-  const choose = (cpuModel: string) =>
-    chooseCpu(spec, { cpuModel }, { offers: [], unknown: [], upgrade });
-  expect(choose('host')).toEqual({ cpuModel: 'host' });
-  expect(() => choose('x86-64-v3')).toThrow('level 3');
 });
 
 it('warns of a host that lacks the processor of a VM, and fails over to another', async () => {

@@ -291,25 +291,6 @@ it('fails and leaves nothing if a source that the survey found cannot be inspect
   expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
 });
 
-it('is refused while a stripe is only on a host with an older release', async () => {
-  const { cluster, one, two, three } = await written(3);
-  await lose(cluster, one, three);
-  const { object } = two.manager.object('web/disk0');
-  // The inspection of one stripe gets the answer of a release that does not know the message.
-  two.disk.fault = ({ kind, file }) => {
-    if (kind !== 'open' || !file.includes(object) || !file.includes('.s1')) return null;
-    throw new HoldfastError('bad-request', 'host-2 knows no message "salvage.inspect"');
-  };
-  const { refusal, disks } = await cluster.wait(two.manager.survivors('web'));
-  expect([disks[0]?.state, refusal]).toEqual([
-    'partial',
-    expect.stringContaining('upgrade host-2'),
-  ]);
-  await expect(cluster.wait(two.manager.recoverVm('web', consent))).rejects.toThrow(
-    'upgrade host-2',
-  );
-});
-
 it('refuses a VM that runs on the other side of a storage partition', async () => {
   const { cluster, one, two } = await written(1);
   await cluster.wait(one.manager.startVm('web', { on: one.name }));

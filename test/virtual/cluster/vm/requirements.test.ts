@@ -1,10 +1,8 @@
 // A VM runs only on hosts that have its bridges, machine type and CPU model.
 
 import { afterEach, expect, it } from 'vitest';
-import { thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
-import { install } from '../../../support/upgrades.ts';
 import { disks, MiB, offer, threeHosts } from './support.ts';
 
 const br0 = { bridges: ['br0'] };
@@ -85,20 +83,6 @@ it.each([
   cluster = await threeHosts([br0]);
   await expect(cluster.makeWeb({ disks, ...request })).rejects.toThrow(refusal);
   expect(cluster.machine('host-1').manager.vms()).toEqual([]);
-});
-
-it('gives cards no queues below feature level 3', async () => {
-  cluster = await Cluster.started({ hosts: 3, seed: 1, isFirstRelease: true });
-  for (const { name } of cluster.machines)
-    await install(cluster, name, { ...thisBuild, supportedLevel: 2 });
-  const { manager } = cluster.machine('host-1');
-  offer(cluster, 'host-1', br0);
-  await cluster.wait(manager.upgrade.finish());
-  await cluster.run(2000);
-  await cluster.makeWeb({ disks, nics });
-  expect(manager.vm('web').spec.hardware).not.toHaveProperty('nicQueueLimit');
-  const changed = manager.changeVm('web', { addNics: [{ bridge: 'br0', queues: 2 }] });
-  await expect(cluster.wait(changed)).rejects.toThrow('level 3');
 });
 
 it('refuses a MAC address that another VM has, in any spelling', async () => {

@@ -28,7 +28,7 @@ it('finds each code of a warning in the answer about its subject', async () => {
     storage: [host.name],
     events: {},
   };
-  const survey = { own, all: [own], members: [host.name], hasAsked: true };
+  const survey = { own, all: [own], members: [host.name] };
   const ofHost = (warnings) =>
     explainHost({ survey, host, hosts: [host], report: own, lostLinks: [], faults: {}, warnings })
       .findings;

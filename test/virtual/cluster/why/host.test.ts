@@ -72,7 +72,7 @@ it('explains a quarantine', async () => {
 });
 
 it('names an older release', async () => {
-  const cluster = await WhyCluster.started({ hosts: 3, isFirstRelease: true });
+  const cluster = await WhyCluster.started({ hosts: 3, isLastRelease: true });
   const upgraded = cluster.machine('host-2');
   upgraded.killDaemon();
   upgraded.virtual.build = thisBuild;

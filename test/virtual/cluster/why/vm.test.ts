@@ -215,17 +215,6 @@ it('says how to make a host free for a paused VM', async () => {
   await cluster.untilRunning('vm3');
 });
 
-it('asks nobody before an upgrade is finished, and still finds the other partition', async () => {
-  const cluster = await WhyCluster.started({ hosts: 3, isFirstRelease: true });
-  await cluster.addVm('web', 1);
-  cluster.world.isolate('ha', 'host-1');
-  await cluster.run(6000);
-  expect(await cluster.why('web')).toMatchObject({
-    reason: 'other-partition',
-    view: { limitation: expect.stringContaining('Until the upgrade is finished') },
-  });
-});
-
 it('says whether a VM that is off would start, and reserves nothing', async () => {
   const cluster = await WhyCluster.started({ hosts: 3 });
   await cluster.addVm('a', null, { memoryBytes: 5 * GiB });

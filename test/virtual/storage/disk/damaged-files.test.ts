@@ -219,7 +219,7 @@ it('does not close the only replica for a conversion when its files are deleted'
   disk.world.isDamaged = true;
   await disk.writeAndFlush(2, MiB, block);
   disk.world.disk(disk.host(1)).files.delete(nameOf('head'));
-  await disk.wait(disk.opened?.audit(true) as Promise<void>);
+  await disk.wait(disk.opened?.audit() as Promise<void>);
   expect(await disk.wait(disk.read(MiB))).toBe(2);
 });
 
@@ -290,7 +290,7 @@ it('reads no zeros from a file that is cut while it is open, and the audit evict
   await reopen(disk, 1);
   disk.world.disk(disk.host(1)).files.get(nameOf('data'))?.content.resize(0);
   expect(await disk.wait(disk.read(MiB))).toBe(2);
-  await disk.wait(disk.opened?.audit(true) as Promise<void>);
+  await disk.wait(disk.opened?.audit() as Promise<void>);
   await disk.run(2000);
   expect(disk.world.record.inSync).toEqual(['disk.m1.s0']);
 });
@@ -340,7 +340,7 @@ describe('replicas that were damaged before their conversion', () => {
     disk.world.disk(disk.host(1)).substitute(nameOf('data'), older);
     await start(disk, 1);
     await reopen(disk, 1);
-    await disk.wait(disk.opened?.audit(true) as Promise<void>);
+    await disk.wait(disk.opened?.audit() as Promise<void>);
     await disk.run(3000);
     return disk;
   }
@@ -368,7 +368,7 @@ describe('replicas that were damaged before their conversion', () => {
     disk.world.record = { ...disk.world.record, acceptFrom: disk.host(1) };
     for (const host of [1, 2]) disk.world.disk(disk.host(host)).damage(nameOf('data', host - 1), 7);
     expect(await disk.wait(disk.read(0))).toBe('bad-block');
-    await disk.wait(disk.opened?.audit(true, disk.host(1)) as Promise<void>);
+    await disk.wait(disk.opened?.audit(disk.host(1)) as Promise<void>);
     expect(disk.world.record.acceptFrom).toBeUndefined();
     expect(await readAll(disk)).toEqual(['bad-block', 'bad-block', 1, 1]);
   });

@@ -155,7 +155,7 @@ it('a resync does not rely on a hole that a power loss takes back', async () => 
   expect(world.difference()).toBeNull();
 });
 
-it('a replica on an older release gets every region, and stays in sync through a TRIM', async () => {
+it('a replica whose host refuses the query gets every region, and stays in sync through a TRIM', async () => {
   let refusals = 0;
   interceptQueries((request, to, type, ...rest) => {
     if (to === two) refusals += 1;

@@ -58,7 +58,7 @@ async function restart(host: number, meanwhile = () => {}) {
 async function accept(host: number) {
   await disk.run(2000);
   disk.world.record = { ...disk.world.record, acceptFrom: disk.host(host) };
-  if (await reopen()) await disk.wait(disk.opened.audit(true, disk.host(host)), 600_000);
+  if (await reopen()) await disk.wait(disk.opened.audit(disk.host(host)), 600_000);
 }
 
 /** Host 2 misses a write. */

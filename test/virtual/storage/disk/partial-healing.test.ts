@@ -166,7 +166,7 @@ it.each([
   await it.disk.run(2000);
   const acceptFrom = it.disk.host(from);
   it.world.record = { ...it.world.record, acceptFrom };
-  await it.disk.wait(it.disk.opened.audit(false, acceptFrom));
+  await it.disk.wait(it.disk.opened.audit(acceptFrom));
   const accepted = await it.bytes(MiB, 2 * KiB);
   expect([accepted[0], accepted[KiB], accepted[5] === 3]).toEqual([3, 4, from === spare]);
   expect(await it.failOver()).toBe(true);
@@ -185,7 +185,7 @@ describe('a retired partial replica is kept', () => {
     expect(it.world.record.retired).toHaveLength(1);
     const acceptFrom = it.disk.host(spare);
     it.world.record = { ...it.world.record, acceptFrom };
-    await it.disk.wait(it.disk.opened.audit(false, acceptFrom));
+    await it.disk.wait(it.disk.opened.audit(acceptFrom));
     expect(await it.read(MiB, MiB + KiB)).toEqual([3, 4]);
   });
 

@@ -653,7 +653,7 @@ describe('a partial replica', () => {
     const { replicas } = disk.opened.state.mirrors[0];
     const bytes = new Uint8Array(4 * KiB).fill(9);
     await disk.wait(new Promise<void>((done) => replicas[0].write(0, bytes, true, done)));
-    void disk.opened?.audit(false);
+    void disk.opened?.audit();
     await world.clock.until(() => world.record.inSync.length === 2);
     expect(it.partial).toBeUndefined();
     it.crash(base);

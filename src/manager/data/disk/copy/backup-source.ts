@@ -5,7 +5,7 @@ import { abridged, lossLines, lossText, namedRanges } from '../../../../model/ba
 import { isError } from '../../../../model/errors.ts';
 import { diskNames } from '../../../../model/storage/disk-list.ts';
 import { refreshStatus } from '../../../services/records/backup-status.ts';
-import { repositoriesOf } from '../../../services/repositories/requests.ts';
+import { requireRepositories } from '../../../services/repositories/requests.ts';
 import type { TaskControl } from '../../../services/tasks/registry.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import type { DiskContent, SourceFacts } from './content.ts';
@@ -24,7 +24,7 @@ export async function findBackupSource(
   id: string,
   disk: string,
 ): Promise<BackupSource> {
-  const { backup } = await repositoriesOf(context).read(at, id);
+  const { backup } = await requireRepositories(context).read(at, id);
   const disks = backup.disks.filter(({ name }) => diskNames.includes(name));
   const { sizeBytes } = hardDiskNamed(`Backup ${id}`, disks, disk);
   return { at, backup: id, disk, sizeBytes, text: `${disk} of backup ${id}` };
@@ -39,7 +39,7 @@ export function backupContent(
   return {
     ...source,
     async copyTo({ socket: socketPath, name: exportName }, until) {
-      const job = repositoriesOf(context).restore(
+      const job = requireRepositories(context).restore(
         at,
         backup,
         [{ name, sizeBytes, socketPath, exportName }],

@@ -26,7 +26,6 @@ interface Order<Source extends SourceFacts> {
 
 const common = {
   kind: 'disk.add',
-  feature: 'diskCopy',
   endsWithDaemon: true,
   addsObjectsTo: ({ vm }: VmView) => vm,
   describe: ({ name }: VmView, { source }: Order<SourceFacts>) => ({

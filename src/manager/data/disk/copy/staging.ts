@@ -30,7 +30,6 @@ export function defineStaging(context: ManagerContext): Stage {
   const { dispatcher, tasks, self } = context;
   const staging = dispatcher.define<Order, { vm: VmId }>({
     kind: 'vm.clone',
-    feature: 'diskCopy',
     message: 'manager.stageDisk',
     whileOff: 'lockHolder',
     endsWithDaemon: true,

@@ -1,6 +1,5 @@
 // Numbers the hosts and their devices, and asks each host for its models and versions.
 
-import { isFromOlderRelease } from '../../../../model/older-releases.ts';
 import { hostsText } from '../../../../model/qualification/figures.ts';
 import type { HostInfo } from '../../../replies.ts';
 import type { Description } from '../messages.ts';
@@ -24,7 +23,7 @@ export async function takeInventory(run: Run): Promise<void> {
   const described = await Promise.all(
     hosts.map((host) =>
       run.ask(host, 'qualify.describe', null).catch((error: unknown) => {
-        errors.push(isFromOlderRelease(error) ? `${host.name} runs an older release.` : error);
+        errors.push(error);
         return null;
       }),
     ),

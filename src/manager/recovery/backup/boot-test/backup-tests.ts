@@ -52,8 +52,7 @@ export class BackupTests {
   }
 
   async start(request: TestRequestBody, user: string | null): Promise<Task<TestTaskResult>> {
-    const { tasks, upgrade, storage } = this.#context;
-    upgrade.require('backupTest');
+    const { tasks, storage } = this.#context;
     await storage.caughtUp();
     const { id, problem } = await this.#choose(request);
     const order = await this.#order(request, id);
@@ -75,7 +74,6 @@ export class BackupTests {
   async startGroup(request: GroupTestRequest, user: string | null): Promise<Task<Outcomes>> {
     const context = this.#context;
     const { timeoutMs = defaultBootTimeoutMs, holdMs } = request;
-    context.upgrade.require('privateNetwork');
     await context.storage.caughtUp();
     const { orders, problems } = await this.#orders(request);
     const spec = { kind: 'backup.groupTest', title: titleOf('Test the backups of', orders), user };

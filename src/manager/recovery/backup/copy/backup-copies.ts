@@ -26,7 +26,6 @@ export class BackupCopies {
 
   async copy(request: CopyRequestBody, user: string | null): Promise<Task<CopyTaskResult>> {
     const context = this.#context;
-    context.upgrade.require('backupRepository');
     const from = await this.listed(addressOf(request));
     const ids = selected(context, from.list, request);
     const given = addressOf({ repository: request.to, keyFile: request.toKeyFile });

@@ -132,11 +132,11 @@ export class BackupJob {
 
   /** A schedule records only the message, so that names the host, the repository and the likely cause. */
   #explained(cause: unknown): HoldfastError {
-    const { self, settings, upgrade } = this.#context;
+    const { self, settings } = this.#context;
     const { directory } = this.#order;
     const isNamed = isRepositoryName(directory);
     const where = isNamed ? `${self} could not back up to ${directory}` : `On ${self}`;
-    const hasChoice = this.#order.skipUnreadable !== undefined && upgrade.has('incompleteCopy');
+    const hasChoice = this.#order.skipUnreadable !== undefined;
     if (asHoldfastError(cause).details?.kind === 'unreadable-block' && !hasChoice)
       return reworded(cause, (why) => `${where}: ${why}`, unreadableFix);
     const path = (isNamed && settings.get('backupRepository', directory)?.path) || directory;
@@ -150,7 +150,7 @@ export class BackupJob {
   }
 
   async #write(capture: VmCapture, task: TaskControl): Promise<WrittenBackup> {
-    const { cluster, clusterId, random, views, upgrade } = this.#context;
+    const { cluster, clusterId, random, views } = this.#context;
     const { vm, spec: definition, takenAt: createdAt, consistency } = capture;
     if (this.#reason !== null) throw this.#reason;
     const header = {
@@ -171,8 +171,7 @@ export class BackupJob {
       header,
       definition: { ...definition, backupSchedules, backupJobs, ...(hasOwnName && { hasOwnName }) },
       disks: capture.disks.map(sourceOf),
-      // An older release would take the zeros for data, and build on them.
-      skipUnreadable: this.#order.skipUnreadable === true && upgrade.has('incompleteCopy'),
+      skipUnreadable: this.#order.skipUnreadable === true,
       isFrequent: this.#order.isFrequent === true,
     };
     const onProgress: OnProgress = (done) =>

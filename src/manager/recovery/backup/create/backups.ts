@@ -20,7 +20,6 @@ export function createBackups(context: ManagerContext) {
     create: (nameOrId: string, request: BackupRequest, user: string | null) =>
       backup.request(nameOrId, user, async (view) => {
         const { repository: path, keyFile = null, newRepository, skipUnreadable = false } = request;
-        if (skipUnreadable) context.upgrade.require('incompleteCopy');
         const { vm } = view;
         if ((views.running(view)?.host ?? self) === self) assertAccessible(view);
         const at = addressOf(request);
@@ -47,7 +46,6 @@ function backupTask(
   const { emit } = context;
   return {
     kind: 'backup.create',
-    feature: 'backup',
     message: 'manager.backUpVm',
     whileOff: 'here',
     endsWithDaemon: true,

@@ -22,7 +22,7 @@ type Request = {
 type Noted = Request & { readonly atMs: number };
 
 interface Messages {
-  /** The response says whether the sender may claim the VM's run now. From feature level 4. */
+  /** The response says whether the sender may claim the VM's run now. */
   'manager.backupSlot': Message<Request, boolean>;
 }
 

@@ -69,7 +69,6 @@ export class BackupJobs {
   /** The checks of `set` that need neither the VMs nor the repository. */
   check(name: string, { project, ...settings }: BackupJobBody): void {
     const context = this.#context;
-    context.upgrade.require('backupJob');
     checkSettings(context, name, settings);
     if (project !== undefined && context.settings.get('project', project) === null)
       throw unknownProject(project);

@@ -63,8 +63,7 @@ export class NamedRepositories {
     newRepository,
     ...request
   }: RepositoryRequestBody): Promise<RepositorySavedReply> {
-    const { settings, upgrade, emit } = this.#context;
-    upgrade.require('namedRepository');
+    const { settings, emit } = this.#context;
     if (settings.get('backupRepository', name) !== null) {
       const hint = advise`Change it with ${action('PATCH /v1/backup-repositories/:repository', { repository: name })}.`;
       throw new HoldfastError('name-in-use', `There is a repository named ${name} already`, {
@@ -183,8 +182,6 @@ export class NamedRepositories {
   }
 
   #trialOf(access: RepositoryAccess): RepositoryAccess {
-    if (access.s3?.sessionToken !== undefined || access.s3?.virtualHost === true)
-      this.#context.upgrade.require('s3SessionOptions');
     return { ...access, isTrial: true };
   }
 

@@ -25,7 +25,7 @@ import { isForeign } from '../../../services/records/ownership.ts';
 import {
   addressOf,
   type RepositoryRequest,
-  repositoriesOf,
+  requireRepositories,
 } from '../../../services/repositories/requests.ts';
 import type { TaskControl, TaskSpec } from '../../../services/tasks/registry.ts';
 import type { VmContext } from '../../../services/vm/context.ts';
@@ -148,7 +148,7 @@ export class RepositoryTasks {
   }
 
   get #repositories(): BackupRepositories {
-    return repositoriesOf(this.#context);
+    return requireRepositories(this.#context);
   }
 
   #verified({ path }: RepositoryAddress, result: VerifyResult): VerifyTaskResult {

@@ -20,7 +20,7 @@ import type { Task } from '../../../../schema/tasks.ts';
 import { assertPoolMapping } from '../../../cluster/pools/supply.ts';
 import { compareTexts } from '../../../name-order.ts';
 import { originsHere } from '../../../services/records/ownership.ts';
-import { addressOf, repositoriesOf } from '../../../services/repositories/requests.ts';
+import { addressOf, requireRepositories } from '../../../services/repositories/requests.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import type { BackupJobs } from '../jobs/jobs.ts';
 import { type JobRestore, restoreJob } from './all-jobs.ts';
@@ -70,8 +70,8 @@ export async function restoreAll(
   const { storage, tasks, clock, settings } = context;
   assertPoolMapping(context.settings, request.pools);
   const at = addressOf(request);
-  const list = await repositoriesOf(context).list(at);
-  const handovers = await repositoriesOf(context).handovers(at);
+  const list = await requireRepositories(context).list(at);
+  const handovers = await requireRepositories(context).handovers(at);
   await storage.caughtUp();
   const contents = { ...list, handovers, now: clock.wallTime(), present: originsHere(context) };
   const newest = newestBackups(contents, request);
@@ -84,7 +84,7 @@ export async function restoreAll(
     const { control } = task;
     const choices = request.dryRun
       ? newest.map((choice) => ({ ...choice, after: [] }))
-      : await inStartOrder(repositoriesOf(context), at, newest);
+      : await inStartOrder(requireRepositories(context), at, newest);
     if (list.unreadable.length > 0) {
       task.warn(
         'Some backups cannot be read, so a VM may be missing or older. `holdfast backup list` shows them.',
@@ -102,7 +102,7 @@ export async function restoreAll(
     const shared = { context, delegation, slots, control, user };
     const run = { ...shared, restores, request, checks, surveyed, savedJobs };
     const progress = new ClusterProgress(choices);
-    const ended = repositoriesOf(context).holding(at, ids, () =>
+    const ended = requireRepositories(context).holding(at, ids, () =>
       restoreEach(run, choices, progress),
     );
     const vms = await tasks
@@ -190,7 +190,10 @@ async function restoreIfMissing(
   const isLive = request.live === true && copy.request.template !== true;
   // If this cluster lacks a job of its own, a user has removed that.
   if (wanted.identity === 'keep' && backup.clusterId !== context.clusterId)
-    collectJobs(savedJobs, (await repositoriesOf(context).read(order.at, backup.id)).definition);
+    collectJobs(
+      savedJobs,
+      (await requireRepositories(context).read(order.at, backup.id)).definition,
+    );
   const present = (): VmId | null =>
     storage
       .vms()

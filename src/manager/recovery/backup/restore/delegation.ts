@@ -9,12 +9,11 @@ import {
   isError,
 } from '../../../../model/errors.ts';
 import type { HostId, VmId } from '../../../../model/ids.ts';
-import { isFromOlderRelease } from '../../../../model/older-releases.ts';
 import type { Control } from '../../../../model/operations/control.ts';
 import { AnyNetwork } from '../../../../peer/any-network.ts';
 import type { RestoreTaskResult } from '../../../../schema/backup/results.ts';
 import type { Task } from '../../../../schema/tasks.ts';
-import { repositoriesOf } from '../../../services/repositories/requests.ts';
+import { requireRepositories } from '../../../services/repositories/requests.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import type { RepositorySample, RestoreMessages } from './messages.ts';
 import type { NewVmRestores, Order } from './new-vm.ts';
@@ -60,9 +59,8 @@ export class Delegation {
         ? this.#probe(sample)
         : this.#network.ask(host, 'restore.probe', sample, silenceTimeoutMs));
       return problem;
-    } catch (error) {
-      // Such a host would drop the settings of a VM that it does not know.
-      return isFromOlderRelease(error) ? 'runs an older release' : 'does not answer';
+    } catch {
+      return 'does not answer';
     }
   }
 
@@ -96,7 +94,7 @@ export class Delegation {
 
   async #probe({ at, repositoryId, backup }: RepositorySample) {
     try {
-      const repositories = repositoriesOf(this.#context);
+      const repositories = requireRepositories(this.#context);
       const { id } = await repositories.open(at, { create: false });
       if (id !== repositoryId) return { problem: `has another repository at ${at.path}` };
       await repositories.read(at, backup);

@@ -24,7 +24,6 @@ import { coveredDisks } from '../../../../model/snapshots/chain.ts';
 import { backingOf } from '../../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../../model/storage/storage.ts';
 import { instanceOf } from '../../../../model/vm/cloud-init.ts';
-import { withoutLabel } from '../../../../model/vm/device-labels/labels.ts';
 import { effectiveSettings } from '../../../../model/vm/effective-limits.ts';
 import { firmwareSettingsOf, isFirmwareState } from '../../../../model/vm/firmware.ts';
 import { liveRestoreOf } from '../../../../model/vm/snapshot.ts';
@@ -47,7 +46,7 @@ import type { DiskRequest } from '../../../requests.ts';
 import {
   addressOf,
   betweenDisks,
-  repositoriesOf,
+  requireRepositories,
 } from '../../../services/repositories/requests.ts';
 import { type Keeping, keepingFor, outcomeOf } from '../../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
@@ -60,8 +59,6 @@ import { assertMayRestoreLive, pinFor, startRestoring } from './live.ts';
 import { refreshAfterDamage, reportRestored } from './report.ts';
 import { planRestore } from './restore-plan.ts';
 
-const feature = 'diskReplacement';
-
 interface Order {
   readonly at: RepositoryAddress;
   readonly backup: Backup;
@@ -69,16 +66,14 @@ interface Order {
   readonly salvage: boolean;
   /** The most that may read as zeros afterwards. */
   readonly lostBytes?: number;
-  /** From feature level 6 on. */
   readonly isLive?: true;
   readonly bin?: Keeping;
 }
 
 export function createRestoreInPlace(context: ManagerContext) {
-  const { dispatcher, forwarding, upgrade } = context;
+  const { dispatcher, forwarding } = context;
   const task = dispatcher.define<Order, RestoreTaskResult>({
     kind: 'backup.restore',
-    feature,
     message: 'manager.replaceDisks',
     whileOff: 'here',
     endsWithDaemon: true,
@@ -92,7 +87,7 @@ export function createRestoreInPlace(context: ManagerContext) {
     check({ name, spec }, { replacement, isLive }, isRunning) {
       assertRestored(spec);
       const replaced = withReplacedDisks(spec, replacement); // throws before there is a task
-      if (isLive) assertMayReplaceLive(context, replaced, replacement);
+      if (isLive) assertMayReplaceLive(replaced, replacement);
       if (!isRunning) return;
       const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: name })}.`;
       throw new HoldfastError(
@@ -127,18 +122,17 @@ export function createRestoreInPlace(context: ManagerContext) {
     check: RequestCheck,
     user: string | null,
   ) => {
-    upgrade.require(request.live ? 'liveReplacement' : feature);
     if (request.lostBytes !== undefined && (request.live || !request.salvage))
       throw refused('lostBytes', 'it needs salvage, and excludes live');
-    const detail = await repositoriesOf(context).read(addressOf(request), request.backup);
+    const detail = await requireRepositories(context).read(addressOf(request), request.backup);
     const saved = planRestore(context, detail, request, check);
     const copy = isByMember ? withoutBootImage(saved, context.views.find(vm).spec.boot) : saved;
     return begin(vm, request, { backup: detail.backup, copy }, user);
   };
 }
 
-function assertMayReplaceLive(context: ManagerContext, spec: VmSpec, { disks }: Replacement): void {
-  assertMayRestoreLive(context, { ...spec, disks });
+function assertMayReplaceLive(spec: VmSpec, { disks }: Replacement): void {
+  assertMayRestoreLive(spec);
   const file = coveredDisks(spec).find(isPathDisk);
   if (file === undefined && hardDisks(disks).length > 0) return;
   const why = file
@@ -149,19 +143,20 @@ function assertMayReplaceLive(context: ManagerContext, spec: VmSpec, { disks }: 
 }
 
 async function replacementOf(
-  { policies, upgrade, runner: { cephPools } }: ManagerContext,
+  { policies, runner: { cephPools } }: ManagerContext,
   view: VmView,
   { request, layout }: VmCopy,
   wanted: ReplaceRequestBody,
 ): Promise<Replacement> {
   const isPlaced = (wanted.storage ?? wanted.policy) !== undefined;
   const present = coveredDisks(view.spec);
-  const saved = upgrade.has('deviceLabel') ? request.disks : request.disks.map(withoutLabel);
-  const asked = saved.map((disk, index) => {
+  const asked = request.disks.map((disk, index) => {
     const former = present.find(({ name }) => name === layout.disks[index]);
     if (former === undefined || disk.scratch) return disk;
     // A backup may be older than the label.
-    const label = saved.some((one) => one.label === former.label) ? undefined : former.label;
+    const label = request.disks.some((one) => one.label === former.label)
+      ? undefined
+      : former.label;
     return { ...(label && { label }), ...successorOf(former, disk, isPlaced) };
   });
   const complete = withDefaultStorage({ ...request, disks: asked }, cephPools.defaultStorage());
@@ -218,7 +213,7 @@ async function replace(
     const source = sources.find((disk) => disk.name === served.name);
     if (source === undefined) return; // firmware state that reads as zeros is initialised at the next start
     const target = { ...source, socketPath: served.socket, exportName: served.name };
-    job = repositoriesOf(context).restore(at, backup.id, [target], onProgress, {
+    job = requireRepositories(context).restore(at, backup.id, [target], onProgress, {
       salvage,
       mayLack: true,
     });
@@ -247,7 +242,7 @@ async function replace(
   const source = { at, backup: backup.id };
   const notes = [...lackNotes(backup), ...result.notes, ...(await pinFor(context, vm, source))];
   try {
-    await repositoriesOf(context).read(at, backup.id); // a prune may have come before the pin
+    await requireRepositories(context).read(at, backup.id); // a prune may have come before the pin
     await liveRestores.replacements.begin(vm, replacement, source, control, fill, bin);
   } catch (error) {
     job?.cancel();

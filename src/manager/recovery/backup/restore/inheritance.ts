@@ -88,9 +88,8 @@ export function inheritanceOf(
   found: Survey,
   backup: Backup,
 ): Inheritance | null {
-  const { storage, upgrade, settings } = context;
+  const { storage, settings } = context;
   const origin = lineageIdOf(backup);
-  if (!upgrade.has('lineage')) return null;
   if (storage.vms().some(({ vm, spec }) => originOf(vm, spec) === origin)) return null;
   const { head, at: repository } = headIn(found, origin);
   const members = found.sources.flatMap(({ listing }) => listing.backups.get(origin) ?? []);

@@ -21,7 +21,6 @@ import {
   imagesOf,
   isPathDisk,
   isScratch,
-  rbdDisks,
   runnerService,
   type VmSpec,
 } from '../../../../model/vm/vm.ts';
@@ -31,7 +30,7 @@ import type { LiveRestoreReply } from '../../../../schema/vm/live-restore.ts';
 import { knownValue } from '../../../../storage/api/metadata.ts';
 import type { SpecEditor } from '../../../../storage/api/storage.ts';
 import { externalDisksOf } from '../../../services/identity/identity.ts';
-import { repositoriesOf } from '../../../services/repositories/requests.ts';
+import { requireRepositories } from '../../../services/repositories/requests.ts';
 import type { VmInfo } from '../../../services/vm/info.ts';
 import { isOnline } from '../../../services/vm/views.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
@@ -42,15 +41,11 @@ import { type RestoreOrder, restoreVm } from './restore-job.ts';
 /** For the work of a simultaneous cancellation to show in the directory. */
 const rivalMs = 1000;
 
-export function assertMayRestoreLive(
-  { upgrade }: Pick<ManagerContext, 'upgrade'>,
-  { name, template, disks }: Pick<VmSpec, 'name' | 'template' | 'disks'>,
-): void {
+export function assertMayRestoreLive({ name, template }: Pick<VmSpec, 'name' | 'template'>): void {
   if (template === true) {
     const text = `VM ${name} cannot be restored live: it is a template`;
     throw new HoldfastError('bad-request', text, { hint: 'Leave out --live.' });
   }
-  if (rbdDisks(disks).length > 0) upgrade.require('liveRestoreOnCeph');
 }
 
 /** Keeps prunes from the backup. Returns the notes for the user. */
@@ -59,7 +54,7 @@ export function pinFor(
   vm: VmId,
   { at, backup }: Pick<RestoreSource, 'at' | 'backup'>,
 ): Promise<string[]> {
-  return repositoriesOf(context)
+  return requireRepositories(context)
     .pin(at, { backup, vm }, true)
     .then(
       () => [],
@@ -93,14 +88,14 @@ export async function createLiveVm(
 ): Promise<VmId> {
   const { storage, runner, views } = context;
   const { at, backup } = order;
-  const repositories = repositoriesOf(context);
+  const repositories = requireRepositories(context);
   const small = backup.disks.filter(({ name }) => name === efivarsName || name === tpmName);
   const later = backup.disks.filter((disk) => !small.includes(disk)).map(({ name }) => name);
   const vm = storage.newVmId();
   const source = { at, backup: backup.id };
   async function beforeReady(epoch: Epoch): Promise<void> {
     const { spec } = views.find(vm);
-    assertMayRestoreLive(context, spec);
+    assertMayRestoreLive(spec);
     const disks = spec.disks.flatMap((disk) =>
       isPathDisk(disk) || isScratch(disk) || !later.includes(disk.name) ? [] : [disk],
     );

@@ -1,4 +1,4 @@
-// The messages with which the host that restores a cluster has other hosts restore its VMs. Releases before 0.7.0 lack them.
+// The messages with which the host that restores a cluster has other hosts restore its VMs.
 
 import type { RepositoryAddress } from '../../../../model/backup/backup.ts';
 import type { VmId } from '../../../../model/ids.ts';

@@ -12,7 +12,7 @@ import type { RequestCheck } from '../../../../schema/vm/vm-request-check.ts';
 import { assertMappingFits, assertPoolMapping } from '../../../cluster/pools/supply.ts';
 import { blockedCards } from '../../../network/cards/changes.ts';
 import type { Remote } from '../../../services/forward/forwarding.ts';
-import { addressOf, repositoriesOf } from '../../../services/repositories/requests.ts';
+import { addressOf, requireRepositories } from '../../../services/repositories/requests.ts';
 import { warnOfNewObjects } from '../../../services/tasks/degraded-warning.ts';
 import type { TaskControl } from '../../../services/tasks/registry.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
@@ -54,7 +54,6 @@ interface RestoreRequest extends RestoreRequestBody {
 }
 
 export interface Order extends RestoreOrder {
-  /** Release 0.3.0 neither sends nor restores them. */
   readonly schedules?: SavedSchedules;
   readonly isLive?: boolean;
 }
@@ -90,9 +89,8 @@ export class NewVmRestores {
     if (request.project && !this.#context.settings.get('project', request.project))
       throw unknownProject(request.project);
     const isLive = request.live === true;
-    if (isLive) context.upgrade.require('liveRestore');
     const at = addressOf(request);
-    const detail = await repositoriesOf(this.#context).read(at, id);
+    const detail = await requireRepositories(this.#context).read(at, id);
     await storage.caughtUp();
     assertIdentityChosen(context, request, detail.backup);
     // Backups move with their VM.
@@ -201,7 +199,7 @@ export class NewVmRestores {
       if (asHoldfastError(cause).details?.kind !== 'missing-bridge') throw cause;
       throw withHint(cause, 'Create the bridge on the hosts, or give another with --bridge.');
     });
-    if (isLive) assertMayRestoreLive(this.#context, spec);
+    if (isLive) assertMayRestoreLive(spec);
     storage.trialPlacement()(spec, { ...request, ...copyPlacement });
     try {
       await assertFitsOtherRules(this.#context, { ...spec, vm: name as VmId });
@@ -242,7 +240,7 @@ export class NewVmRestores {
     const notes = [...copy.notes];
     const vm = order.isLive
       ? await createLiveVm(context, order, task.control, notes)
-      : await restoreVm(context, repositoriesOf(context), order, task.control, (lost) =>
+      : await restoreVm(context, requireRepositories(context), order, task.control, (lost) =>
           losses.push(lost),
         );
     task.setVm({ vm, name });

@@ -3,7 +3,7 @@
 
 import type { RepositoryAddress } from '../../../../model/backup/backup.ts';
 import { asHoldfastError } from '../../../../model/errors.ts';
-import { repositoriesOf } from '../../../services/repositories/requests.ts';
+import { requireRepositories } from '../../../services/repositories/requests.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import { RepositoryTasks } from '../repository/admin.ts';
 
@@ -14,7 +14,7 @@ export async function verifyIfMarked(
   id: string,
 ): Promise<void> {
   try {
-    const { backup } = await repositoriesOf(context).read(at, id);
+    const { backup } = await requireRepositories(context).read(at, id);
     if (!backup.damaged) return;
     const request = { repository: at.path, ...(at.keyFile && { keyFile: at.keyFile }) };
     await new RepositoryTasks(context).verify({ ...request, backups: [id] }, null);

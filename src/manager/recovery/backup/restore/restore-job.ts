@@ -44,8 +44,7 @@ export async function withFreeIdentity<Result>(
   step: (copy: VmCopy) => Promise<Result>,
 ): Promise<Result> {
   try {
-    // A host of an older release sends no origin.
-    return await step({ ...copy, origin: copy.origin ?? 'restore' });
+    return await step(copy);
   } catch (cause) {
     if (!(cause instanceof IdentityInUse)) throw cause;
     if (renewed === null) {

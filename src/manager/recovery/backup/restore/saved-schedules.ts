@@ -123,7 +123,6 @@ export async function restoreSchedules(
     const repository = repositoryHere(context, schedule);
     const subject = `Its backup schedule ${schedule.name} (${schedule.calendar}, to ${repository})`;
     try {
-      context.upgrade.require('pausedSchedule');
       for (const calendar of [schedule.verify, schedule.test])
         if (calendar) parseCalendar(calendar);
       await changeSchedule(context, vm, schedule.name, () => ({

@@ -100,10 +100,10 @@ export class Scheduler {
 
   /** A job may cover thousands of VMs. What has changed meanwhile is safe, because each step is a compare-and-swap. */
   *#review(): Work<unknown> {
-    const { clock, upSinceMs, upgrade, jobs } = this.#context;
+    const { clock, upSinceMs, jobs } = this.#context;
     const roster = rosterOf(this.#context);
     const survey = yield* this.#agenda.review(roster);
-    const isSettled = upgrade.has('backupSchedule') && clock.now() - upSinceMs() >= settleMs;
+    const isSettled = clock.now() - upSinceMs() >= settleMs;
     if (!isSettled || survey?.isEmpty) this.#agenda.reset();
     if (isSettled && survey !== null && !jobs.skipsOptionalWork) this.#sweeps.visit(survey.jobs);
     if (survey?.isEmpty) return 'idle';

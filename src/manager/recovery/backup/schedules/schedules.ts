@@ -118,8 +118,7 @@ class Schedules {
 
   /** A run that has begun goes on, but prunes nothing. Runs that fall into the pause are not made up for. */
   async setPaused(nameOrId: string, name: string, isPaused: boolean): Promise<ScheduleInfo> {
-    const { clock, emit, upgrade } = this.#context;
-    upgrade.require('pausedSchedule');
+    const { clock, emit } = this.#context;
     const view = await this.#find(nameOrId);
     const info = await this.#change(view, name, (current) => {
       if (current === null) throw unknownSchedule(view, name);
@@ -147,8 +146,7 @@ class Schedules {
   }
 
   async #find(nameOrId: string): Promise<VmView> {
-    const { upgrade, storage, views } = this.#context;
-    upgrade.require('backupSchedule');
+    const { storage, views } = this.#context;
     await storage.caughtUp();
     return views.find(nameOrId);
   }

@@ -30,7 +30,6 @@ export function checkSettings(
   for (const check of [verify, test]) {
     if (check === undefined) continue;
     parseCalendar(check);
-    context.upgrade.require('scheduledChecks');
   }
 }
 

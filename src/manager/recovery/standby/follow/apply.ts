@@ -12,7 +12,7 @@ import type { NextPoint } from '../../../../runner/api.ts';
 import type { VmView } from '../../../../storage/api/storage.ts';
 import { withGroupCopies } from '../../../network/firewall/group-copies.ts';
 import { identityOf } from '../../../services/identity/identity.ts';
-import { betweenDisks, repositoriesOf } from '../../../services/repositories/requests.ts';
+import { betweenDisks, requireRepositories } from '../../../services/repositories/requests.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
 
 /** Resolves with false if the VM's mark is no longer that of `view`. */
@@ -25,7 +25,7 @@ export async function applyBackup(
   const { vm, spec } = view;
   const mark = standbyOf(spec);
   const at = { path: mark.repository };
-  const repositories = repositoriesOf(context);
+  const repositories = requireRepositories(context);
   const detail = await repositories.read(at, id);
   const { backup } = detail;
   if (backup.damaged)

@@ -16,7 +16,7 @@ import {
 import { type StandbySettings } from '../../../../model/vm/standby-mark.ts';
 import type { StandbyRequest, StandbysAdded } from '../../../../schema/standby/standbys.ts';
 import { markedVms } from '../../../services/records/standbys.ts';
-import { repositoriesOf } from '../../../services/repositories/requests.ts';
+import { requireRepositories } from '../../../services/repositories/requests.ts';
 import type { VmCopy } from '../../../vms/definition/copy.ts';
 import { restoreVm } from '../../backup/restore/restore-job.ts';
 import { type Candidate, candidates } from './gaps.ts';
@@ -89,7 +89,7 @@ export async function createStandby(
     });
   }
   const at = { path: repository };
-  const repositories = repositoriesOf(context);
+  const repositories = requireRepositories(context);
   const detail = await repositories.read(at, backup.id);
   const planned = await planStandby(context, detail, wanted, name);
   const newer = new NewerBackups(context, backup, wanted, await definitionOf(context, planned));

@@ -11,7 +11,7 @@ import { pointOf, standbyOf } from '../../../../model/standby/standby.ts';
 import { type Standby, type StandbySettings } from '../../../../model/vm/standby-mark.ts';
 import type { VmSpec } from '../../../../model/vm/vm.ts';
 import { identityOf } from '../../../services/identity/identity.ts';
-import { repositoriesOf } from '../../../services/repositories/requests.ts';
+import { requireRepositories } from '../../../services/repositories/requests.ts';
 import type { Refill } from '../../backup/restore/restore-job.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
 
@@ -63,7 +63,7 @@ export class NewerBackups {
     const context = this.#context;
     const first = this.#first;
     const at = { path: this.#settings.repository };
-    const detail = await repositoriesOf(context).read(at, backup.id);
+    const detail = await requireRepositories(context).read(at, backup.id);
     const planned = await planStandby(context, detail, this.#settings, first.name);
     const definition = await definitionOf(context, planned, vm);
     if (!hasSameDisks(first, definition) || !sameJson(identityOf(first), identityOf(definition))) {

@@ -35,7 +35,6 @@ import {
   knownHandover,
   namedAddress,
   newEntry,
-  noteSeen,
   ownershipOf,
   presentMoment,
   successorOf,
@@ -92,7 +91,6 @@ export class Promotions {
     this.#parts = parts;
     this.#activate = context.dispatcher.define({
       kind: 'standby.activate',
-      feature: 'standbyVm',
       message: 'manager.activateStandby',
       whileOff: 'lockHolder',
       describe: ({ name }, { backup }) => ({
@@ -294,11 +292,8 @@ export class Promotions {
     const before = ownershipOf(context, view.vm);
     const repository = standby ? namedAddress(context, standby.repository) : before?.repository;
     if (repository === undefined || (kind === 'promoted' && point === null)) return;
-    const skipped = context.upgrade.has('lineage') ? highest + forcedSkip : 0;
-    // An entry that gets its number later must still come after these.
-    if (kind === 'forced' && skipped === 0) await noteSeen(context, view.vm, highest);
     const wanted = newEntry(context, copyOf(view), {
-      number: kind === 'forced' ? skipped : highest + 1,
+      number: highest + (kind === 'forced' ? forcedSkip : 1),
       kind,
       backup: point?.backup ?? null,
       base: momentOf(point ?? before?.restored ?? presentMoment(context, view)),
@@ -317,7 +312,7 @@ export class Promotions {
     await changeOwnership(context, view.vm, (now) => {
       const settings = standby ? settingsOf(standby) : now?.settings;
       const ownName = standby?.hasOwnName ? view.name : now?.ownName;
-      const owedTo = kind === 'forced' && entry.number > 0 ? repository : now?.owedTo;
+      const owedTo = kind === 'forced' ? repository : now?.owedTo;
       return {
         repository,
         entry,

@@ -10,12 +10,11 @@ import { rankOf } from '../../../vms/group/group.ts';
 
 /** `applies` filters only what `tag` and `all` select, and `kind` names those VMs. */
 export async function selected(
-  { storage, views, upgrade, clock }: ManagerContext,
+  { storage, views, clock }: ManagerContext,
   { vms, tag, all }: Pick<PlanRequest, 'vms' | 'tag' | 'all'>,
   kind = 'standby VM',
   applies = (view: VmView): boolean => view.spec.standby !== undefined,
 ): Promise<VmView[]> {
-  upgrade.require('standbyVm');
   if ([vms, tag, all].filter(Boolean).length !== 1)
     throw refused('vms', 'expected one of vms, tag and all');
   await storage.caughtUp();

@@ -45,7 +45,6 @@ export class StandbyTests {
     this.#temporaryVms = temporaryVms;
     this.#copy = context.dispatcher.define({
       kind: 'standby.copy',
-      feature: 'standbyVm',
       message: 'manager.copyStandby',
       whileOff: 'lockHolder',
       endsWithDaemon: true,
@@ -77,7 +76,6 @@ export class StandbyTests {
     const { bridge, privateNetwork = false, holdMs } = request;
     if (privateNetwork && bridge !== undefined)
       throw refused('bridge', 'it excludes privateNetwork');
-    if (privateNetwork) context.upgrade.require('privateNetwork');
     if (bridge !== undefined) this.#assertUnused(bridge);
     const order = { ...request, ...(privateNetwork && { testNetwork: context.random.id() }) };
     const spec = { kind: 'standby.test', title: titleOf('Test the failover of', views), user };

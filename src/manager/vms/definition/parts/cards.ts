@@ -1,8 +1,7 @@
 // A VM's network cards, with its copies of their firewall groups.
 
 import { type CardSecurity, securityOf } from '../../../../model/network/card-security.ts';
-import { privateBridgesOf, testBridge } from '../../../../model/network/private-networks.ts';
-import { hasDeviceLabels } from '../../../../model/vm/device-labels/labels.ts';
+import { testBridge } from '../../../../model/network/private-networks.ts';
 import { type Nic, networkOf } from '../../../../model/vm/nic.ts';
 import { isCommandCheck, withoutCheckAddresses } from '../../../../model/vm/service-checks.ts';
 import type { VmSpec } from '../../../../model/vm/vm.ts';
@@ -23,7 +22,6 @@ import type { CopyStep, Part, Step } from '../part.ts';
 export const cardsPart: Part = {
   async create(spec, { nics: addNics = [], cloudInit, firewallGroups }, step) {
     if (addNics.length === 0) return spec;
-    step.context.upgrade.require('nic');
     await step.context.identities.owners.caughtUp(); // for the MAC addresses of other VMs
     const named = step.layout?.nics.map((name, index) => [name, addNics[index] ?? null] as const);
     const cards = named === undefined ? { addNics } : { nics: Object.fromEntries(named) };
@@ -38,14 +36,6 @@ export const cardsPart: Part = {
     if (!step.touches('nics', 'addNics', 'nicSecurity')) return spec;
     // The cloud-init address of a removed card stays, for the next card of that name.
     return withChangedCards(spec, change, { ...spec.cloudInit?.ip, ...change.cloudInit?.ip }, step);
-  },
-  check(spec, { context: { upgrade } }) {
-    if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require('nicQueues');
-    if (spec.nics?.some((nic) => 'filter' in nic)) upgrade.require('addressFilter');
-    if (spec.nics?.some((nic) => 'firewall' in nic)) upgrade.require('firewall');
-    if (spec.nics?.some((nic) => 'guestName' in nic)) upgrade.require('guestName');
-    if (hasDeviceLabels(spec)) upgrade.require('deviceLabel');
-    if (privateBridgesOf(spec).length > 0) upgrade.require('privateNetwork');
   },
   copy(spec, step) {
     const { origin } = step;

@@ -21,11 +21,8 @@ import type { Part } from '../part.ts';
 import type { WholeChange } from '../partial-change.ts';
 
 export const cloudInitPart: Part = {
-  create(spec, { cloudInit: seed }, { context: { upgrade }, origin }) {
+  create(spec, { cloudInit: seed }, { origin }) {
     if (seed === undefined) return spec;
-    upgrade.require('cloudInit');
-    if (seed.instanceId !== undefined) upgrade.require('cloudInitInstanceId');
-    if (seed.removedKeys ?? seed.userDataRevision) upgrade.require('cloudInitChange');
     const cloudInit = seed.ip ? { ...seed, ip: byCardName(seed.ip, spec.nics ?? []) } : seed;
     // A copy keeps user data that an earlier release has accepted.
     const { userData: _, ...others } = cloudInit;
@@ -33,9 +30,8 @@ export const cloudInitPart: Part = {
     assertDataSize(cloudInit.userData ?? '');
     return { ...spec, cloudInit };
   },
-  change(spec, { cloudInit }, { context }) {
+  change(spec, { cloudInit }) {
     if (cloudInit === undefined) return spec;
-    context.upgrade.require('cloudInitChange');
     return withChangedCloudInit(spec, cloudInit);
   },
   copy({ cloudInit, nics = [] }, { origin, source, notes }) {

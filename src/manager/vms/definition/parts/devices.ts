@@ -21,12 +21,11 @@ import { refused } from '../../../refused.ts';
 import type { VmChange } from '../../../requests.ts';
 import { needs } from '../origins.ts';
 import type { Part } from '../part.ts';
-import { assertSettingLevels, withSettings } from './settings.ts';
+import { withSettings } from './settings.ts';
 
 export const devicesPart: Part = {
   change: withChangedRequests,
   check(spec, { context, origin, before = {} }) {
-    assertSettingLevels(spec, context.upgrade, deviceBuses);
     // A VM may keep a pool that the cluster lacks, as after a revert.
     const isNew = (request: DeviceRequest): boolean =>
       !requestsOf(before).some(({ bus, pool }) => bus === request.bus && pool === request.pool);
@@ -50,12 +49,6 @@ export const devicesPart: Part = {
 type Context = Pick<HostContext, 'self' | 'settings'>;
 
 const changeKeys = { pci: ['addPci', 'removePci'], usb: ['addUsb', 'removeUsb'] } as const;
-
-/** Call it before a change is forwarded: a host of an older release would store these fields unchecked. */
-export function assertRequestLevel(change: VmChange, upgrade: HostContext['upgrade']): void {
-  const keys = deviceBuses.flatMap((bus) => [bus, ...changeKeys[bus]]);
-  if (keys.some((key) => change[key]?.length)) upgrade.require('passthrough');
-}
 
 /** Removals come first, so that one change can make a request optional. */
 function withChangedRequests(spec: VmSpec, change: VmChange): VmSpec {

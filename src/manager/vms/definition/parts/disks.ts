@@ -21,7 +21,6 @@ import {
   isObjectDisk,
   pathDisks,
   rbdDisks,
-  usesGuestDevices,
   type VmSpec,
 } from '../../../../model/vm/vm.ts';
 import type { Runner } from '../../../../runner/api.ts';
@@ -35,23 +34,18 @@ import { withImages } from '../rbd-disks.ts';
 import { assertDiskSettings } from '../spec.ts';
 export const disksPart: Part = {
   async create(base, request, { context, vm, layout }) {
-    const { storage, runner, identities, upgrade, projectLimits } = context;
+    const { storage, runner, identities, projectLimits } = context;
     const disks = await Promise.all(base.disks.map((it) => projectLimits.limitScratch(base, it)));
     const spec = withDiskLayout({ ...base, disks }, layout);
-    if (request.cdrom !== undefined) upgrade.require('cdrom');
     await assertPathFormats(request.disks, runner);
     assertPathsFree(spec, identities.owners.besides(vm));
     if (rbdDisks(spec.disks).length === 0) return spec;
-    upgrade.require('cephDisk');
     await identities.owners.caughtUp(); // for the images of other VMs
     return withImages(spec, vm, runner.cephPools, () =>
       storage.vms().filter((one) => one.vm !== vm),
     );
   },
   change: withChangedDisks,
-  check(spec, { context }) {
-    if (usesGuestDevices(spec)) context.upgrade.require('guestDevices');
-  },
   copy(spec, step) {
     const cdroms = cdromNames.flatMap((drive) => cdromOf(spec, drive) ?? []);
     const policy = step.options.policy ?? cdroms[0]?.policy;

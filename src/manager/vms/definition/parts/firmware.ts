@@ -22,10 +22,9 @@ export const firmwarePart: Part = {
 };
 
 export async function assertMayChangeFirmware(
-  { upgrade, views, inUse }: VmContext,
+  { views, inUse }: VmContext,
   vm: VmId,
 ): Promise<void> {
-  upgrade.require('firmware');
   const view = views.find(vm);
   const at = views.running(view);
   if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {

@@ -14,7 +14,6 @@ import {
   sizingOf,
 } from '../../../../model/ha/footprint.ts';
 import { isPrivateBridge } from '../../../../model/network/private-networks.ts';
-import { hasFeature } from '../../../../model/older-releases.ts';
 import { counted } from '../../../../model/text/counted.ts';
 import {
   type HostCapabilities,
@@ -47,18 +46,16 @@ type Hosts = readonly Pick<HaHostView, 'host' | 'offer'>[];
 
 export const hardwarePart: Part = {
   create(base, request, { context, layout }) {
-    const { upgrade } = context;
-    if (!upgrade.has('machineType')) return base;
     const spec = withDiskPlaces(withNewHardware(base, request, hypervisorsOf(context)), layout);
     assertSomeHostCanRun(spec, context.ha.hosts());
-    return withSpareNicPorts(spec, upgrade.level);
+    return withSpareNicPorts(spec);
   },
   change(changed, change, { context, touches, before = changed }) {
     const hosts = context.ha.hosts();
     const touchesCards = touches('nics', 'addNics');
     const touchesModel = touches('machineType', 'cpuModel', 'cpuFlags');
     let spec = touchesCards || touchesModel ? withChangedHardware(changed, change, hosts) : changed;
-    if (touchesCards) spec = withSpareNicPorts(spec, context.upgrade.level);
+    if (touchesCards) spec = withSpareNicPorts(spec);
     const isLarge = [before, spec].some((one) => addressedBytes(one) > maxNarrowMemoryBytes);
     const touchesCpu =
       touches('cpuModel', 'cpuFlags') ||
@@ -87,15 +84,14 @@ export const hardwarePart: Part = {
   },
 };
 
-/** Returns a new VM's definition with the best hardware of the feature level; without, if no host runs virtual machines. */
+/** Returns a new VM's definition with the best hardware; without, if no host runs virtual machines. */
 function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hypervisors): VmSpec {
   const machineType = wanted.machineType ?? commonMachineType(hosts.offers);
   if (machineType === null) return spec;
   const cpu = chooseCpu(spec, wanted, hosts);
   const bare = newHardware(machineType, cpu.cpuModel, { disks: diskNames(spec), nics: [] });
-  const queues = hosts.upgrade.has('nicQueues') && { nicQueueLimit: 8 };
-  const hardware = { ...withCards(withCpu(bare, cpu), spec.nics ?? []), ...queues };
-  return { ...spec, hardware, ...(hosts.upgrade.has('emptyDrive') && { drives: ['cdrom'] }) };
+  const hardware = { ...withCards(withCpu(bare, cpu), spec.nics ?? []), nicQueueLimit: 8 };
+  return { ...spec, hardware, drives: ['cdrom'] };
 }
 
 /** The newest of the machine types that most hosts have; null if no host runs virtual machines. */
@@ -118,7 +114,7 @@ function diskNames(spec: VmSpec): string[] {
   return hardDisks(spec.disks).map(({ name }) => name);
 }
 
-/** Returns the definition with hardware that has its cards. A VM from feature level 0 keeps what its guest knows. */
+/** Returns the definition with hardware that has its cards. A VM of release 0.1.0 keeps what its guest knows. */
 export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hosts): VmSpec {
   const machineType =
     wanted.machineType ?? spec.hardware?.machineType ?? commonMachineType(offersOf(hosts));
@@ -170,9 +166,9 @@ function similarModelsHint({ hardware }: VmSpec, hosts: Hosts): string {
   return similar.length === 0 ? '' : `Similar models: ${similar.slice(-6).join(', ')}. `;
 }
 
-/** From feature level 2 on, a VM gets free ports when it is created, or when its cards change anyway. */
-function withSpareNicPorts(spec: VmSpec, level: number): VmSpec {
-  if (spec.hardware === undefined || !hasFeature(level, 'nicHotplug')) return spec;
+/** A VM gets free ports when it is created, or when its cards change anyway. */
+function withSpareNicPorts(spec: VmSpec): VmSpec {
+  if (spec.hardware === undefined) return spec;
   return { ...spec, hardware: { ...spec.hardware, spareNicPorts: 2 } };
 }
 

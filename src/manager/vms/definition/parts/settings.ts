@@ -12,9 +12,7 @@ import {
   byKey,
   type CompleteSettings,
   copiedSettings,
-  hardwareKeys,
   ownValue,
-  type SettingKey,
   type StoredSettings,
   settingOf,
   storedKeys,
@@ -33,10 +31,7 @@ import { changedClients } from './share.ts';
 const plainKeys = storedKeys.filter((key) => settingOf(key).applies !== 'off');
 
 export const settingsPart: Part = {
-  create(spec, request, { context: { upgrade } }) {
-    assertSettingLevels(request, upgrade, hardwareKeys);
-    return upgrade.has('generationId') ? withNextGeneration(spec) : spec;
-  },
+  create: (spec) => withNextGeneration(spec),
   change(before, change) {
     const { name = before.name, addTags = [], removeTags = [], topology } = change;
     const tags = [...(change.tags ?? before.tags ?? []), ...addTags];
@@ -68,7 +63,6 @@ export const settingsPart: Part = {
       !settings.get('project', project)
     )
       throw unknownProject(project);
-    if (spec.generation !== undefined) upgrade.require('generationId');
     assertSettingLevels(spec, upgrade);
   },
   copy(spec, { origin, source }) {
@@ -88,18 +82,10 @@ export function withSettings<Vm>(vm: Vm, values: AnySettings, keys: typeof store
   return withoutNulls<unknown>(changed) as Vm;
 }
 
-/** Without `keys`, it checks all settings but those of the hardware. */
-export function assertSettingLevels(
-  vm: AnySettings,
-  upgrade: Upgrade,
-  keys?: readonly SettingKey[],
-): void {
-  for (const key of usedKeys(vm, keys)) {
-    const { feature, featureUse, laterFeature } = settingOf(key);
-    const later = laterFeature?.(ownValue(vm, key) as never) ?? null;
-    if (later !== null) upgrade.require(later);
-    const subject = featureUse?.(ownValue(vm, key) as never);
-    if (feature !== undefined && subject !== null) upgrade.require(feature, subject);
+function assertSettingLevels(vm: AnySettings, upgrade: Upgrade): void {
+  for (const key of usedKeys(vm)) {
+    const { feature } = settingOf(key);
+    if (feature !== undefined) upgrade.require(feature);
   }
 }
 

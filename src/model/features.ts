@@ -1,0 +1,13 @@
+// The features that the last release lacks, and the feature level that each of them waits for.
+// See docs/internals/protocols/feature-levels.md.
+
+/** `subject` begins the feature's refusal, which goes on with "needs feature level 8". */
+export const features = {
+  relayReconnect: { level: 8, subject: 'Changing a storage whose disks the daemon relays' },
+  partialChange: {
+    level: 8,
+    subject: 'Changing a part of a setting through a host that cannot reach the VM',
+  },
+} as const;
+
+export type Feature = keyof typeof features;
