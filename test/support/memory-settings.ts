@@ -26,8 +26,6 @@ export function memorySettings(): Omit<ClusterSettings, 'set'> & { set: SetSetti
       }),
     change: (kind, changed, key, condition) =>
       settings.edit((set) => set(kind, changed(settings.get(kind, key)), key), condition),
-    editor: (_, work) => (request, condition) =>
-      settings.edit((set) => work(request, set), condition),
     versionOf: () => null,
     catchUp: async () => {},
     isDamaged: () => false,

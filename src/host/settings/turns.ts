@@ -18,7 +18,7 @@ const grantTimeoutMs = 1000;
 /** A host that is silent for so long during its turn loses it. */
 const silenceMs = 3000;
 /** An edit that hangs must not block all others. */
-export const maxTurnMs = 30_000;
+const maxTurnMs = 30_000;
 
 export interface TurnOptions {
   readonly self: HostId;

@@ -24,7 +24,7 @@ export type BondSettings = {
 export const bondDefaults = { upDelayMs: 5000, downDelayMs: 0, lacpRate: 'fast' } as const;
 
 /** The settings that differ from the defaults, such as `primary eno1`. */
-export function bondOptionTexts(bond: BondSettings): string[] {
+function bondOptionTexts(bond: BondSettings): string[] {
   const { primary, upDelayMs, downDelayMs, lacpRate } = { ...bondDefaults, ...bond };
   return [
     primary !== undefined && `primary ${primary}`,

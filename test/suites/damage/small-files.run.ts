@@ -115,7 +115,7 @@ async function makeOlder(): Promise<void> {
   await ask(`vm start web --on ${victim}`);
   for (const name of [...stateFiles, 'host.crt', 'host.key', launch])
     cpSync(path(name), inFolder('older', name));
-  writeFileSync(inFolder('older', 'data/level.json'), formatLevelFile({ floor: 4, level: 4 }));
+  writeFileSync(inFolder('older', 'data/level.json'), formatLevelFile({ floor: 7, level: 7 }));
   await ask('vm stop web --force');
   await ask('ha arm');
   await ask('policy create later --failures-to-tolerate 1');

@@ -6,10 +6,10 @@ import type { clusterRoutes } from '../../routes/cluster/cluster.ts';
 import type { Handlers } from '../handlers.ts';
 
 export function clusterHandlers(manager: Manager): Handlers<typeof clusterRoutes> {
-  function withConversion(status: UpgradeReply): UpgradeReply {
-    const conversion = manager.conversion();
-    return conversion === null ? status : { ...status, conversion };
-  }
+  const withConversion = (status: UpgradeReply): UpgradeReply => ({
+    ...status,
+    conversion: manager.conversion(),
+  });
   return {
     'GET /v1/cluster': () => manager.health.status(),
     'GET /v1/recoveries': () => manager.recoveries(),

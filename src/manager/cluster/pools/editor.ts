@@ -4,6 +4,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
 import type { HostId } from '../../../model/ids.ts';
+import type { HostDevice } from '../../../model/passthrough/host-device.ts';
 import {
   deviceOf,
   isSameMember,
@@ -17,7 +18,20 @@ import type { SetSetting, SettingWrite } from '../../../model/settings/settings.
 import { namesText } from '../../../model/text/names-text.ts';
 import type { HostContext } from '../../context/host.ts';
 import { assertSettingsKnown, membersOf, membersOn, vmsNaming } from './members.ts';
-import type { PoolEdit } from './messages.ts';
+
+export type PoolEdit = { readonly name: string } & (
+  | { readonly kind: 'create'; readonly pool: StoredPool }
+  | { readonly kind: 'describe'; readonly description: string }
+  | { readonly kind: 'remove' }
+  | {
+      readonly kind: 'add';
+      readonly host: HostId;
+      readonly member: StoredMember;
+      /** What the host has just listed. */
+      readonly devices: readonly HostDevice[];
+    }
+  | { readonly kind: 'removeDevice'; readonly host: HostId; readonly member: StoredMember }
+);
 
 type Editing = HostContext & { readonly set: SetSetting };
 

@@ -30,7 +30,7 @@ import type {
 import type { HostContext } from '../../context/host.ts';
 import { refused } from '../../refused.ts';
 import { additionNotes, admittedDevice, asMember } from './admission.ts';
-import { editPool } from './editor.ts';
+import { editPool, type PoolEdit } from './editor.ts';
 import { LocalDevices } from './local-devices.ts';
 import {
   allMembers,
@@ -42,7 +42,7 @@ import {
   poolCounts,
   vmsNaming,
 } from './members.ts';
-import type { PoolEdit, PoolMessages } from './messages.ts';
+import type { PoolMessages } from './messages.ts';
 
 /** For each of two networks. A client gives up on a question after 5 s. */
 const stateTimeoutMs = 2000;

@@ -3,17 +3,41 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
+import type { FirewallRule } from '../../../model/network/firewall.ts';
 import { firewallLimits, type StoredGroup } from '../../../model/network/firewall-group.ts';
 import { assertRoom } from '../../../model/settings/editor.ts';
 import { unknownProject } from '../../../model/settings/projects.ts';
-import type { SetSetting } from '../../../model/settings/settings.ts';
+import type { SetSetting, SettingWrite } from '../../../model/settings/settings.ts';
 import { entityTag } from '../../../model/vm/entity-tag.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 import { refused, within } from '../../refused.ts';
 import { assertSmall, follows, isGroupId, usedGroups } from './group-copies.ts';
-import type { EditResult, GroupChange, GroupEdit } from './messages.ts';
 import { checkedRule, checkedRules } from './rules.ts';
+
+export type GroupChange = {
+  readonly name?: string;
+  readonly rules?: readonly FirewallRule[];
+  readonly addRule?: { readonly rule: FirewallRule; readonly position?: number };
+  readonly removeRule?: number;
+};
+
+export type GroupEdit = {
+  readonly id: string;
+  /** The group must have one of these entity tags. */
+  readonly ifMatch?: readonly string[];
+} & (
+  | { readonly kind: 'create'; readonly group: StoredGroup }
+  | { readonly kind: 'change'; readonly change: GroupChange }
+  | { readonly kind: 'remove' }
+);
+
+export type EditResult = SettingWrite & {
+  /** What was written or removed. */
+  readonly group: StoredGroup;
+  /** What a change has replaced. */
+  readonly before?: StoredGroup;
+};
 
 type Editing = HostContext & { readonly set: SetSetting };
 

@@ -21,7 +21,14 @@ import type {
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 import { CopyUpdater } from './copy-updater.ts';
-import { editGroup, unknownGroup, vmsWithGroups } from './editor.ts';
+import {
+  type EditResult,
+  editGroup,
+  type GroupChange,
+  type GroupEdit,
+  unknownGroup,
+  vmsWithGroups,
+} from './editor.ts';
 import {
   follows,
   newerCopy,
@@ -30,7 +37,7 @@ import {
   usedGroups,
   withGroupCopies,
 } from './group-copies.ts';
-import type { EditResult, FirewallMessages, GroupChange, GroupEdit } from './messages.ts';
+import type { FirewallMessages } from './messages.ts';
 
 type Context = VmContext & { readonly groupCopies: CopyUpdater };
 

@@ -20,9 +20,6 @@ interface Devices {
 export const isDeviceLabel = (text: string): boolean =>
   new RegExp(deviceLabelRule.pattern).test(text);
 
-export const hasDeviceLabels = ({ disks, nics = [] }: Devices): boolean =>
-  [...disks, ...nics].some(({ label }) => label !== undefined);
-
 export function withoutLabel<Device extends Labelled>({ label: _, ...device }: Device): Device {
   return device as Device;
 }
