@@ -2,7 +2,7 @@
 // they connect and after each change, so that a host which joined through one of them is soon known to all.
 //
 // The sender's level report travels as the payload of its list. A report is thus never seen without the members that
-// its sender knew, and the first release, which ignores the payload, is recognised by sending none.
+// its sender knew.
 
 import { parseAddress } from '../model/address.ts';
 import type { CaMarks } from '../model/ca-rotation.ts';
@@ -60,7 +60,7 @@ export function gossipMembers(options: {
   readonly onChange: () => void;
   /** This host's level report. */
   readonly report: () => JsonValue;
-  /** Called after the host's list was merged; the report is null if it sent none. */
+  /** Called after the host's list was merged. */
   readonly onReport: (from: HostId, report: JsonValue) => void;
 }): MemberGossip {
   const { members, log } = options;
@@ -90,8 +90,7 @@ export function gossipMembers(options: {
       options.onChange();
       broadcast();
     }
-    const report = payload.length === 0 ? null : (JSON.parse(decoder.decode(payload)) as JsonValue);
-    options.onReport(from, report);
+    options.onReport(from, JSON.parse(decoder.decode(payload)) as JsonValue);
   }
 
   peer.on('cluster.members', receive);

@@ -39,9 +39,6 @@ export type Build = {
 
 export const thisBuild: Build = { version, supportedLevel };
 
-/** The only release without feature levels. A host that reports no build runs this one. */
-export const firstRelease: Build = { version: '0.1.0', supportedLevel: 0 };
-
 /** Where a cluster is in its upgrade. Both numbers only grow, and `level` never exceeds `floor`. */
 export type Levels = {
   /** Builds that support less are locked out. */
@@ -50,7 +47,7 @@ export type Levels = {
   readonly level: number;
 };
 
-/** The levels of a cluster that has recorded none. */
+/** Stands for levels that are not recorded. */
 export const noLevels: Levels = { floor: 0, level: 0 };
 
 export const newClusterLevels: Levels = { floor: supportedLevel, level: supportedLevel };

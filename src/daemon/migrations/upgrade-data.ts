@@ -73,7 +73,7 @@ async function raiseStoreFloor({ name, dataDir }: HostConfig, disk: LocalDisk): 
   // The daemon reports a damaged copy of the superblock.
   const log = createLog({ host: name, level: 'error', file: null });
   const at = { disk, folder: storeFolder, host: name, random: createRandom(), log };
-  await openSuperblock({ ...at, floor: oldestLevel }, noted).catch((error: unknown) => {
+  await openSuperblock(at, noted).catch((error: unknown) => {
     if (!isError(error, 'store-damaged')) throw error;
   });
 }

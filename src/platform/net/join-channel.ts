@@ -11,6 +11,7 @@ import {
   errorCatalogue,
   HoldfastError,
 } from '../../model/errors.ts';
+import { oldestLevel, supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { isOlder } from '../../model/revocation.ts';
@@ -18,6 +19,7 @@ import type { Log } from '../../ports/log.ts';
 import { dialSmallSegments } from '../linux/small-segments.ts';
 import { readIdentity } from './identity.ts';
 import { readLines } from './json-lines.ts';
+import { levelProtocols } from './level-negotiation.ts';
 import type { JoinToken } from './pki.ts';
 
 /** The token that the certificate of the connection proves. */
@@ -87,6 +89,8 @@ export function requestJoin(
       cert: credentials.certificate,
       key: credentials.key,
       minVersion: 'TLSv1.3',
+      // So that an old issuer ends the handshake before it admits a host that it could not talk to.
+      ALPNProtocols: levelProtocols(supportedLevel),
       checkServerIdentity: (_, certificate) => {
         const identity = readIdentity(certificate);
         const isIssuer = identity?.role === 'host' && identity.name === issuer;
@@ -154,6 +158,11 @@ function brokenOff(
   if (sent) {
     const message = `${address} closed the connection before it replied: ${cause.message}`;
     return new HoldfastError('outcome-unknown', message, { cause });
+  }
+  if (cause.code === 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL') {
+    const message = `${address} supports none of this release's feature levels, ${oldestLevel} to ${supportedLevel}`;
+    const hint = 'Upgrade the cluster first, or join with the release that its hosts run.';
+    return new HoldfastError('upgrade-required', message, { hint, cause });
   }
   if (/^ERR_SSL|CERT|SIGNATURE/.test(cause.code ?? '')) {
     const message = `${address} rejected the token: it belongs to another host or cluster, is from before a rotation of the CA, or has expired (valid until ${expiresAt.toISOString()})`;

@@ -89,8 +89,7 @@ export interface TlsTransport extends Transport {
 }
 
 const hello = Buffer.from('holdfast transport 2');
-/** Sent instead of the hello to a host that is not admitted. The first release logs this as an unknown protocol; a
- * closed connection would make it suspect its certificate. */
+/** Sent instead of the hello to a host that is not admitted. A closed connection would make it suspect its certificate. */
 const upgradeRequired = Buffer.from('holdfast upgrade required');
 /** Sent instead of the hello to a former installation of a host, which may not know that it was removed. */
 const superseded = Buffer.from('holdfast superseded');
@@ -185,7 +184,7 @@ class MutualTlsTransport implements TlsTransport {
     ];
     this.#server = createServer({
       ...tls,
-      ...(protocols.length > 0 ? { ALPNProtocols: served } : {}),
+      ALPNProtocols: served,
       requestCert: true,
       rejectUnauthorized: true,
       handshakeTimeout: handshakeTimeoutFor(options.idleTimeoutMs ?? defaultIdleTimeoutMs),

@@ -39,7 +39,7 @@ export interface DeviceOptions {
   readonly thresholds?: FullnessThresholds;
   /** When the journal reserves its space; see `JournalBounds.spareAfterMs`. */
   readonly spareAfterMs?: number;
-  /** The store gets at least this floor when it is opened; absent: 0. */
+  /** The store gets at least this floor when it is opened. */
   readonly floor?: number;
   /** The build that opens the store; absent: this one. */
   readonly build?: Build;

@@ -6,7 +6,7 @@
 // a copy that cannot be read could not be rewritten either.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { type Build, buildTooOld, thisBuild } from '../../model/feature-level.ts';
+import { type Build, buildTooOld, oldestLevel, thisBuild } from '../../model/feature-level.ts';
 import {
   type HostId,
   type Incarnation,
@@ -23,7 +23,7 @@ import type { Random } from '../../ports/random.ts';
 import { damaged, fromDisk } from './disk-errors.ts';
 
 export interface SuperblockState {
-  /** Format 3 adds `floor`. The first release opens only format 2, so a store keeps that until it has a floor. */
+  /** Format 3 adds `floor`. A store of format 2 gets it when it is opened. */
   readonly format: 2 | 3;
   /** The feature level that a build must support to open the store. */
   readonly floor?: number;
@@ -72,14 +72,16 @@ export interface StoreLocation {
   readonly host: HostId;
   readonly random: Random;
   readonly log: Log;
-  /** The store gets at least this floor when it is opened. Default: 0. */
+  /** The store gets at least this floor when it is opened, and never less than `oldestLevel`. */
   readonly floor?: number;
   /** The build that opens the store. Default: this one. */
   readonly build?: Build;
 }
 
+const leastFloor = ({ floor = 0 }: StoreLocation): number => Math.max(floor, oldestLevel);
+
 /** The change that raises a store's floor; empty if it is that high already. */
-export function withFloor(state: Pick<SuperblockState, 'floor'>, floor = 0): SuperblockChange {
+export function withFloor(state: Pick<SuperblockState, 'floor'>, floor: number): SuperblockChange {
   return floor > (state.floor ?? 0) ? { format: 3, floor } : {};
 }
 
@@ -159,7 +161,7 @@ class AlternatingSuperblock implements Superblock {
    * made before. */
   async begin(): Promise<void> {
     const step = 1 + Math.floor(this.#at.random.stream('start').next() * 2 ** 32);
-    const raised = withFloor(this.state, this.#at.floor);
+    const raised = withFloor(this.state, leastFloor(this.#at));
     await this.#write({ incarnation: incarnation(this.state.incarnation + step), ...raised });
     // Older builds must refuse the store even if one copy is damaged later.
     if (raised.floor !== undefined) await this.writeOther();
@@ -261,7 +263,8 @@ async function readCopy(disk: LocalDisk, name: string): Promise<SuperblockState 
 async function makeStore(at: StoreLocation): Promise<SuperblockState> {
   const store = at.random.stream('store');
   const state: SuperblockState = {
-    format: 2,
+    format: 3,
+    floor: leastFloor(at),
     generation: 1,
     host: at.host,
     store: storeId(store.id()),
@@ -270,7 +273,6 @@ async function makeStore(at: StoreLocation): Promise<SuperblockState> {
     longestLeaseMs: 0,
     journalGeneration: 0,
     journalSequence: 0,
-    ...withFloor({}, at.floor),
   };
   const draft = `${at.folder}/superblock.new`;
   await writeFile(at.disk, draft, encode(state));

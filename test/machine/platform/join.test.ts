@@ -1,9 +1,12 @@
 import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import fs, { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { describe, expect, it, vi } from 'vitest';
+import { createServer as createTlsServer } from 'node:tls';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { defaultRunDir, initCluster, joinCluster } from '../../../src/daemon/cluster-init.ts';
 import { readConfig, statePaths } from '../../../src/daemon/config.ts';
 import { createJoinTokens } from '../../../src/daemon/join/tokens.ts';
@@ -559,6 +562,18 @@ describe('a signing request', () => {
 });
 
 describe('the feature level', () => {
+  it('of an old issuer ends the join in the handshake', async () => {
+    const first = await newCluster(await temporaryFolder());
+    const token = readJoinToken((await first.tokens.create()).token);
+    const old = createTlsServer({ ALPNProtocols: ['holdfast-level-6'] }).listen(0, '127.0.0.1');
+    onTestFinished(() => void old.close());
+    await once(old, 'listening');
+    const address = `127.0.0.1:${(old.address() as AddressInfo).port}`;
+    await expect(requestJoin(address, token, {})).rejects.toMatchObject({
+      code: 'upgrade-required',
+    });
+  });
+
   const levelFile = (dir: string) => statePaths(join(dir, 'data')).level;
   const levelsIn = (dir: string) => parseLevelFile(readFileSync(levelFile(dir), 'utf8'));
 

@@ -9,11 +9,9 @@ function introduce(a: TestHost, b: TestHost): void {
 }
 
 it.each([
-  [0, 1, 0],
-  [1, 0, 0],
-  [1, 1, 1],
-  [3, 2, 2],
-  [2, 3, 2],
+  [7, 7, 7],
+  [8, 7, 7],
+  [8, 9, 8],
 ])('builds of level %d and %d agree on level %d', async (dialler, acceptor, common) => {
   const a = await startHost('a', { supportedLevel: dialler });
   const b = await startHost('b', { supportedLevel: acceptor });
@@ -28,11 +26,11 @@ it.each([
   ['dials', 'a', 'b'],
   ['accepts', 'b', 'a'],
 ])('an older build that %s loses its session and gets no new one', async (_, oldName, newName) => {
-  const older = await startHost(oldName, { supportedLevel: 0 });
+  const older = await startHost(oldName, { supportedLevel: 7 });
   const newer = await startHost(newName);
   introduce(older, newer);
   await until(() => newer.events.length === 1 && older.events.length === 1);
-  newer.transport.admit((_host, level) => level >= 1);
+  newer.transport.admit((_host, level) => level >= 8);
   await until(() => newer.logged.some((line) => /refused .* its build is older/.test(line)));
   expect(newer.events).toEqual([`up ${oldName}`, `down ${oldName} silent`]);
   expect(older.events.filter((event) => event.startsWith('up'))).toHaveLength(1);

@@ -1,13 +1,6 @@
 // What a host reports about its build and its feature level.
 
-import {
-  type Build,
-  firstRelease,
-  isLevel,
-  type Levels,
-  noLevels,
-  readLevels,
-} from '../../../model/feature-level.ts';
+import { type Build, isLevel, type Levels, readLevels } from '../../../model/feature-level.ts';
 import type { JsonValue } from '../../../model/json.ts';
 
 export type LevelReport = Build & {
@@ -17,14 +10,6 @@ export type LevelReport = Build & {
   readonly saved: Levels;
   /** Why the host cannot save higher levels, or null. */
   readonly problem: string | null;
-};
-
-/** Stands for the report that a host of the first release does not send. */
-export const firstReleaseReport: LevelReport = {
-  ...firstRelease,
-  current: noLevels,
-  saved: noLevels,
-  problem: null,
 };
 
 /** Returns null if the value is not a report. */

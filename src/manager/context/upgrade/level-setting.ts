@@ -9,6 +9,7 @@ import {
   formatLevelFile,
   type Levels,
   noLevels,
+  oldestLevel,
   parseLevelFile,
 } from '../../../model/feature-level.ts';
 import type { Job, Jobs } from '../../../ports/jobs.ts';
@@ -38,7 +39,7 @@ export interface LevelSettingOptions {
   readonly onSaved: () => void;
 }
 
-/** Reads the level file. A missing or damaged file counts as level 0: the store and the other hosts restore the rest.
+/** Reads the level file. The store and the other hosts restore a missing or damaged one.
  * Rejects with `bad-request` if the cluster has locked this build out. */
 export async function loadLevels(file: SmallFile, build: Build, log: Log): Promise<Levels> {
   const levels = await file.read().then(
@@ -69,7 +70,10 @@ export class LevelSetting {
       run: () => this.#attempt(),
     });
     this.#inFile = loaded;
-    this.#current = { floor: Math.max(loaded.floor, store.floor()), level: loaded.level };
+    this.#current = {
+      floor: Math.max(loaded.floor, store.floor(), oldestLevel),
+      level: Math.max(loaded.level, oldestLevel),
+    };
   }
 
   get current(): Levels {

@@ -4,7 +4,6 @@ import type { JsonValue } from '../../../model/json.ts';
 import type { Message } from '../../../peer/typed-peer.ts';
 
 export interface UpgradeMessages {
-  /** Asks for the receiver's `LevelReport`. It may come from any release, so `readReport` validates it. The first
-   * release does not know the message. */
+  /** Asks for the receiver's `LevelReport`. It may come from a later release, so `readReport` validates it. */
   'cluster.level': Message<null, JsonValue>;
 }

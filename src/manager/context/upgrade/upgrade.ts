@@ -13,7 +13,7 @@ import type { Peer } from '../../../peer/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { UpgradeReply } from '../../../schema/cluster/upgrade.ts';
-import { firstReleaseReport, type LevelReport, readReport } from './level-report.ts';
+import { type LevelReport, readReport } from './level-report.ts';
 import { LevelSetting, type LevelSettingOptions } from './level-setting.ts';
 import type { UpgradeMessages } from './messages.ts';
 import { type MemberView, notFinished, upgradeRequired, upgradeStatus } from './upgrade-status.ts';
@@ -75,10 +75,10 @@ export class Upgrade {
     return { ...this.#options.build, current, saved, problem };
   }
 
-  /** Takes the report that came with a host's member list; null if the list came without one. The list must have been
+  /** Takes the report that came with a host's member list. The list must have been
    * merged before: it may name a new member, which must agree too. */
   receive(from: HostId, body: JsonValue): void {
-    const report = body === null ? firstReleaseReport : readReport(body);
+    const report = readReport(body);
     if (report === null) throw new HoldfastError('bad-request', 'The level report is malformed');
     this.#reports.set(from, report);
     if (report.current.floor <= this.#options.build.supportedLevel) this.#merge(report.current);
