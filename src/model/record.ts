@@ -371,49 +371,9 @@ export function isSameStripe(a: PlacedComponent, b: PlacedComponent): boolean {
   return a.stripe === b.stripe && a.stripes === b.stripes && a.stripeBytes === b.stripeBytes;
 }
 
-/** The components whose files must be kept: those of both layouts, the retired ones and the partial ones. */
-export function namedComponents(record: DiskRecord): Component[] {
-  return [...allComponents(record), ...(record.retired ?? []), ...(record.partials ?? [])];
-}
-
 export function withPartials(record: DiskRecord, partials: readonly PartialReplica[]): DiskRecord {
   const { partials: _, ...rest } = record;
   return partials.length === 0 ? rest : { ...rest, partials };
-}
-
-/** All partial replicas, the oldest first: the retired ones, and then those in use. */
-export function placedPartials({
-  blueprint,
-  partials = [],
-  retired = [],
-}: DiskRecord): PlacedPartial[] {
-  const shape = { stripes: stripeCount(blueprint), stripeBytes: blueprint.stripeBytes };
-  const inUse = partials.map(({ id, host, store, sizeBytes, stripe, base, salt }) => {
-    const dataBytes = blueprint.mirrors[0]?.stripes[stripe]?.sizeBytes ?? 0;
-    return { id, host, store, sizeBytes, stripe, ...shape, partial: { base, salt, dataBytes } };
-  });
-  return [...retired.filter(isRetiredPartial), ...inUse];
-}
-
-export function isRetiredPartial(one: RetiredReplica): one is RetiredReplica & PlacedPartial {
-  return one.partial !== undefined;
-}
-
-/** The stripe's complete partial replica and its base, which together can replace the in-sync replicas. Null: it has none. */
-export function mergeablePair(
-  record: DiskRecord,
-  stripe: number,
-): readonly [partial: PartialReplica, base: Component] | null {
-  const partial = record.partials?.find((one) => one.stripe === stripe && one.isComplete);
-  const base = partial && namedComponents(record).find(({ id }) => id === partial.base);
-  return partial && base ? [partial, base] : null;
-}
-
-/** The components that may grow to their size: those of the layout and of the target layout. */
-export function allComponents({ blueprint, next }: DiskRecord): Component[] {
-  return next === undefined
-    ? components(blueprint)
-    : [...components(blueprint), ...components(next)];
 }
 
 /** The voters that decide about a record. A decision needs a majority of each group. */

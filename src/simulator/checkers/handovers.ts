@@ -1,8 +1,8 @@
 // Checks that a host gives a guest up only if another host could run the VM then. Hosts learn of a fault some seconds
 // late, so only an older fault counts against a handover.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import type { HostId } from '../../model/ids.ts';
-import { allComponents } from '../../model/record.ts';
 import { isObjectDisk, rbdDisks, specOf } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { World } from '../world/world.ts';
@@ -48,7 +48,7 @@ export class Handovers {
     for (const disk of disks.filter(isObjectDisk)) {
       const record = records.find(({ vm, name }) => vm === guest.vm && name === disk.name);
       if (record === undefined || disk.required === false) continue;
-      const current = allComponents(record).filter(({ id }) => record.inSync.includes(id));
+      const current = layoutComponents(record).filter(({ id }) => record.inSync.includes(id));
       if (!current.some(({ host }) => isUp(host)))
         return `no current replica of ${disk.name} was up`;
     }

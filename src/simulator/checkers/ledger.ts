@@ -2,9 +2,9 @@
 // stalled proposer may report late, so the ballot decides which record is the newest.
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
+import { layoutComponents, namedComponents } from '../../model/disk-copies.ts';
 import type { ComponentId, ObjectId, VmId } from '../../model/ids.ts';
 import {
-  allComponents,
   type DiskRecord,
   type NamespaceRecord,
   type ObjectRecord,
@@ -33,7 +33,7 @@ export class Ledger {
     this.#newest.set(id, { ballot, record });
     if (record.kind === 'namespace') this.#namespaces.set(record.vm, id);
     if (record.kind === 'disk') {
-      for (const one of [...allComponents(record), ...(record.partials ?? [])])
+      for (const one of namedComponents(record, ['retired', 'retiredPartial']))
         this.#components.set(one.id, id);
     }
     const old = before?.record ?? null;
@@ -101,6 +101,6 @@ export class Ledger {
       this.#namespaces.delete(old.vm);
     }
     if (old.kind !== 'disk') return;
-    for (const one of allComponents(old)) this.#components.delete(one.id);
+    for (const one of layoutComponents(old)) this.#components.delete(one.id);
   }
 }

@@ -1,16 +1,11 @@
 // Purges the items of the recycle bin that hold up the drain of one of this host's devices, or its evacuation. Repair moves
 // them like stopped VMs, so this concerns only those that have no other place.
 
+import { namedComponents } from '../../model/disk-copies.ts';
 import { isError } from '../../model/errors.ts';
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import { hostsNeeded } from '../../model/policy.ts';
-import {
-  type DiskRecord,
-  homeVoters,
-  type NamespaceRecord,
-  namedComponents,
-  votersOf,
-} from '../../model/record.ts';
+import { type DiskRecord, homeVoters, type NamespaceRecord, votersOf } from '../../model/record.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Job, Jobs } from '../../ports/jobs.ts';

@@ -1,11 +1,12 @@
 // Measures what the recycle bin takes of this host's devices, which they report as free, and purges items as soon as a
 // device needs that space. See docs/internals/protocols/recycle-bin.md, "Space".
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import { isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type ComponentId, type HostId, type StoreId } from '../../model/ids.ts';
 import { sum } from '../../model/primitives/totals.ts';
-import { allComponents, isQuorum } from '../../model/record.ts';
+import { isQuorum } from '../../model/record.ts';
 import { moveStateOf } from '../../model/storage/disk-items.ts';
 import { givingWay } from '../../model/storage/recycle-bin.ts';
 import { specOf } from '../../model/vm/vm.ts';
@@ -176,7 +177,7 @@ export class BinSpace {
 
   #sizeOf(id: ComponentId): number {
     const disk = this.#options.directory.disk(objectOf(id));
-    return (disk && allComponents(disk).find((one) => one.id === id)?.sizeBytes) ?? 0;
+    return (disk && layoutComponents(disk).find((one) => one.id === id)?.sizeBytes) ?? 0;
   }
 
   /** The files of a purged item count until the device has their space again. Otherwise the reported space would dip, which

@@ -2,13 +2,13 @@
 // record, because a host that was offline may have missed both the record that added a component and the one that
 // dropped it.
 
+import { namedComponents } from '../../model/disk-copies.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { objectId } from '../../model/ids.ts';
 import {
   compareFences,
   type DiskRecord,
   type Fence,
-  namedComponents,
   type ObjectRecord,
 } from '../../model/record.ts';
 

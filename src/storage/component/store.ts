@@ -2,8 +2,9 @@
 // over the storage network. This file wires its parts: the table of open components, the inventory, the protocol
 // server, the sweeper and one scrub per device.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
-import { allComponents, type DiskRecord, type ObjectRecord } from '../../model/record.ts';
+import { type DiskRecord, type ObjectRecord } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -74,7 +75,7 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
       thick !== true && diskOf(object)?.overcommitted === true,
     isNamed({ object, component }) {
       const record = diskOf(object);
-      return record !== null && allComponents(record).some(({ id }) => id === component);
+      return record !== null && layoutComponents(record).some(({ id }) => id === component);
     },
   });
   const inventory = new ComponentInventory({ self, pool, open, reservations, isDeleted });

@@ -1,9 +1,10 @@
 // Measures what takes the space of this host's devices, and adds the forecasts that are made of it to the heartbeats.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import { componentId, type StoreId, type VmId } from '../../model/ids.ts';
 import type { SpaceOutlook } from '../../model/monitoring/device-space.ts';
 import { sum } from '../../model/primitives/totals.ts';
-import { allComponents, type NamespaceRecord } from '../../model/record.ts';
+import { type NamespaceRecord } from '../../model/record.ts';
 import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
 import { diskName, specOf } from '../../model/vm/vm.ts';
 import type { MeasuredSpace, ReplicaSpace } from '../api/inventory.ts';
@@ -37,7 +38,7 @@ export class SpaceOutlooks {
       const component = componentId(name);
       const record = this.#directory.disk(objectOf(component));
       const owner = record && listedVm(this.#directory, record.vm);
-      const placed = record && allComponents(record).find(({ id }) => id === component);
+      const placed = record && layoutComponents(record).find(({ id }) => id === component);
       if (!record || !owner || !placed) return [];
       const { vm, lock } = owner;
       const isWritten =

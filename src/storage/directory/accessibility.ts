@@ -2,6 +2,7 @@
 // in-sync replica of every stripe, or else its partial replica and the base of that. The answer comes from the directory and the heartbeats, so it is advisory: the
 // registers and the components decide. accessible-vms.ts indexes the same answer for all VMs.
 
+import { mergeablePair } from '../../model/disk-copies.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import {
   components,
@@ -9,7 +10,6 @@ import {
   groupsOf,
   isQuorum,
   majority,
-  mergeablePair,
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';

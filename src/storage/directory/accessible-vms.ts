@@ -9,6 +9,7 @@
 // accessibility.ts defines what makes a VM accessible, and gives the reasons, too. This file has the same answer in
 // another form, and accessible-vms.property.test.ts checks that both agree.
 
+import { mergeablePair } from '../../model/disk-copies.ts';
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
 import {
@@ -16,7 +17,6 @@ import {
   type DiskRecord,
   groupsOf,
   majority,
-  mergeablePair,
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';

@@ -1,13 +1,13 @@
 // What the loss of one more host or device would cost a VM. It reads only the records' actual voters and replicas, so
 // it does not matter which mechanism has put them there.
 
+import { mergeablePair } from '../../model/disk-copies.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import {
   type Component,
   type DiskRecord,
   groupsOf,
   majority,
-  mergeablePair,
   type NamespaceRecord,
 } from '../../model/record.ts';
 import { type Exposure, failureCosts } from '../../model/redundancy.ts';

@@ -1,13 +1,9 @@
 // An object in the recycle bin is stranded while its voters, or those of its VM, lack a majority. It can then neither move nor
 // be purged, so drains, evacuations and the removal of a device leave it behind.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import type { StoreId } from '../../model/ids.ts';
-import {
-  allComponents,
-  type DiskRecord,
-  isQuorum,
-  type NamespaceRecord,
-} from '../../model/record.ts';
+import { type DiskRecord, isQuorum, type NamespaceRecord } from '../../model/record.ts';
 import { isInBin, storedDisks } from '../../model/storage/kept-spares.ts';
 import type { StoreReachable } from './accessibility.ts';
 import type { Directory } from './directory.ts';
@@ -32,6 +28,6 @@ export function strandedOn(directory: Directory, id: StoreId, reachable: StoreRe
         .flatMap((disk) => directory.disk(disk) ?? []),
     )
     .filter((record) => isStranded(directory, record, reachable))
-    .flatMap(allComponents)
+    .flatMap(layoutComponents)
     .filter(({ store }) => store === id).length;
 }

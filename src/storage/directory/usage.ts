@@ -1,9 +1,9 @@
 // Provisioned space, components and votes per store, derived from the directory. The totals are updated record by
 // record, because every placement and every heartbeat needs them.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import {
-  allComponents,
   type Component,
   components,
   type DiskRecord,
@@ -89,7 +89,7 @@ export function trackUsage(directory: Directory): Usage {
     // A thick component took its space when it was made. One of the target layout is in the record before it is made.
     const thick = record.blueprint.thick === true ? components(record.blueprint) : [];
     const goesByData = record.overcommitted === true && record.policy.thick !== true;
-    for (const component of allComponents(record)) {
+    for (const component of layoutComponents(record)) {
       const { id, store, host, sizeBytes } = component;
       const hasSpace = record.inSync.includes(id) || thick.includes(component);
       const awaitedBytes = hasSpace || goesByData ? 0 : sizeBytes;

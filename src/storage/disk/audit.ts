@@ -1,10 +1,11 @@
 // The audit of an open disk: has each in-sync replica check its files, converts those of format 1, and compares them.
 // docs/internals/protocols/checksums.md, "The audit".
 
+import { isRetiredPartial, placedPartials } from '../../model/disk-copies.ts';
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { type DiskRecord, isRetiredPartial, placedPartials } from '../../model/record.ts';
+import { type DiskRecord } from '../../model/record.ts';
 import { isDamage } from '../block/messages.ts';
 import { diskOffset } from '../block/stripe-map.ts';
 import type { Mirror } from '../mirror/mirror.ts';

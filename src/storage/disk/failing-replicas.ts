@@ -2,8 +2,9 @@
 // has lost the files. Once that has lasted long enough, repair rebuilds them. This state outlives the open disk,
 // because offline repair opens a disk only briefly.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import type { ComponentId } from '../../model/ids.ts';
-import { allComponents, type ObjectRecord } from '../../model/record.ts';
+import { type ObjectRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { objectOf } from '../block/orphans.ts';
 
@@ -78,7 +79,7 @@ export class FailingReplicas {
       const isAbsent =
         record.kind === 'disk' &&
         !record.inSync.includes(component) &&
-        allComponents(record).some(({ id }) => id === component);
+        layoutComponents(record).some(({ id }) => id === component);
       if (!isAbsent) this.forget(component);
     }
   }

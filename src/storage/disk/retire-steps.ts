@@ -1,19 +1,17 @@
 // The changes of a disk's record that retire, release and reinstate replicas. Each function returns the new record.
 // docs/internals/protocols/retired-replicas.md.
 
+import { isRetiredPartial, namedComponents, placedPartials } from '../../model/disk-copies.ts';
 import type { ComponentId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import {
   type Component,
   components,
   type DiskRecord,
-  isRetiredPartial,
   isSameStripe,
   isUnopenable,
-  namedComponents,
   type PlacedComponent,
   placedComponents,
-  placedPartials,
   type RetiredReplica,
   type UpToDate,
   withPartials,

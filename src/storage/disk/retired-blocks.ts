@@ -1,10 +1,11 @@
 // Restores a disk's unreadable blocks from its retired replicas.
 // docs/internals/protocols/retired-replicas.md, "Restoring a block".
 
+import { isRetiredPartial } from '../../model/disk-copies.ts';
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { isRetiredPartial, type PlacedPartial, type RetiredReplica } from '../../model/record.ts';
+import { type PlacedPartial, type RetiredReplica } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { type Segment, segments } from '../block/stripe-map.ts';

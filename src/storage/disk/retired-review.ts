@@ -1,8 +1,9 @@
 // The writer's review of its disk's retired replicas: it reads the disk back, restores unreadable blocks from them, and
 // releases them if every block can then be read. docs/internals/protocols/retired-replicas.md.
 
+import { isRetiredPartial } from '../../model/disk-copies.ts';
 import { limits } from '../../model/limits.ts';
-import { type DiskRecord, isRetiredPartial, type RetiredReplica } from '../../model/record.ts';
+import { type DiskRecord, type RetiredReplica } from '../../model/record.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';

@@ -1,16 +1,15 @@
 // Gives found replicas back to their disks. The record changes first, and the files follow the record: out of the former store's
 // folder on this host, and into such a folder on a former host that returns. See docs/internals/protocols/found-replicas.md.
 
+import { namedComponents } from '../../model/disk-copies.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import {
   type Component,
-  components,
   type DiskRecord,
   isQuorum,
   type NamespaceRecord,
-  namedComponents,
   type ObjectRecord,
 } from '../../model/record.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -139,7 +138,7 @@ export class Claims {
     if (store.replicas.get(id) !== find) return; // it was discarded
     const record = directory.disk(objectOf(id));
     const vm = record && directory.namespace(record.vm);
-    const named = record && [...components(record.blueprint), ...(record.retired ?? [])];
+    const named = record && namedComponents(record, ['target', 'partial']);
     const old = named?.find((one) => one.id === id);
     if (old?.formerStores?.at(-1) === store.id && devices.named(old.store) === store.device)
       return this.#putInPlace(find);

@@ -1,9 +1,10 @@
 // Asks the hosts for their found replicas and for the records of their former stores, and answers such questions.
 
+import { namedComponents } from '../../model/disk-copies.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
-import { components, type DiskRecord, namedComponents } from '../../model/record.ts';
+import { components, type DiskRecord } from '../../model/record.ts';
 import type { FoundReplica, StorageFound } from '../api/found.ts';
 import { objectOf } from '../block/orphans.ts';
 import type { RollbackDetector } from '../devices/rollback-detector.ts';

@@ -1,6 +1,7 @@
 // Objects with the state of their components and votes, for status output. Each answer is built on request from the
 // directory, the heartbeats and the progress reports of resyncs.
 
+import { isRetiredPartial, namedComponents, placedPartials } from '../../model/disk-copies.ts';
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import {
@@ -8,12 +9,9 @@ import {
   type Component,
   components,
   type DiskRecord,
-  isRetiredPartial,
   type NamespaceRecord,
-  namedComponents,
   type PlacedComponent,
   placedComponents,
-  placedPartials,
   settledMirrors,
   stripeMoveOf,
   votersOf,
@@ -132,9 +130,7 @@ export class ObjectViews {
       const partials = placedPartials(record);
       const usable = (some: readonly Component[]): HostId[] =>
         bytes < record.sizeBytes ? some.filter(isHere).map(({ host }) => host) : [];
-      const away = [...components(record.blueprint), ...retired, ...partials].filter(
-        (one) => !isHere(one),
-      );
+      const away = namedComponents(record, ['target']).filter((one) => !isHere(one));
       disks.push({
         awayHosts: away.map(({ host }) => host),
         retiredHosts: usable(retired),

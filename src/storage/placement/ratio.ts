@@ -1,11 +1,11 @@
 // Holds disks that come back from the recycle bin to a configured ratio of overcommitment. They stay on their devices, where
 // they have not counted as provisioned meanwhile. Like a copy, they are limited only by a strict ratio.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId, StoreId } from '../../model/ids.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { allComponents } from '../../model/record.ts';
 import type { Directory } from '../directory/directory.ts';
 import { devicesAt, type PlacementHost } from './offers.ts';
 
@@ -22,7 +22,7 @@ export function assertWithinRatio(
   present: readonly ObjectId[] = [],
 ): void {
   const bytesOn = (store: StoreId, disks: readonly ObjectId[]): number => {
-    const parts = disks.flatMap((id) => directory.disk(id) ?? []).flatMap(allComponents);
+    const parts = disks.flatMap((id) => directory.disk(id) ?? []).flatMap(layoutComponents);
     return sum(parts.map((one) => (one.store === store ? one.sizeBytes : 0)));
   };
   for (const host of hostViews.workingHosts()) {

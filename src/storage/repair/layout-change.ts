@@ -1,6 +1,7 @@
 // Carries out the changes that layout-plan.ts has decided, on a disk that this host has open. It creates the new components, and
 // then hands them to the open disk, which changes the record.
 
+import { namedComponents } from '../../model/disk-copies.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type ComponentId, componentId, type StoreId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
@@ -9,7 +10,6 @@ import {
   type Component,
   components,
   type DiskRecord,
-  namedComponents,
   type ObjectRecord,
 } from '../../model/record.ts';
 import { isOrphan, objectOf } from '../block/orphans.ts';

@@ -1,6 +1,7 @@
 // Decides the next change of the layout of a disk that this host has open, and where its copy goes. For a copy that goes by the
 // disk's data, it has the data measured first. layout-change.ts carries the changes out.
 
+import { placedPartials } from '../../model/disk-copies.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
@@ -9,7 +10,6 @@ import {
   components,
   type DiskRecord,
   placedComponents,
-  placedPartials,
   stripeMoveOf,
 } from '../../model/record.ts';
 import { objectDisks, specOf } from '../../model/vm/vm.ts';

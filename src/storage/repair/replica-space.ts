@@ -1,8 +1,9 @@
 // The space for new replicas of overcommitted disks. Placement goes by a disk's size, which says nothing about whether
 // the data of such a disk fits. See docs/internals/protocols/space.md.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
-import { allComponents, type Component, type DiskRecord } from '../../model/record.ts';
+import { type Component, type DiskRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { SpaceDemand, StorageSpace } from '../api/space.ts';
 import { estimateDataBytes } from '../block/data-estimate.ts';
@@ -209,7 +210,7 @@ export function isOvercommitted({ overcommitted, blueprint, policy }: DiskRecord
 }
 
 export function outOfSync(record: DiskRecord): Component[] {
-  return allComponents(record).filter(({ id }) => !record.inSync.includes(id));
+  return layoutComponents(record).filter(({ id }) => !record.inSync.includes(id));
 }
 
 /** The record as it will be once its copies go by its data. Null: they do already, or the disk is thick. */

@@ -1,14 +1,10 @@
 // What is left of a VM for a recovery: the newest records that the directory or any adopted drive has, with each unreachable
 // component at the host where its files have been found. These records are never stored.
 
+import { namedComponents } from '../../model/disk-copies.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
-import {
-  type Component,
-  type DiskRecord,
-  namedComponents,
-  type PartialReplica,
-} from '../../model/record.ts';
+import { type Component, type DiskRecord, type PartialReplica } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { objectOf } from '../block/orphans.ts';

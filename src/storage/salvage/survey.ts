@@ -1,5 +1,6 @@
 // Finds the components of a disk that can still be read, and ranks those of each stripe.
 
+import { isRetiredPartial, placedPartials } from '../../model/disk-copies.ts';
 import { asHoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import {
@@ -7,13 +8,11 @@ import {
   compareFences,
   components,
   type DiskRecord,
-  isRetiredPartial,
   isSameStripe,
   type PartialReplica,
   type PlacedComponent,
   type PlacedPartial,
   placedComponents,
-  placedPartials,
 } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { SurvivingDisk, SurvivingPartial, SurvivorState } from '../api/salvage.ts';

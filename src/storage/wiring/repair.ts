@@ -1,8 +1,8 @@
 // Wires background work: repair of running and powered-off VMs, and garbage collection of components and tombstones.
 
+import { layoutComponents } from '../../model/disk-copies.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import type { DiskRecord } from '../../model/record.ts';
-import { allComponents } from '../../model/record.ts';
 import { hasPartialReplicas, hasVoteRetreat } from '../../model/settings/settings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { BinLeaving } from '../bin/leaving.ts';
@@ -206,7 +206,7 @@ function wireDrains(
     const isWorking = ({ store }: { store: StoreId }): boolean => parts.isReachable(self, store);
     const kept = [...awaitingRelease(previous), ...(previous.partials ?? [])].filter(isWorking);
     if (kept.length === 0 && !view.relocations.hasDrainedReplica(previous)) return;
-    for (const store of new Set([...allComponents(previous), ...kept].map((one) => one.store))) {
+    for (const store of new Set([...layoutComponents(previous), ...kept].map((one) => one.store))) {
       if (isWorking({ store }) && usage.retiredOn(store) + usage.partialsOn(store) > 0) continue;
       const name = devices.named(store)?.name;
       const isAsked = parts.options.settings?.get('deviceDrain', store) != null;

@@ -6,7 +6,7 @@ export const outageBugs: readonly PlantedBug[] = [
   {
     name: 'outage: a resync deletes the good copy in the partial replica',
     why: 'a block that has rotted on the last whole replica is neither healed from it nor kept',
-    file: 'model/record.ts',
+    file: 'model/disk-copies.ts',
     find: 'return [...retired.filter(isRetiredPartial), ...inUse];',
     replace: 'return [];',
     foundBy: ['last-copy-kept'],

@@ -1,13 +1,9 @@
 // Checks the invariants of disk writes: which replicas may be written, and which must hold a write when it is
 // acknowledged to the guest. The newest committed record alone says which replicas are in sync.
 
+import { mergeablePair } from '../../../model/disk-copies.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../../model/ids.ts';
-import {
-  type Component,
-  compareFences,
-  type DiskRecord,
-  mergeablePair,
-} from '../../../model/record.ts';
+import { type Component, compareFences, type DiskRecord } from '../../../model/record.ts';
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import { rbdDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';

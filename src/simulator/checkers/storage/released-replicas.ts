@@ -1,10 +1,10 @@
 // Says which blocks may go with a retired replica, as docs/reference/failures.md has it under "Repair destroys no good data".
 
+import { namedComponents } from '../../../model/disk-copies.ts';
 import type { ComponentId, ObjectId } from '../../../model/ids.ts';
 import {
   componentsOfStripe,
   type DiskRecord,
-  namedComponents,
   type RetiredReplica,
   stripeCount,
 } from '../../../model/record.ts';

@@ -1,8 +1,9 @@
 // Remembers which copies of blocks the injected faults have spoiled, to tell a loss that no protocol could have avoided from
 // one that is Holdfast's fault. docs/internals/simulator.md lists these exceptions.
 
+import { layoutComponents } from '../../../model/disk-copies.ts';
 import type { ObjectId } from '../../../model/ids.ts';
-import { allComponents, type DiskRecord } from '../../../model/record.ts';
+import { type DiskRecord } from '../../../model/record.ts';
 import { objectDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import type { StepKind } from '../../../scenario/scenario.ts';
@@ -91,7 +92,7 @@ export class SpoiledCopies implements Observer {
       for (const id of point.added) this.#torn.inUse(fileOf(id), nowMs);
     if (point.at === 'register.committed') this.#noteFound(point.object, nowMs);
     const opened = point.at === 'disk.opened' ? this.#ledger.disk(point.object) : null;
-    for (const { id, host } of opened ? allComponents(opened) : []) {
+    for (const { id, host } of opened ? layoutComponents(opened) : []) {
       if (opened?.inSync.includes(id) && this.#world.machine(host).host !== null)
         this.#torn.inUse(fileOf(id), nowMs);
     }

@@ -2,12 +2,8 @@
 // by reading it, else with `disk accept`, else with `vm recover`.
 
 import type { Manager } from '../../../manager/api.ts';
-import {
-  type DiskRecord,
-  type NamespaceRecord,
-  namedComponents,
-  votersOf,
-} from '../../../model/record.ts';
+import { namedComponents } from '../../../model/disk-copies.ts';
+import { type DiskRecord, type NamespaceRecord, votersOf } from '../../../model/record.ts';
 import { moveStateOf } from '../../../model/storage/disk-items.ts';
 import { objectDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Invariants } from '../../checkers/invariants.ts';

@@ -1,9 +1,10 @@
 // Fault points in the middle of a copy between replicas. The product has no probe there: a copy reaches its point whenever
 // a guest's block is written to a replica that is not in sync.
 
+import { layoutComponents } from '../../../model/disk-copies.ts';
 import type { ComponentId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
-import { allComponents, components, type DiskRecord } from '../../../model/record.ts';
+import { components, type DiskRecord } from '../../../model/record.ts';
 import type { OnDevice } from '../../../scenario/steps/stage.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
 import { fileOf } from '../../checkers/storage/replicas.ts';
@@ -39,7 +40,8 @@ export class ReplicaCopies {
 
   committed(record: DiskRecord): void {
     const kind = this.#kindOfAdded(record);
-    for (const { id } of allComponents(record)) if (!this.#kinds.has(id)) this.#kinds.set(id, kind);
+    for (const { id } of layoutComponents(record))
+      if (!this.#kinds.has(id)) this.#kinds.set(id, kind);
     for (const id of record.inSync) this.#kinds.set(id, 'resync');
     this.#mirrors.set(record.id, record.blueprint.mirrors.length);
   }

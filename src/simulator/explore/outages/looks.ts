@@ -1,6 +1,7 @@
 // Looks at the VMs while failures last: which of them write, which have lost data, and whether one absent host has cost an object
 // its quorum. After the failures have ended, most of that can no longer be seen.
 
+import { mergeablePair } from '../../../model/disk-copies.ts';
 import type { ClusterEvent } from '../../../model/events.ts';
 import type { HostId, ObjectId, VmId } from '../../../model/ids.ts';
 import { append } from '../../../model/primitives/multimap.ts';
@@ -9,7 +10,6 @@ import {
   components,
   type DiskRecord,
   isQuorum,
-  mergeablePair,
   type NamespaceRecord,
   type ObjectRecord,
   type Voter,

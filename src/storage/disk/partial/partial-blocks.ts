@@ -1,10 +1,11 @@
 // What a disk's partial replicas, in use or retired, hold of a block that no in-sync replica can read. Their files are read
 // without a fence and without their checksums, so the caller needs the expected checksum or an operator's consent.
 
+import { placedPartials } from '../../../model/disk-copies.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
 import { limits } from '../../../model/limits.ts';
-import { type DiskRecord, type PlacedPartial, placedPartials } from '../../../model/record.ts';
+import { type DiskRecord, type PlacedPartial } from '../../../model/record.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import { pieceBytes } from '../../block/piece-map.ts';
 import { type Segment, segments } from '../../block/stripe-map.ts';

@@ -1,14 +1,10 @@
 // The partial replicas of an open disk, from their creation to their removal or merge. One that is complete gets every
 // write, or leaves the record first. docs/internals/protocols/partial-replicas.md.
 
+import { mergeablePair } from '../../../model/disk-copies.ts';
 import { asHoldfastError, isError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
-import {
-  type Component,
-  type DiskRecord,
-  mergeablePair,
-  type PartialReplica,
-} from '../../../model/record.ts';
+import { type Component, type DiskRecord, type PartialReplica } from '../../../model/record.ts';
 import type { Timer } from '../../../ports/clock.ts';
 import { isDamage } from '../../block/messages.ts';
 import type { RegionSet } from '../../block/region-set.ts';

@@ -1,14 +1,13 @@
 // Decides which stripes get a partial replica and where, and which no longer need theirs. Safety does not depend on it.
 
+import { mergeablePair, namedComponents } from '../../../model/disk-copies.ts';
 import type { HostId, StoreId } from '../../../model/ids.ts';
 import type { Timings } from '../../../model/limits.ts';
 import {
   type Component,
   componentsOfStripe,
   type DiskRecord,
-  mergeablePair,
   type NamespaceRecord,
-  namedComponents,
   type PartialReplica,
   stripeMoveOf,
 } from '../../../model/record.ts';

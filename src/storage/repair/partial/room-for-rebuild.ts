@@ -1,13 +1,9 @@
 // Decides whether a partial replica is all that keeps its disk from a new whole replica.
 
+import { namedComponents, placedPartials } from '../../../model/disk-copies.ts';
 import { componentId, type HostId, type StoreId } from '../../../model/ids.ts';
 import { sum } from '../../../model/primitives/totals.ts';
-import {
-  type DiskRecord,
-  namedComponents,
-  type PlacedPartial,
-  placedPartials,
-} from '../../../model/record.ts';
+import { type DiskRecord, type PlacedPartial } from '../../../model/record.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import { objectOf } from '../../block/orphans.ts';

@@ -1,8 +1,9 @@
 // The load of each device by three measures, as it will be after the moves that are planned so far.
 
+import { layoutComponents } from '../../../model/disk-copies.ts';
 import type { HostId, StoreId } from '../../../model/ids.ts';
 import { limits } from '../../../model/limits.ts';
-import { allComponents, type Component, type DiskRecord } from '../../../model/record.ts';
+import { type Component, type DiskRecord } from '../../../model/record.ts';
 import {
   devicesAt,
   isLastChoice,
@@ -146,7 +147,7 @@ export class DeviceLoads {
   }
 
   add(disk: BalancedDisk): void {
-    for (const component of allComponents(disk.record)) {
+    for (const component of layoutComponents(disk.record)) {
       this.of(component.store)?.count(disk, component, 1);
       this.of(component.store)?.awaitRest(disk, component);
     }

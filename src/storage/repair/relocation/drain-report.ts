@@ -1,10 +1,10 @@
 // Reports what is left on a device, and what keeps each replica from leaving. The same report decides whether a drain
 // may begin, so a refusal and a stuck drain give the same reasons.
 
+import { layoutComponents } from '../../../model/disk-copies.ts';
 import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
 import {
-  allComponents,
   type Component,
   components,
   type DiskRecord,
@@ -90,7 +90,7 @@ function* leaversOf(
     (record) => partialOn(context, record, stores) ?? retiredOn(context, record, stores),
   );
   const moving = yield* flatMapOf(disks, (record) => {
-    const here = allComponents(record).filter((one) => stores.has(one.store));
+    const here = layoutComponents(record).filter((one) => stores.has(one.store));
     if (here.length === 0 || isStranded(directory, record, context.isStoreReachable)) return [];
     const vm = directory.namespace(record.vm);
     const obstacle = obstacles.get(record) ?? shortages.get(record.id) ?? null;
@@ -118,7 +118,7 @@ function partialOn(
 ): Leaver[] | null {
   const isHere = ({ host, store }: Component) => stores.has(store) && isStoreReachable(host, store);
   if (record.kind !== 'disk' || record.partials?.some(isHere) !== true) return null;
-  if (allComponents(record).some(isHere)) return null;
+  if (layoutComponents(record).some(isHere)) return null;
   const vm = directory.namespace(record.vm);
   const problem = hasClient(vm, record)
     ? null
@@ -136,7 +136,7 @@ function retiredOn(
   if (record.kind !== 'disk') return [];
   const isHere = ({ host, store }: Component): boolean =>
     stores.has(store) && context.isStoreReachable(host, store);
-  if (!awaitingRelease(record).some(isHere) || allComponents(record).some(isHere)) return [];
+  if (!awaitingRelease(record).some(isHere) || layoutComponents(record).some(isHere)) return [];
   const vm = context.directory.namespace(record.vm);
   const obstacle = obstacleOf(context, record, () => false);
   return [
@@ -157,7 +157,7 @@ function disksOn(
   test: (store: StoreId) => boolean,
 ): Work<DiskRecord[]> {
   return flatMapOf([...directory.entries()], ({ record }) =>
-    record.kind === 'disk' && allComponents(record).some(({ store }) => test(store))
+    record.kind === 'disk' && layoutComponents(record).some(({ store }) => test(store))
       ? [record]
       : [],
   );
@@ -236,7 +236,7 @@ function* usedShares(
 ): Work<Map<StoreId, number>> {
   const sizes = new Map<StoreId, number>();
   yield* forEachOf(disks.filter(isOvercommitted), (record) => {
-    for (const { store, sizeBytes } of allComponents(record))
+    for (const { store, sizeBytes } of layoutComponents(record))
       sizes.set(store, (sizes.get(store) ?? 0) + sizeBytes);
   });
   const shares = new Map<StoreId, number>();

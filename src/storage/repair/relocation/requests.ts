@@ -1,12 +1,12 @@
 // Implements `StorageRelocation`: orders the relocations that bring a VM's replicas to its host, and reports on
 // evacuations and drains.
 
+import { layoutComponents } from '../../../model/disk-copies.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { limits } from '../../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../../model/policy.ts';
 import {
-  allComponents,
   type DiskRecord,
   homeVoters,
   type NamespaceRecord,
@@ -144,7 +144,7 @@ function* recordsOn({ directory, isStoreReachable }: RelocationContext, name: Ho
     if (record.kind === 'tombstone') continue;
     const hasVote = [...votersOf(record), ...homeVoters(record)].some(({ host }) => host === name);
     const hasReplica =
-      record.kind === 'disk' && allComponents(record).some(({ host }) => host === name);
+      record.kind === 'disk' && layoutComponents(record).some(({ host }) => host === name);
     if ((hasVote || hasReplica) && !isStranded(directory, record, isStoreReachable))
       yield { record, hasVote, hasReplica };
   }

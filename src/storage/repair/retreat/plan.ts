@@ -1,13 +1,13 @@
 // Decides whether the votes of an object retreat, return or stay, from its record and this host's view of the cluster.
 // Nothing here has an effect. See docs/internals/protocols/vote-retreat.md.
 
+import { mergeablePair } from '../../../model/disk-copies.ts';
 import type { HostId } from '../../../model/ids.ts';
 import { crc32 } from '../../../model/primitives/crc32.ts';
 import {
   type DiskRecord,
   homeVoters,
   isMajority,
-  mergeablePair,
   type NamespaceRecord,
   placedComponents,
   type Seat,

@@ -1,8 +1,8 @@
 // Moves an exported disk to another worker (docs/internals/protocols/workers.md, "Moving a disk"). To the disk protocol
 // this is a writer that flushes and closes, and a new one that opens. The clients keep their sockets.
 
+import { layoutComponents } from '../../../model/disk-copies.ts';
 import { isError } from '../../../model/errors.ts';
-import { allComponents } from '../../../model/record.ts';
 import { pause, settlesWithin } from '../../../ports/clock.ts';
 import type { DiskRequest } from '../../disk/open-disk.ts';
 import type { ExportOptions } from '../../export/data-plane.ts';
@@ -74,7 +74,7 @@ async function prepare({ disk, to }: DiskMove): Promise<boolean> {
   const { clock, change, object } = disk.seat.at.options;
   // An open disk needs no quorum of its voters, but the next opening does.
   const record = await change(object, (current) => current);
-  const replicas = allComponents(record);
+  const replicas = layoutComponents(record);
   if (!replicas.every(({ id }) => record.inSync.includes(id))) return false;
   const hosts = replicas.map(({ host }) => host);
   if (!(await to.calls.call('connect', object, hosts))) return false;
