@@ -7,8 +7,8 @@ import { closed, field, numberOrNull, text, texts } from '../common.ts';
 export const Gap = closed({
   host: text('Name of the host.'),
   reason: field(
-    Type.Enum([...gapReasons]),
-    '`incomplete`: it answered, but cannot use all its files.',
+    Type.Enum([...gapReasons, 'olderRelease', 'upgradePending']),
+    '`incomplete`: it answered, but cannot use all its files. `olderRelease` and `upgradePending` are no longer sent.',
   ),
   copiesOn: texts('The hosts whose copies of its events were searched.'),
   copiedUntil: numberOrNull('The time of the last event in those copies.'),
