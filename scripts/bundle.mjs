@@ -112,7 +112,7 @@ const atStart = new Set(
 for (const { imports } of atStart)
   for (const chunk of chunks) if (imports.includes(chunk.fileName)) atStart.add(chunk);
 for (const chunk of chunks) {
-  const isLarge = !chunk.isEntry && chunk.code.length > 60_000;
+  const isLarge = !chunk.isEntry && chunk.code.length > (atStart.has(chunk) ? 20_000 : 60_000);
   if (chunk.name === 'shell' || (isLarge && (target === undefined || atStart.has(chunk))))
     addCodeCache(chunk.fileName);
 }
