@@ -198,7 +198,8 @@ export class TlsDialer {
   #logFailure(route: Route, { reason, dial }: SessionClose): void {
     const { network, log } = this.#options;
     const fields = { network, host: route.host };
-    const message = `cannot reach ${route.host} at ${route.address}: ${reason}`;
+    const cause = dial === 'otherRelease' ? 'its release supports other feature levels' : reason;
+    const message = `cannot reach ${route.host} at ${route.address}: ${cause}`;
     route.refusals = dial === 'beforeHello' ? route.refusals + 1 : 0;
     if (dial === 'otherCa' && !route.hasOtherCa) {
       log.warn(

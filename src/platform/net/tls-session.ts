@@ -20,11 +20,13 @@ const maxQueuedBytes = 4 * limits.maxFrameBytes;
 const maxAheadBytes = 4 * 1024 * 1024;
 
 /** How a session has failed to come up. `beforeHello`: the other host has rejected this one's certificate, or the dial
- * was out of turn. The two look the same from here. `otherCa`: no trusted CA has signed the other host's. */
-type DialFailure = 'refused' | 'timedOut' | 'beforeHello' | 'otherCa';
+ * was out of turn. The two look the same from here. `otherCa`: no trusted CA has signed the other host's.
+ * `otherRelease`: the two builds have no feature level in common. */
+type DialFailure = 'refused' | 'timedOut' | 'beforeHello' | 'otherCa' | 'otherRelease';
 
 const dialFailures: Readonly<Record<string, DialFailure>> = {
   ECONNREFUSED: 'refused',
+  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL: 'otherRelease',
   SELF_SIGNED_CERT_IN_CHAIN: 'otherCa',
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'otherCa',
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'otherCa',

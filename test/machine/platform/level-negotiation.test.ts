@@ -1,6 +1,10 @@
 // Hosts of different builds on a real TLS network.
 
-import { expect, it } from 'vitest';
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { createServer } from 'node:tls';
+import { expect, it, onTestFinished } from 'vitest';
+import { hostId } from '../../../src/model/ids.ts';
 import { startHost, type TestHost, until } from './fixture.ts';
 
 function introduce(a: TestHost, b: TestHost): void {
@@ -20,6 +24,17 @@ it.each([
   introduce(a, b);
   await until(() => a.events.includes('up b') && b.events.includes('up a'));
   expect([...seen]).toEqual([common]);
+});
+
+it('a host logs why it cannot reach a build below the oldest level', async () => {
+  const host = await startHost('a');
+  const old = createServer({ ALPNProtocols: ['holdfast-level-6'] }).listen(0, '127.0.0.1');
+  onTestFinished(() => void old.close());
+  await once(old, 'listening');
+  const { port } = old.address() as AddressInfo;
+  host.transport.setPeers(new Map([[hostId('b'), `127.0.0.1:${port}`]]));
+  await until(() => host.logged.some((line) => line.includes('cannot reach b')));
+  expect(host.logged.join()).toContain('its release supports other feature levels');
 });
 
 it.each([
