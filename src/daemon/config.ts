@@ -1,6 +1,7 @@
 // The configuration of one host: read from YAML, validated in full, and turned into numbers, absolute paths and
 // defaults, so that no other module meets an unusable value.
 
+import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { type Address, type NetworkName, parseAddress, readAddress } from '../model/address.ts';
@@ -10,6 +11,7 @@ import { type HostId, hostId, type StoreId, storeId, type VmId, vmId } from '../
 import {
   timings as defaultTimings,
   limits,
+  type TimingName,
   type Timings,
   timingKey,
   timingNames,
@@ -27,7 +29,6 @@ import { durationAt, sizeAt } from '../yaml/scalars.ts';
 import { readBySchema } from '../yaml/schema.ts';
 import { readConfigText } from './config-change.ts';
 import { type ConfigSettings, configSchema } from './config-schema.ts';
-import { withCurrentKeys } from './migrations/config-file.ts';
 
 export type { ConfigSettings } from './config-schema.ts';
 
@@ -131,6 +132,15 @@ function guestSocket(runDir: string): string {
   const { heartbeatSocket } = runFiles(runDir, vm);
   const served = diskSocket(runDir, vm, `disk${limits.maxDisks - 1}`);
   return served.length > heartbeatSocket.length ? served : heartbeatSocket;
+}
+
+/** Translates the text of an older release. A daemon stores the result when it starts. */
+export function withCurrentKeys(text: string, file: string): string {
+  const formerKeys = /\b(finishAfter|agingInterval)(?=["']?\s*:)/g;
+  const renamed = text.replace(formerKeys, (name) => timingKey(name as TimingName));
+  // Release 0.2.0 took `~` for a folder beside the file, so a host may have its data there.
+  if (!existsSync(join(dirname(file), '~'))) return renamed;
+  return renamed.replace(/(?<=:\s+["']?)~(?=[/"'])/g, './~');
 }
 
 /** Rejects with `bad-request`, one line per error. */

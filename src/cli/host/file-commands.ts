@@ -14,7 +14,7 @@ export function addFileCommands(host: Command, session: Session): void {
     )
     .examples('holdfast host reissue-certificate --config /var/lib/holdfast/config.yaml')
     .action(async ({ config, caKey }) => {
-      const { reissueCertificate } = await import('../../daemon/files/repairs.ts');
+      const { reissueCertificate } = await import('../../daemon/repairs.ts');
       const name = await reissueCertificate(config, caKey);
       const text = `${name} has a new key and certificate. Start its daemon.\n`;
       session.print({ host: name }, () => text);
@@ -29,7 +29,7 @@ export function addFileCommands(host: Command, session: Session): void {
     )
     .examples('holdfast host accept-members --config /var/lib/holdfast/config.yaml')
     .action(async ({ config }) => {
-      const { acceptMembers } = await import('../../daemon/files/repairs.ts');
+      const { acceptMembers } = await import('../../daemon/repairs.ts');
       const path = await acceptMembers(config);
       session.print({ path }, () => `${path} has a new checksum. Start the daemon.\n`);
     });

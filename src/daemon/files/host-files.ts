@@ -6,12 +6,14 @@ import type { Host } from '../../host/create-host.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { copyOf, type FileDamage } from '../../model/primitives/seal.ts';
+import { openLocalDisk } from '../../platform/disk/disk.ts';
 import type { Members } from '../../platform/net/members.ts';
 import { clusterIdOf } from '../../platform/net/pki.ts';
+import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import { HostCredentials } from '../ca/host-credentials.ts';
 import { readCaKey, sharedCaKeyPath } from '../ca-key.ts';
-import { type HostConfig, statePaths } from '../config.ts';
+import { type HostConfig, readConfig, statePaths } from '../config.ts';
 import { checkCredentialFiles, keepCertificateCopies } from './credential-files.ts';
 import { openMemberList, openStateFiles, type StateFiles } from './state-files.ts';
 
@@ -33,6 +35,21 @@ export function assertHasData({ dataDir, name }: HostConfig): void {
   if ([members, copyOf(members)].some(existsSync)) return;
   const why = `there is no ${members}. Is its disk mounted? If the disk is lost, start with an empty directory and a copy of that file from another host`;
   throw new HoldfastError('conflict', `${dataDir} is not the data directory of ${name}: ${why}`);
+}
+
+/** The lock of the store keeps a daemon out. */
+export async function whileStopped<T>(
+  file: string,
+  work: (config: HostConfig, store: LocalDisk) => Promise<T>,
+): Promise<T> {
+  const config = await readConfig(file);
+  assertHasData(config);
+  const store = await openLocalDisk(statePaths(config.dataDir).store);
+  try {
+    return await work(config, store);
+  } finally {
+    store.close();
+  }
 }
 
 /** The store must be locked, because repairs write. */

@@ -1,20 +1,10 @@
 // Rewrites what a host's configuration file has from an older release: the former keys of two timings, and paths below a
 // folder `~`. Every line keeps its number and its comment, and the last release reads the result too.
 
-import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { type TimingName, timingKey } from '../../model/limits.ts';
 import type { Log } from '../../ports/log.ts';
+import { withCurrentKeys } from '../config.ts';
 import { readConfigText, whileConfigLocked, writeConfig } from '../config-change.ts';
-
-export function withCurrentKeys(text: string, file: string): string {
-  const formerKeys = /\b(finishAfter|agingInterval)(?=["']?\s*:)/g;
-  const renamed = text.replace(formerKeys, (name) => timingKey(name as TimingName));
-  // Release 0.2.0 took `~` for a folder beside the file, so a host may have its data there.
-  if (!existsSync(join(dirname(file), '~'))) return renamed;
-  return renamed.replace(/(?<=:\s+["']?)~(?=[/"'])/g, './~');
-}
 
 /** Never rejects, because `readConfig` also understands the old text. A file that is up to date is not written. */
 export async function rewriteConfig(file: string, log: Log): Promise<void> {

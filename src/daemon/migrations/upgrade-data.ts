@@ -16,7 +16,7 @@ import { readEndNote } from '../../storage/journal/end-note.ts';
 import { openSuperblock } from '../../storage/journal/superblock.ts';
 import { type HostConfig, statePaths } from '../config.ts';
 import { checkCredentialFiles } from '../files/credential-files.ts';
-import { whileStopped } from '../files/repairs.ts';
+import { whileStopped } from '../files/host-files.ts';
 import { openStateFiles } from '../files/state-files.ts';
 import { floorInLevelFile, floorInStore, floorOfData } from './data-level.ts';
 import { sealOldFiles } from './seals.ts';

@@ -6,7 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { readConfig } from '../../../src/daemon/config.ts';
-import { whileStopped } from '../../../src/daemon/files/repairs.ts';
+import { whileStopped } from '../../../src/daemon/files/host-files.ts';
 import { openStateFiles } from '../../../src/daemon/files/state-files.ts';
 import { assertDataIsUpgraded } from '../../../src/daemon/migrations/data-level.ts';
 import { upgradeData } from '../../../src/daemon/migrations/upgrade-data.ts';

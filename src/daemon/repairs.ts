@@ -1,42 +1,25 @@
 // What an operator does to a host's files while its daemon is stopped.
 
 import { readFile } from 'node:fs/promises';
-import { HoldfastError } from '../../model/errors.ts';
-import { openLocalDisk } from '../../platform/disk/disk.ts';
-import { writeFileDurably } from '../../platform/disk/durable-file.ts';
-import { installationOf } from '../../platform/net/members.ts';
-import { clusterIdOf, createHostRequest, signHost } from '../../platform/net/pki.ts';
-import { isSignedBy } from '../../platform/net/trust.ts';
-import type { LocalDisk } from '../../ports/disk.ts';
-import { identityOf } from '../ca/host-credentials.ts';
-import { readNextCa } from '../ca/next-ca.ts';
-import { isCaKey, readCaKey } from '../ca-key.ts';
-import { type HostConfig, readConfig, statePaths } from '../config.ts';
-import { sealOldFiles } from '../migrations/seals.ts';
+import { HoldfastError } from '../model/errors.ts';
+import { writeFileDurably } from '../platform/disk/durable-file.ts';
+import { installationOf } from '../platform/net/members.ts';
+import { clusterIdOf, createHostRequest, signHost } from '../platform/net/pki.ts';
+import { isSignedBy } from '../platform/net/trust.ts';
+import { identityOf } from './ca/host-credentials.ts';
+import { readNextCa } from './ca/next-ca.ts';
+import { isCaKey, readCaKey } from './ca-key.ts';
+import { type HostConfig } from './config.ts';
 import {
   candidatesFor,
   checkCredentialFiles,
   keepCertificateCopies,
   refusal,
   resolved,
-} from './credential-files.ts';
-import { assertHasData } from './host-files.ts';
-import { acceptMemberList, openMemberList, openStateFiles } from './state-files.ts';
-
-/** The lock of the store keeps a daemon out. */
-export async function whileStopped<T>(
-  file: string,
-  work: (config: HostConfig, store: LocalDisk) => Promise<T>,
-): Promise<T> {
-  const config = await readConfig(file);
-  assertHasData(config);
-  const store = await openLocalDisk(statePaths(config.dataDir).store);
-  try {
-    return await work(config, store);
-  } finally {
-    store.close();
-  }
-}
+} from './files/credential-files.ts';
+import { whileStopped } from './files/host-files.ts';
+import { acceptMemberList, openMemberList, openStateFiles } from './files/state-files.ts';
+import { sealOldFiles } from './migrations/seals.ts';
 
 /** Gives an edited member list a new checksum. Resolves with its path. */
 export function acceptMembers(configFile: string): Promise<string> {
