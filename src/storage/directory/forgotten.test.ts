@@ -11,7 +11,7 @@ import { openJournal } from '../journal/open-journal.ts';
 import { encodeEntry } from '../register/acceptor-state.ts';
 import { ForgottenIds } from '../register/forgotten-ids.ts';
 import type { Store } from '../store.ts';
-import type { DirectoryMessages } from './messages.ts';
+import type { DirectoryMessages, ForgottenRequest } from './messages.ts';
 
 const timings = { tombstoneAgeMs: 2000, tombstoneIntervalMs: 300 };
 
@@ -43,7 +43,7 @@ async function pagesOf(world: LeaseWorld, host: LeaseHost): Promise<number[]> {
   const pages: number[] = [];
   let from: number | null = 0;
   while (from !== null) {
-    const request: { digests: number[]; from: number } = { digests, from };
+    const request: ForgottenRequest = { set: 'mixed', digests, from };
     const answer = await world.clock.wait(
       peerOf(host).ask(host.name, 'tombstones.forgotten', request, 1000),
     );
