@@ -55,7 +55,7 @@ export interface SalvagedPiece {
   readonly bad: readonly number[];
   /** Bytes that are in the payload although their checksums could not confirm them. */
   readonly unverifiedBytes: number;
-  /** Offsets of their blocks; absent: there are none. */
+  /** Offsets of their blocks. A piece from bare files has only the count. */
   readonly unverified?: readonly number[];
 }
 

@@ -59,3 +59,11 @@ it('passes over a hole that ends within a zeroed piece', async () => {
   const { offset, bytes } = await overlay.piece(0, block);
   expect([offset, bytes.length]).toEqual([block, 0]);
 });
+
+it('keeps a base from bare files unverified, although its pieces name no blocks', async () => {
+  const overlay = new Overlay(base, partial, async ({ id }: Component, offset, limit) => {
+    const bytes = new Uint8Array(limit - offset).fill(id === base.id ? 1 : 0);
+    return { offset, bytes, bad: [], unverifiedBytes: id === base.id ? bytes.length : 0 };
+  });
+  expect((await overlay.piece(0, 2 * block)).unverifiedBytes).toBe(2 * block);
+});

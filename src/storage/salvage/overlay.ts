@@ -9,6 +9,7 @@ import { bitmapsStart } from '../mirror/partial/partial-copy.ts';
 import { pieceBitmapBytes, runsOf } from '../mirror/partial/piece-bitmap.ts';
 import { decodeSectors, markerOf } from '../mirror/partial/sectors.ts';
 import type { Piece } from './messages.ts';
+import { unverifiedBlocks } from './twins.ts';
 
 const { blockBytes } = limits;
 
@@ -53,7 +54,7 @@ export class Overlay {
     const bytes = cut(below, offset, end);
     const isWithin = (at: number): boolean => at >= offset && at < end;
     const bad = new Set(below.bad.filter(isWithin));
-    const unverified = new Set((below.unverified ?? []).filter(isWithin));
+    const unverified = new Set(unverifiedBlocks(below).filter(isWithin));
     const replace = (at: number, length: number): void => {
       for (const blocks of [bad, unverified])
         for (const block of blocks)
@@ -73,7 +74,7 @@ export class Overlay {
     }
     for (const at of above.bad.filter(isWithin)) bad.add(at);
     for (const at of bad) bytes.fill(0, at - offset, at - offset + blockBytes);
-    for (const at of (above.unverified ?? []).filter(isWithin)) unverified.add(at);
+    for (const at of unverifiedBlocks(above).filter(isWithin)) unverified.add(at);
     const unverifiedBytes = unverified.size * blockBytes;
     return { offset, bytes, bad: [...bad], unverifiedBytes, unverified: [...unverified] };
   }

@@ -9,13 +9,20 @@ const { blockBytes } = limits;
 /** See `SalvageRead`. */
 export type ReadPiece = (from: Survivor, offset: number, end: number) => Promise<Piece>;
 
+/** The offsets of the blocks that may be unverified: all of them, if the piece has only a count. */
+export function unverifiedBlocks(piece: Piece): readonly number[] {
+  const { unverified, unverifiedBytes, offset, bytes } = piece;
+  if (unverified !== undefined || unverifiedBytes === 0) return unverified ?? [];
+  return Array.from({ length: bytes.length / blockBytes }, (_, at) => offset + at * blockBytes);
+}
+
 /** In-sync replicas differ only in writes that were never flushed, so a twin's verified block loses nothing durable. */
 export async function withBlocksOfTwins(
   piece: Piece,
   twins: readonly Survivor[],
   request: ReadPiece,
 ): Promise<Piece> {
-  const left = new Set(piece.unverified);
+  const left = new Set(unverifiedBlocks(piece));
   if (left.size === 0 || twins.length === 0) return piece;
   for (const at of piece.bad) left.delete(at);
   const bytes = Uint8Array.from(piece.bytes);
@@ -27,7 +34,7 @@ export async function withBlocksOfTwins(
       if (answer === null || at >= answer.offset + answer.bytes.length) {
         answer = await request(twin, at, end).catch(() => null);
         if (answer === null) break;
-        doubtful = new Set([...answer.bad, ...(answer.unverified ?? [])]);
+        doubtful = new Set([...answer.bad, ...unverifiedBlocks(answer)]);
       }
       if (doubtful.has(at)) continue;
       const block = bytes.subarray(at - piece.offset, at - piece.offset + blockBytes);
@@ -36,6 +43,6 @@ export async function withBlocksOfTwins(
       left.delete(at);
     }
   }
-  const unverifiedBytes = left.size * blockBytes;
+  const unverifiedBytes = Math.min(piece.unverifiedBytes, left.size * blockBytes);
   return { ...piece, bytes, unverified: [...left], unverifiedBytes };
 }
