@@ -38,6 +38,8 @@ export class Resizer {
   readonly #backendOf: BackendOf;
   readonly #holder: Holder;
   #needsRestart = false;
+  /** The project whose quota has allowed the size. */
+  #project: string | undefined;
   #endReservation = (): void => {};
 
   constructor(context: RunnerContext, backendOf: BackendOf, holder: Holder) {
@@ -90,6 +92,7 @@ export class Resizer {
       const condition = { heldAtEpoch: locked.epoch, expected: null };
       await storage.setMetadata(locked.vm, runnerService, diskResizeKey, value, condition);
       pending = value;
+      if (this.#hasChangedProject()) throw this.#projectChanged(name);
     };
     const failure = await backend
       .grow(this.#holder, sizeBytes, announce)
@@ -113,6 +116,10 @@ export class Resizer {
     await prepareChainGrowth(this.#context, locked, disk, pending.sizeBytes);
     const condition = { heldAtEpoch: locked.epoch, expected: null };
     await storage.setMetadata(locked.vm, runnerService, diskResizeKey, pending, condition);
+    if (this.#hasChangedProject()) {
+      await storage.diskSizes.settle(locked.vm, locked.epoch, null);
+      throw this.#projectChanged(disk);
+    }
     await this.settle(pending).catch((error: unknown) => {
       throw this.#unfinished(disk, null, asHoldfastError(error));
     });
@@ -171,10 +178,20 @@ export class Resizer {
   /** The definition only follows the disk, so the VM's project must allow the size beforehand. Resolves with that size. */
   async #reserve(name: string, fromBytes: number, change: SizeChange): Promise<number> {
     const sizeBytes = this.#wanted(name, fromBytes, change);
+    this.#project = this.#context.storage.vm(this.#holder.locked.vm)?.spec.project;
     this.#endReservation = await this.#context.storage.reserve(this.#holder.locked.vm, (spec) =>
       withSize(spec, name, sizeBytes),
     );
     return sizeBytes;
+  }
+
+  /** Call this after the announcement, which keeps the VM out of other projects. */
+  #hasChangedProject(): boolean {
+    return this.#context.storage.vm(this.#holder.locked.vm)?.spec.project !== this.#project;
+  }
+
+  #projectChanged(name: string): HoldfastError {
+    return this.#refused(name, 'its VM has moved to another project meanwhile');
   }
 
   #wanted(name: string, fromBytes: number, change: SizeChange): number {

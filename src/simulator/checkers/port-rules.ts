@@ -3,6 +3,7 @@
 import type { VmId } from '../../model/ids.ts';
 import { hasSecurity } from '../../model/network/card-security.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { isBinned } from '../../model/storage/recycle-bin.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import { portRulesOf } from '../../model/vm/port-rules.ts';
 import { specOf } from '../../model/vm/vm.ts';
@@ -56,9 +57,11 @@ export class PortRules {
     }
   }
 
-  /** When all is well, each definition has the newest groups, and each guest the rules of its definition. */
+  /** When all is well, each definition has the newest groups, and each guest the rules of its definition. A VM in the
+   * recycle bin gets the newest groups when it comes back. */
   problems(): string[] {
     return this.#ledger.namespaces().flatMap((record) => {
+      if (isBinned(record)) return [];
       const spec = specOf(record);
       return this.#machines.flatMap(({ name: host, host: daemon, guests }) => {
         const stale = Object.entries(spec.firewallGroups ?? {}).filter(([id, { rules }]) => {

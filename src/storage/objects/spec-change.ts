@@ -18,6 +18,7 @@ import {
 import { standbyKey, standbyService } from '../../model/standby/standby.ts';
 import { keepingItems, withMoveState } from '../../model/storage/disk-items.ts';
 import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
+import { diskResizeKey } from '../../model/storage/disk-resize.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { attachmentOf, type DiskAttachment, withAttachment } from '../../model/vm/disk-settings.ts';
 import { hasWork, liveRestoreOf, snapshotWorkKey } from '../../model/vm/snapshot.ts';
@@ -114,6 +115,10 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   if (JSON.stringify(wanted) === JSON.stringify(before)) return record;
   if (wanted.template === true && before.template !== true) assertOff(record);
   if (wanted.standby && !before.standby) assertOff(record, 'a standby VM');
+  const isJoining = wanted.project !== undefined && wanted.project !== before.project;
+  // The definition does not have the new size yet, so the project's quota would miss it.
+  if (isJoining && record.metadata[runnerService]?.[diskResizeKey])
+    throw new HoldfastError('conflict', `A disk of VM ${before.name} is being resized`);
   const spec: VmSpec = { ...withSavedSecurity(wanted), version: (before.version ?? 0) + 1 };
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
   const noted = withNeeds(withAttachments(withStartedWith(record, before), before, spec), spec);

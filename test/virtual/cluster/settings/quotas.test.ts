@@ -147,6 +147,25 @@ it('completes a resize after a failover, although the quota has shrunk', async (
   await cluster.until(() => web.disks()['disk0'] === 2, 60_000);
 });
 
+it.each([0, 1, 2, 4, 8, 16, 32])(
+  'holds the quota of a project that a VM joins %d ms into a resize',
+  async (ms) => {
+    const { cluster, owner, other, outcome } = await webWithSnapshots(true);
+    await cluster.wait(other().projects.create('shop', { quota: { diskBytes: 4 * MiB } }));
+    const resize = owner.manager.resizeDisk('web', 'disk0', { addBytes: 8 * MiB }, null);
+    await cluster.run(ms);
+    const hasMoved = await cluster.wait(
+      other()
+        .changeVm('web', { project: 'shop' })
+        .then(Boolean, () => false),
+    );
+    const hasGrown = (await outcome(resize)) === null;
+    expect(hasMoved).toBe(!hasGrown);
+    await cluster.run(1000);
+    expect(other().projects.show('shop').used.diskBytes).toBeLessThanOrEqual(4 * MiB);
+  },
+);
+
 it('checks a restore, in place and as a new VM', async () => {
   const cluster = await clusterWithRepository(3);
   cluster.allowViolation('removed-by-user'); // a restore in place deletes the former disks
