@@ -2,7 +2,7 @@
 
 import { access } from 'node:fs/promises';
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
-import { pipeline } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import send from '@fastify/send';
 
 export const index = '/index.html';
@@ -26,7 +26,8 @@ export async function sendFile(
     'Content-Type': `${send.mime.getType(path)}; charset=utf-8`,
   };
   response.writeHead(file.statusCode, isGzipped ? { ...headers, ...gzipped } : headers);
-  pipeline(file.stream, response, () => {});
+  // If the client has gone already, `pipeline` neither closes the file nor listens for its errors.
+  await pipeline(file.stream, response).catch(() => file.stream.on('error', () => {}).destroy());
   return true;
 }
 

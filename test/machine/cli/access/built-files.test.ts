@@ -1,6 +1,6 @@
 // The files that need no login. docs/reference/threat-model.md names these tests.
 
-import { execFileSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http';
@@ -13,16 +13,21 @@ import { serverLimits } from '../../../../src/api/server/access/https-listener.t
 import { serveWebFile } from '../../../../src/api/server/browser/web-files.ts';
 import { testFolder } from '../run-cli.ts';
 
-async function serverOf(files: Record<string, string | Buffer>) {
+async function serverOf(
+  files: Record<string, string | Buffer>,
+  meanwhile: (response: ServerResponse) => unknown = () => {},
+) {
   const folder = testFolder();
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), content);
   }
   const responses: ServerResponse[] = [];
+  const served: Promise<void>[] = [];
   const server = createServer(serverLimits, (request, response) => {
     responses.push(response);
-    void serveWebFile(join(folder, 'web'), request, response);
+    served.push(serveWebFile(join(folder, 'web'), request, response));
+    meanwhile(response);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
@@ -31,7 +36,7 @@ async function serverOf(files: Record<string, string | Buffer>) {
     const [reply] = await once(get({ host: '127.0.0.1', port, path, headers }), 'response');
     return reply;
   }
-  return { responses, open, read: async (path: string) => text(await open(path)) };
+  return { responses, served, open, read: async (path: string) => text(await open(path)) };
 }
 
 it('spends no time on a long path', async () => {
@@ -66,11 +71,20 @@ it('sends a script compressed to a client that accepts that, and not again while
   expect(again.statusCode).toBe(304);
 });
 
+/** `ls` fails if another file is closed meanwhile, and still lists the rest. */
+const isOpen = () => spawnSync('ls', ['-l', `/proc/${process.pid}/fd`]).stdout.includes('gone.js');
+
 it('leaves no file open for a client that has gone', async () => {
   const { open } = await serverOf({ 'web/assets/gone.js': '0123456789'.repeat(2_000_000) });
-  const isOpen = () => execFileSync('ls', ['-l', `/proc/${process.pid}/fd`]).includes('gone.js');
   const reply = await open('/assets/gone.js');
   expect(isOpen()).toBe(true);
   reply.destroy();
+  await expect.poll(isOpen, { timeout: 10_000 }).toBe(false);
+});
+
+it('outlives a client that goes before its file is found', async () => {
+  const { open, served } = await serverOf({ 'web/assets/gone.js': 'script' }, (it) => it.destroy());
+  await expect(open('/assets/gone.js')).rejects.toThrow('socket hang up');
+  await expect(Promise.all(served)).resolves.toHaveLength(1);
   await expect.poll(isOpen, { timeout: 10_000 }).toBe(false);
 });
