@@ -17,7 +17,7 @@ it.each([
     }),
   ],
   [
-    String.raw`host remove-device h1 '/mnt/a b'\''$(c)'`,
+    `host remove-device h1 '/mnt/a b'"'"'$(c)'`,
     action('DELETE /v1/hosts/:host/devices/:device', { host: 'h1', device: "/mnt/a b'$(c)" }),
   ],
 ])('prints %s', (command, given) => {

@@ -22,6 +22,13 @@ const host: HostReply = {
   diskFreeBytes: 0,
   diskFill: 'ok',
   devices: [],
+  maintenance: null,
+  drain: null,
+  quarantine: null,
+  clockOffsetMs: null,
+  blackHoles: [],
+  detours: [],
+  hasLostStorageLink: false,
 };
 
 it('shows a quarantine with its reason and its end', () => {
@@ -55,6 +62,6 @@ it('shows a guest network that is cut off, unless the host is down', () => {
   expect(hostTable(io, [{ ...faulty, state: 'hostDown' }])).not.toContain(text);
 });
 
-it('shows no fault for a daemon that reports neither', () => {
+it('shows no fault for a host that has none', () => {
   expect(hostText(io, host)).not.toContain('Storage link');
 });

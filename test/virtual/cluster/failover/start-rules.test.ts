@@ -34,7 +34,7 @@ it('a VM starts after one that was heard since its start, though it is silent by
   expect(cluster.running('db')).toEqual(['host-4']);
 });
 
-it('a VM that must run on one host waits for it, and runs elsewhere when that is removed', async () => {
+it('a VM that must run on one host waits for it, and runs elsewhere when that is removed by force', async () => {
   await runVm('web', 'host-1', { affinity: { hosts: ['host-1'], required: true } });
   const { manager } = cluster.machine('host-5');
   cluster.machine('host-1').crash();
@@ -43,7 +43,8 @@ it('a VM that must run on one host waits for it, and runs elsewhere when that is
     'its affinity allows only host-1, which is down or unavailable',
   );
   expect(cluster.running('web')).toEqual([]);
-  await cluster.wait(manager.removeHost('host-1'));
+  await expect(cluster.wait(manager.removeHost('host-1'))).rejects.toThrow('could run on any host');
+  await cluster.wait(manager.removeHost('host-1', { force: true }));
   await cluster.until(() => cluster.running('web').length === 1, 30_000);
   await cluster.wait(manager.stopVm('web', { force: true }));
   await cluster.until(() => manager.vm('web').power === 'off', 10_000);
