@@ -7,7 +7,7 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { supportedLevel, thisBuild } from '../../../src/model/feature-level.ts';
+import { oldestLevel, supportedLevel, thisBuild } from '../../../src/model/feature-level.ts';
 import { buildReleasePackage } from '../../e2e/support/releases.ts';
 import { slowRequest } from '../../e2e/support/slow-request.ts';
 import { type Container, Containers } from './support/containers.ts';
@@ -16,6 +16,7 @@ import { eventually, here, packageFile } from './support/machine.ts';
 const containers = new Containers();
 const hosts = ['alpha', 'beta', 'gamma'].map((name) => containers.define(name, 'bookworm'));
 const [alpha, beta, gamma] = hosts as [Container, Container, Container];
+const lone = containers.define('lone', 'bookworm');
 const guest = '192.0.2.50';
 let request: ChildProcess | undefined;
 
@@ -108,4 +109,30 @@ it("has this release's features after `finish`, and the old one's data", async (
   const reverted = await askGuest();
   expect(reverted.intact).toBe(true);
   expect(reverted.counterAtBoot).toBeLessThan(counter);
+});
+
+it('replaces the daemon of a cluster below level 7 only once it is stopped', async () => {
+  // Without its level files and its store, release 0.8.0 is at level 0.
+  await lone.sh(`dpkg --install /mnt/old.deb; holdfast cluster init; systemctl stop holdfast
+    cd /var/lib/holdfast/data; rm -r level.json* store/*; systemctl start holdfast`);
+  await lone.untilHealthy(1);
+  const pid = await lone.daemonPid();
+  const install = 'dpkg --install /mnt/archive/holdfast.deb';
+
+  const refused = await lone.run(install);
+  expect(refused.status).toBe(1);
+  expect(refused.err).toContain("this host's cluster is at feature level 0");
+  expect(await lone.sh("dpkg-query -W -f '${Status} ${Version}' holdfast")).toBe(
+    'install ok installed 0.8.0',
+  );
+  expect(await lone.daemonPid()).toBe(pid);
+
+  await lone.sh(`systemctl stop holdfast; ${install}`);
+  expect(await lone.daemonPid()).toBe(0);
+  await lone.sh('holdfast host upgrade-data --yes; systemctl start holdfast');
+  await lone.untilHealthy(1);
+  expect(await lone.json('cluster upgrade status')).toMatchObject({
+    level: oldestLevel,
+    hosts: [{ version: thisBuild.version }],
+  });
 });
