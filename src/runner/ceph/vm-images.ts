@@ -26,8 +26,7 @@ import { removeSpareImage } from './spare-image.ts';
 const lateCreationPollMs = 30_000;
 const lateCreationRemovals = 3;
 
-/** These exist only once the store is open. */
-
+/** `storage` can be called only once the store is open. */
 export function createVmImages(
   cephPools: CephPools,
   host: { readonly cluster: string; readonly jobs: Jobs; readonly log: Log },

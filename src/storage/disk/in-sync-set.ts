@@ -8,6 +8,7 @@ import { type DiskRecord, withPartials } from '../../model/record.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { LossDecision, Replica, ReplicaFault } from '../mirror/replica.ts';
 import { isDeviceError } from '../mirror/replica-errors.ts';
+import type { FactEvent } from '../mirror/replica-facts.ts';
 import type { ReplicaEvent } from '../mirror/replica-states.ts';
 import { type DiskState, idsOf } from './disk-state.ts';
 import type { RecordChanges } from './record-changes.ts';
@@ -16,8 +17,6 @@ import { withUpToDate } from './retire-steps.ts';
 
 /** Minimum time between two `full` events for the same replica. */
 const fullEventIntervalMs = 60_000;
-
-import type { FactEvent } from '../mirror/replica-facts.ts';
 
 export class InSyncSet {
   private readonly state: DiskState;

@@ -197,7 +197,7 @@ export class VmPower {
     return this.#peer.ask(target, 'manager.start', request, timeoutMs);
   }
 
-  /** If the holder is down , the lock alone decides. */
+  /** If the holder is down, the lock alone decides. */
   async #makeWay(vm: VmId, holder: HostId): Promise<void> {
     const { ha, storage } = this.#context;
     if (!ha.hosts().some((one) => one.host === holder && isOnline(one))) return;
