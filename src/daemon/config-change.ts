@@ -1,6 +1,6 @@
 // Reads and rewrites the text of a host's configuration file.
 
-import { open, stat } from 'node:fs/promises';
+import { chmod, chown, open, realpath, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { HoldfastError, isError } from '../model/errors.ts';
@@ -33,14 +33,21 @@ export async function whileConfigLocked<Result>(
 
 const blockBytes = 4096;
 
-/** Writes the configuration file. If the main device is full, which may be why a device is being added, the file is
+/** Writes the configuration file, and keeps its mode, its owner and a symbolic link to it. If the main device is full, which may be why a device is being added, the file is
  * rewritten in place, within its last block. */
-export async function writeConfig(file: string, text: string): Promise<void> {
+export async function writeConfig(path: string, text: string): Promise<void> {
+  const file = await realpath(path);
+  const { mode, uid, gid, size } = await stat(file);
   try {
     await writeFileDurably(file, text);
+    // Only root may give a file away. Otherwise it stays private to its writer.
+    await chown(file, uid, gid).then(
+      () => chmod(file, mode),
+      () => undefined,
+    );
   } catch (error) {
     const bytes = Buffer.from(text);
-    const allocatedBytes = Math.ceil((await stat(file)).size / blockBytes) * blockBytes;
+    const allocatedBytes = Math.ceil(size / blockBytes) * blockBytes;
     if (!isError(error, 'disk-full') || bytes.length > allocatedBytes) throw error;
     const handle = await open(file, 'r+');
     try {

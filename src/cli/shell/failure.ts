@@ -63,7 +63,9 @@ export function describeError(error: unknown): ErrorReply {
     return { code: system.code, message: system.message, todo: '' };
   }
   const message = error instanceof Error ? error.message : String(error);
-  return { code: 'internal', message, todo: 'This is a bug in Holdfast.' };
+  const todo =
+    'This is a bug in Holdfast, unless the host runs a release before 0.8.0. Then use the program of that release.';
+  return { code: 'internal', message, todo };
 }
 
 export function printFailure(io: Io, error: unknown, format: OutputFormat): number {

@@ -1,6 +1,6 @@
 // Opens the small files of a host when its daemon starts, and reports each damaged one in the log and as an event.
 
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Host } from '../../host/create-host.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -37,6 +37,19 @@ export function assertHasData({ dataDir, name }: HostConfig): void {
   throw new HoldfastError('conflict', `${dataDir} is not the data directory of ${name}: ${why}`);
 }
 
+/** The daemon could not read what another user writes. */
+function assertOwnsData({ dataDir }: HostConfig): void {
+  const uid = statSync(statePaths(dataDir).members, { throwIfNoEntry: false })?.uid;
+  if (uid === undefined || uid === process.getuid?.()) return;
+  throw new HoldfastError(
+    'conflict',
+    `The files in ${dataDir} belong to the user with uid ${uid}`,
+    {
+      hint: 'Run the command as the user that runs the daemon.',
+    },
+  );
+}
+
 /** The lock of the store keeps a daemon out. */
 export async function whileStopped<T>(
   file: string,
@@ -44,6 +57,7 @@ export async function whileStopped<T>(
 ): Promise<T> {
   const config = await readConfig(file);
   assertHasData(config);
+  assertOwnsData(config);
   const store = await openLocalDisk(statePaths(config.dataDir).store);
   try {
     return await work(config, store);

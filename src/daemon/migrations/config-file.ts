@@ -1,7 +1,6 @@
 // Rewrites what a host's configuration file has from an older release: the former keys of two timings, and paths below a
 // folder `~`. Every line keeps its number and its comment, and the last release reads the result too.
 
-import { realpath } from 'node:fs/promises';
 import type { Log } from '../../ports/log.ts';
 import { withCurrentKeys } from '../config.ts';
 import { readConfigText, whileConfigLocked, writeConfig } from '../config-change.ts';
@@ -12,7 +11,7 @@ export async function rewriteConfig(file: string, log: Log): Promise<void> {
     const text = await readConfigText(file);
     if (withCurrentKeys(text, file) === text) return;
     await whileConfigLocked(file, async () => {
-      await writeConfig(await realpath(file), withCurrentKeys(await readConfigText(file), file));
+      await writeConfig(file, withCurrentKeys(await readConfigText(file), file));
     });
     log.info(`replaced the former keys and paths in ${file}`);
   } catch (error) {

@@ -205,7 +205,9 @@ class MutualTlsTransport implements TlsTransport {
       else socket.destroy();
     });
     this.#server.on('tlsClientError', (error, socket) => {
-      if (this.#isRunning()) this.#refuse(socket, error.message);
+      const isOld = (error as NodeJS.ErrnoException).code === 'ERR_SSL_NO_APPLICATION_PROTOCOL';
+      const old = 'it runs an older release, and needs this one and `holdfast host upgrade-data`';
+      if (this.#isRunning()) this.#refuse(socket, isOld ? old : error.message);
     });
     this.#server.on('secureConnection', (socket) => this.#accept(socket));
   }

@@ -1,4 +1,13 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -54,7 +63,11 @@ it('a file of an older release is read, and rewritten with the same meaning', as
   const config = await readConfig(file);
   expect(config.timings).toEqual({ ...timings, finishAfterMs: 700, agingIntervalMs: 9000 });
   expect(config.log.file).toBe(join(folder, '~/hf.log'));
-  await rewriteConfig(file, new SilentLog());
+  chmodSync(file, 0o640);
+  const link = join(folder, 'link.yaml');
+  symlinkSync(file, link);
+  await rewriteConfig(link, new SilentLog());
+  expect([lstatSync(link).isSymbolicLink(), lstatSync(file).mode & 0o777]).toEqual([true, 0o640]);
   const text = readFileSync(file, 'utf8');
   expect(text).toBe(fileWith('commitTimeout', 'generationInterval', './~/hf.log'));
   expect(parseConfig(text, file)).toEqual(config);

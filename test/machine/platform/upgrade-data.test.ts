@@ -56,6 +56,15 @@ async function storedHost(level: number) {
   };
 }
 
+it('refuses to write files that the user of the daemon could not read', async () => {
+  const host = await storedHost(3);
+  const before = host.contents();
+  const spy = vi.spyOn(process, 'getuid').mockReturnValue(process.getuid() + 1);
+  onTestFinished(() => spy.mockRestore());
+  await expect(upgradeData(host.configFile)).rejects.toThrow('belong to the user with uid');
+  expect(host.contents()).toEqual(before);
+});
+
 it('a second run changes nothing, and asks nothing', async () => {
   const host = await storedHost(3);
   const confirm = vi.fn<() => Promise<void>>(async () => {});

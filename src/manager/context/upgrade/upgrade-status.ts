@@ -76,7 +76,8 @@ function nextStep(levels: Levels, build: Build, members: readonly MemberView[]):
     ['old', (names) => `Upgrade ${names} to ${build.version}.`],
     [
       'unreachable',
-      (names) => `Bring ${names} back${how}, or remove a dead host with \`holdfast host remove\`.`,
+      (names) =>
+        `Bring ${names} back${how}, or remove a dead host with \`holdfast host remove\`. A host of a release before 0.8.0 looks dead too, and needs \`holdfast host upgrade-data\`.`,
     ],
     ['unsaved', (names) => `Repair or replace the storage of ${names}.`],
   ];
