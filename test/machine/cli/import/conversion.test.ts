@@ -153,13 +153,12 @@ it('keeps a named CPU model and each flag only if every host has it', () => {
     capabilities: { cpuModels: [], cpu: { models, flags, missingFlags: [] } },
   });
   const newer = host(['Haswell-v4'], ['hypervisor', 'lahf-lm']);
-  const cpuOn = (level: number, ...hosts: object[]) => {
-    const { vm } = convertDefinition(definition, { destination: { level, hosts } });
+  const cpuOn = (...hosts: object[]) => {
+    const { vm } = convertDefinition(definition, { destination: { hosts } });
     return [vm.cpuModel, vm.cpuFlags];
   };
-  expect(cpuOn(3, newer)).toEqual(['Haswell-v4', ['+hypervisor', '+lahf-lm']]);
-  expect(cpuOn(3, newer, host([], ['lahf-lm']))).toEqual([undefined, ['+lahf-lm']]);
-  expect(cpuOn(2, newer)).toEqual([undefined, undefined]);
+  expect(cpuOn(newer)).toEqual(['Haswell-v4', ['+hypervisor', '+lahf-lm']]);
+  expect(cpuOn(newer, host([], ['lahf-lm']))).toEqual([undefined, ['+lahf-lm']]);
 });
 
 it('answers a long definition, which another thread converts, like a short one', async () => {

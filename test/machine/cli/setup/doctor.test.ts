@@ -166,7 +166,7 @@ it.each([
   [[], [], 'unreachable', 'skipped'],
 ])("the MTU is judged by the daemons' probes: %j, %j, %s", async (own, other, storage, status) => {
   const subject = withHosts(
-    { name: 'h1', blackHoles: own },
+    { name: 'h1', blackHoles: own, detours: [] },
     { name: 'h2', blackHoles: other, storage },
   );
   expect(await checkMtu(subject, [h2], machine([link('lo')]))).toMatchObject([{ status }]);
@@ -182,7 +182,10 @@ it.each([
     onTestFinished(() => void server.close());
     await once(server, 'listening');
     const storageAddress = `${network}.3:${(server.address() as AddressInfo).port}`;
-    const subject = withHosts({ name: 'h1', blackHoles: [], detours }, { name: 'h2', storage });
+    const subject = withHosts(
+      { name: 'h1', blackHoles: [], detours },
+      { name: 'h2', storage, blackHoles: [] },
+    );
     expect(
       await checkMtu(subject, [{ ...h2, storageAddress }], machine([link('lo')])),
     ).toMatchObject([{ status: 'warning', fix: expect.stringContaining('ping -M do -s 1472') }]);
