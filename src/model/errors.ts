@@ -282,6 +282,7 @@ export const plainErrorKinds = {
   'pause-too-long':
     "The guest's QEMU has a defect, and avoiding it would pause the guest for too long.",
   'image-in-use': "A Ceph client that is not the VM's has its image open. `force` starts the VM.",
+  'disk-locked': "Another process holds QEMU's lock on a disk at a path.",
   'replica-damaged': "A replica's files are not as Holdfast has left them.",
   'io-error': 'A disk has answered one request with an I/O error, and is still connected.',
   'unreadable-block':

@@ -55,6 +55,14 @@ export interface RbdGuestDisk {
 
 export type GuestDisk = ServedDisk | PathDisk | RbdGuestDisk;
 
+/** QEMU's lock on a disk at a path. See docs/internals/protocols/shared-disks.md. */
+export interface PathLock {
+  /** A guest of this host would write there only under an NFS 4 lock, whose loss makes the server refuse its writes. */
+  readonly fences: boolean;
+  /** A process of any host has the disk locked, or the storage does not say in time. */
+  readonly isHeld: boolean;
+}
+
 export interface GuestLaunch {
   readonly vm: VmId;
   readonly name: string;
@@ -68,6 +76,8 @@ export interface GuestLaunch {
   /** By the name of a disk of the store that has any, its qcow2 layers from the bottom up. They are not in `disks`, and
    * not in `Guest.disks`. The guest writes to the last one. */
   readonly layers?: Readonly<Record<string, readonly ServedDisk[]>>;
+  /** Names of disks at paths whose lock the guest neither takes nor heeds. A migration's target adds those of its source. */
+  readonly locklessDisks?: readonly string[];
   /** Names of disks that the guest is started without, and may get while it runs. */
   readonly absentDisks: readonly string[];
   /** Names of all the VM's disks in the order of its definition, absent ones included, the CD-ROM not. Absent: `disks`,
@@ -181,6 +191,9 @@ export interface Guest {
   /** Names of the disks that the guest has or may have. They are known even to a daemon that found the guest at its
    * start; a disk that was being attached when the previous daemon died is included. Null if unknown. */
   readonly disks: readonly string[] | null;
+  /** Names of the disks at paths that it was launched with and writes only under a lock that fences. It has those locks
+   * now, unless it is an incoming guest, which takes them before its first write. Absent: none. */
+  readonly fencedDisks?: readonly string[];
   /** The guest has sent a heartbeat since its start or last reset, to this daemon or an earlier one. */
   readonly hasSentHeartbeat: boolean;
   /** The guest's agent has since closed its port, so missing heartbeats do not indicate a hang. */
@@ -305,10 +318,13 @@ export interface GuestDriver {
   pathProblem(path: string): Promise<string | null>;
   /** Returns the first `signatureBytes` at this path, or null if they cannot be read in time. */
   pathHead(path: string): Promise<Uint8Array | null>;
+  /** Never rejects, and never waits long. */
+  pathLock(path: string): Promise<PathLock>;
   /** Returns why no guest can boot from `boot` on this machine now, or null if no reason is known. */
   bootProblem(boot: GuestLaunch['boot']): Promise<string | null>;
   /** Starts a guest. Rejects with `guest-failed`, `path-unusable` or `no-capacity`, and then leaves no process
-   * behind. A guest with RBD disks has opened them when this resolves, and waits for `Guest.begin`. */
+   * behind; the `path-unusable` of a disk whose lock is held has the kind `disk-locked`. A guest with RBD disks has
+   * opened them when this resolves, and waits for `Guest.begin`. */
   start(launch: GuestLaunch): Promise<Guest>;
   /** Like `start`, for a guest that waits for its state from another host. The launch has the source's epoch. */
   startIncoming?(launch: GuestLaunch, request: IncomingRequest): Promise<Guest>;

@@ -22,7 +22,7 @@ import { roundSize } from '../model/quantities.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { RuleCounts } from '../model/vm/port-rules.ts';
 import { type Clock } from '../ports/clock.ts';
-import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../ports/guests.ts';
+import type { Guest, GuestDriver, GuestLaunch, PathLock, ServedDisk } from '../ports/guests.ts';
 import { type LayerFormat, layersOfDisks } from '../ports/hypervisor/disk-layers.ts';
 import type { IncomingRequest, MachineState } from '../ports/hypervisor/migration.ts';
 import type { Passthrough } from '../ports/hypervisor/passthrough.ts';
@@ -164,6 +164,10 @@ class QemuDriver implements GuestDriver {
 
   async pathHead(path: string): Promise<Uint8Array | null> {
     return (await this.pathProblem(path)) === null ? pathHead(path, this.#clock) : null;
+  }
+
+  async pathLock(): Promise<PathLock> {
+    return { fences: false, isHeld: false };
   }
 
   async bootProblem(boot: GuestLaunch['boot']): Promise<string | null> {

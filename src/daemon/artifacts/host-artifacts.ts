@@ -57,6 +57,7 @@ export async function openHostArtifacts(
       },
       pathProblem: (path) => driver.pathProblem(path),
       pathHead: (path) => driver.pathHead(path),
+      pathLock: (path) => driver.pathLock(path),
       ...(driver.targetFiles && { targetFiles: driver.targetFiles }),
       ...(driver.layerFormat && { layerFormat: driver.layerFormat }),
       ...(driver.passthrough && { passthrough: driver.passthrough }),

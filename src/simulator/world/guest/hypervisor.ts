@@ -84,6 +84,7 @@ export class Hypervisor {
       bootProblem: async () => host.bootProblem,
       ruleCounts: async () => host.ruleCounts,
       pathHead: async () => null,
+      pathLock: async () => ({ fences: false, isHeld: false }),
       pathProblem: async () => {
         if (host.pathLookMs > 0) await pause(host.pathLookMs);
         return host.sharedStorageProblem;
