@@ -15,6 +15,7 @@ import { exitOnUncaughtError } from '../platform/crash-exit.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { historyFiles } from '../platform/disk/history-files.ts';
+import { fenceDevices } from '../platform/fence-devices.ts';
 import { reopenLogOnHangup } from '../platform/hangup.ts';
 import { loadCounters } from '../platform/linux/load-counters.ts';
 import { createLog, leaveProcess, type ReopenableLog } from '../platform/log.ts';
@@ -251,6 +252,7 @@ function machinePorts(config: HostConfig, order: StartOrder, log: Log) {
     load: { counters: loadCounters, files: order.later(historyFiles(paths.stats)) },
     webhookSender: createWebhookSender(),
     mailSender: createMailSender(),
+    fenceDevices,
     floatingAddress: floatingAddress(config, log),
     software: hostSoftware(config),
     hostNetwork: hostNetwork(),

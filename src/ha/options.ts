@@ -12,6 +12,7 @@ import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { VmRunner } from '../runner/api.ts';
 import type { HaStorage } from './api.ts';
+import type { FenceAgents } from './fence-agents/fence-agents.ts';
 import type { ClusterClock } from './membership/cluster-clock.ts';
 
 export interface HaOptions {
@@ -33,5 +34,7 @@ export interface HaOptions {
   readonly storage: HaStorage;
   readonly runner: VmRunner;
   readonly settings: ClusterSettings;
+  /** Absent: no host has a fence agent. */
+  readonly fenceAgents?: Pick<FenceAgents, 'has' | 'problemOf' | 'switchOff'>;
   readonly emit: (event: ClusterEvent) => void;
 }

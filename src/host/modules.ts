@@ -1,5 +1,7 @@
 // Builds the modules of a host, bottom up: networks, settings, store, runner, HA, manager. Nothing is started here.
 
+import type { Ha } from '../ha/api.ts';
+import { FenceAgents } from '../ha/fence-agents/fence-agents.ts';
 import { createHa } from '../ha/ha.ts';
 import { ClusterClock } from '../ha/membership/cluster-clock.ts';
 import { ClusterHistory } from '../manager/cluster/history/history.ts';
@@ -26,6 +28,7 @@ import { mappedList } from '../model/primitives/mapped-list.ts';
 import { hasSecondPath } from '../model/settings/settings.ts';
 import { followTimingProfile } from '../model/settings/timing-profile.ts';
 import { roughDuration } from '../model/text/rough-duration.ts';
+import { AnyNetwork } from '../peer/any-network.ts';
 import { Jobs } from '../ports/jobs.ts';
 import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
@@ -243,8 +246,10 @@ export function createModules(
   const networkProbes = probesOf(base);
   const runner = runnerOf({ ...base, networkProbes }, storage);
   base.shutdown.isUnderWay = () => runner.drain() === 'shutdown';
+  const fenceAgents = fenceAgentsOf(base, (): Ha => ha);
   const ha = (parts.createHa ?? createHa)({
     ...base,
+    fenceAgents,
     runner,
     peer: networks.ha,
     storagePeer: networks.storage,
@@ -264,6 +269,7 @@ export function createModules(
     runner: containedRunner(runner, base.jobs),
     ha,
     policies,
+    fenceAgents,
     projectLimits,
     exportDisks: exporterOf(base, runner),
     nbd: nbdOf(base),
@@ -300,6 +306,25 @@ export function createModules(
     diskServices: context.diskServices,
     manager,
   };
+}
+
+function fenceAgentsOf(base: Base, ha: () => Ha): FenceAgents {
+  const { ports, options, networks, storage, timings } = base;
+  return new FenceAgents({
+    ...base,
+    devices: ports.fenceDevices,
+    network: new AnyNetwork(networks.peers),
+    isWitness: (host) =>
+      options.members.list().some((it) => it.name === host && it.kind === 'witness'),
+    isHeard(host) {
+      const view = ha()
+        .hosts()
+        .find((it) => it.host === host);
+      if ((view?.silentForMs ?? Infinity) < timings.failAfterMs) return true;
+      return view?.isBeyondLostLink === true || storage.reachableHosts().includes(host);
+    },
+    hasStalledSince: (atMs) => ha().hasStalledSince(atMs),
+  });
 }
 
 function probesOf(base: Base): NetworkProbes | undefined {

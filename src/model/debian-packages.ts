@@ -19,6 +19,7 @@ const debianPackages: Readonly<Record<string, string>> = {
   nsenter: 'util-linux',
   'mkfs.ext4': 'e2fsprogs',
   'mkfs.xfs': 'xfsprogs',
+  fence_redfish: 'fence-agents',
   lzop: 'lzop',
   ssh: 'openssh-client',
   'ssh-keygen': 'openssh-client',

@@ -23,6 +23,9 @@ export const eventTypes = {
     "A host's daemon has done nothing for `suspectAfter` or longer. The details say how long.",
   'host.timeStepped':
     'The time by which a host dates its events has stepped. The details say by how much.',
+  'host.switchedOff':
+    "A silent host's fence agent has confirmed that the host is off, so that its VMs on shared storage can restart.",
+  'host.switchOffFailed': "A silent host's fence agent has failed. HA tries it again.",
   'host.removed': 'A host was removed from the cluster.',
   'host.fileDamaged':
     'A small file of a host was missing, damaged or outdated. The details name it, and say whether a copy on that host has restored it.',

@@ -3,6 +3,7 @@
 
 /** `subject` begins the feature's refusal, which goes on with "needs feature level 8". */
 export const features = {
+  fenceAgents: { level: 8, subject: 'A fence agent' },
   relayReconnect: { level: 8, subject: 'Changing a storage whose disks the daemon relays' },
   partialChange: {
     level: 8,

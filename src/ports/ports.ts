@@ -7,6 +7,7 @@ import type { Clock } from './clock.ts';
 import type { DevicePort } from './device.ts';
 import type { LocalDisk } from './disk.ts';
 import type { CephPort } from './disk-provider.ts';
+import type { FenceDevices } from './fence-devices.ts';
 import type { FloatingAddress } from './floating-address.ts';
 import type { GuestConverter } from './guest-converter.ts';
 import type { GuestDriver } from './guests.ts';
@@ -43,6 +44,7 @@ export interface HostPorts {
   /** Absent: disk I/O runs on the host's own thread. */
   readonly workers?: WorkerThreads | undefined;
   readonly guests: GuestDriver;
+  readonly fenceDevices: FenceDevices;
   /** Absent: the host has no keeper, and holds no locks for those of other hosts. */
   readonly keepers?: Keepers;
   /** Absent if the host does not probe the networks of its guests. */

@@ -2,6 +2,7 @@
 // vm/context.ts, or shared-context.ts. A part that a context contains takes the one before.
 
 import type { Ha } from '../../ha/api.ts';
+import type { FenceAgents } from '../../ha/fence-agents/fence-agents.ts';
 import type { CaMarks } from '../../model/ca-rotation.ts';
 import type { Emit } from '../../model/events.ts';
 import type { HostAddresses } from '../../model/host.ts';
@@ -68,6 +69,7 @@ export interface HostContext extends Ports {
   >;
   readonly runner: Runner;
   readonly ha: Ha;
+  readonly fenceAgents: FenceAgents;
   readonly settings: ClusterSettings;
   readonly upgrade: Upgrade;
   readonly policies: Policies;

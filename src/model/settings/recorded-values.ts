@@ -50,6 +50,13 @@ const recorded: { readonly [Kind in EditedKind]: Recorded<SettingValues[Kind]> |
   devicePool: whole,
   standbyTag: whole,
   poolMembers: whole,
+  fenceAgent: {
+    isForAdmins: true,
+    values: (it) => ({
+      ...fields(it, 'agent', 'address', 'username', 'options'),
+      password: secret(it.password),
+    }),
+  },
   webhook: { isForAdmins: true, values: ({ url, events }) => ({ url: secret(url), events }) },
   email: {
     isForAdmins: true,

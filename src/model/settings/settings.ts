@@ -4,6 +4,7 @@
 import type { JobRuns, StoredJob } from '../backup/job.ts';
 import type { NamedRepository } from '../backup/named-repository.ts';
 import { maxDisarmMs } from '../ha/disarm.ts';
+import type { FenceAgent, FenceFault } from '../ha/fence-agent.ts';
 import { defaultGraceMs } from '../ha/keeper.ts';
 import type { UpdateOrder, UpdateProgress } from '../ha/update.ts';
 import type { HostId } from '../ids.ts';
@@ -38,6 +39,10 @@ export interface SettingValues {
   };
   /** By host. It replaces the site of the host's configuration; null: the host is in no site. */
   readonly hostSite: { readonly site: string | null };
+  /** By host. It holds a secret. */
+  readonly fenceAgent: FenceAgent;
+  /** By host, which writes it: what it has found wrong with the agents of others. */
+  readonly fenceFaults: { readonly faults: readonly FenceFault[] };
   /** By the id of a device. Replicas leave it and avoid it. */
   readonly deviceDrain: { readonly host: HostId; readonly since: number };
   /** By `recordKeyOf`. */
@@ -186,6 +191,7 @@ type RecordedKind =
   | 'hostSystem'
   | 'migrationRate'
   | 'poolFaults'
+  | 'fenceFaults'
   | 'ldapOutage'
   | 'updateProgress'
   | 'networkProgress'
@@ -223,6 +229,8 @@ interface SettingRule {
 export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> = {
   maintenance: { isByHost: true },
   hostSite: { isByHost: true },
+  fenceAgent: { isByHost: true },
+  fenceFaults: { isByHost: true },
   migrationRate: { isByHost: true },
   updateProgress: { isByHost: true, mustBeSaved: true },
   networkProgress: { isByHost: true, mustBeSaved: true },

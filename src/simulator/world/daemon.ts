@@ -7,6 +7,7 @@ import { VirtualProvider } from './ceph/provider.ts';
 import { virtualScratchFiles } from './copies/copy-before-write.ts';
 import { virtualRepositories } from './copies/repositories.ts';
 import { virtualCluster } from './disk/devices.ts';
+import { virtualFenceDevices } from './fence-devices.ts';
 import type { DaemonSite } from './machine.ts';
 import { overheardLog } from './overhearing.ts';
 import type { Process } from './process.ts';
@@ -46,6 +47,7 @@ export function createDaemon(site: DaemonSite, process: Process): Promise<Host> 
       ...(machine.floatingAddress && {
         floatingAddress: machine.floatingAddress(process, site.clock),
       }),
+      fenceDevices: virtualFenceDevices(world, process),
       privateBridges: machine.privateBridges,
       ...(machine.keeper && { keepers: machine.keeper.port(process) }),
       ...(machine.software && { software: machine.software() }),

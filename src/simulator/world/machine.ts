@@ -186,6 +186,8 @@ export class Machine {
   /** Null: its daemons have no keeper, so the other hosts treat their silence as the machine's death. */
   keeper: VirtualKeeper | null = null;
   isPowered = false;
+  /** Whether its management controller answers fence agents. */
+  isControllerUp = true;
   boots = 0;
   /** Memory for guests; a test may take some away. */
   memoryBytes: number;

@@ -1,0 +1,97 @@
+// Asks fence agents for the power state, in turn and on request, and publishes what this host finds wrong with them.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { type FenceAgent, type FenceFault, fenceTimings } from '../../model/ha/fence-agent.ts';
+import type { HostId } from '../../model/ids.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
+import type { CheckResult } from './messages.ts';
+import type { FenceOptions } from './options.ts';
+
+export type Finding = Pick<FenceFault, 'text' | 'isOtherMachine'>;
+
+export const otherMachine = (host: HostId): Finding => ({
+  text: `It reports that the power is off while ${host} is up, so it controls another machine`,
+  isOtherMachine: true,
+});
+
+export class AgentChecks {
+  readonly #options: FenceOptions;
+  readonly #recording = new Mutex();
+  #turn = 0;
+
+  constructor(options: FenceOptions) {
+    this.#options = options;
+    const { self, network, jobs, settings, isWitness } = options;
+    network.serve('fence.check', ({ host }) => this.check(host));
+    network.serve('fence.ping', () => true);
+    const job = jobs.start('fence-agent-checks', {
+      intervalMs: fenceTimings.checkIntervalMs,
+      isWanted: () => !isWitness(self) && settings.all('fenceAgent').size > 0,
+      mayFail: true,
+      run: () => this.#checkNext(),
+    });
+    settings.onChange(() => job.wake());
+  }
+
+  /** The faults of the host's present agent, with the hosts that have found them. */
+  faultsOf(host: HostId): (FenceFault & { readonly by: HostId })[] {
+    const { settings } = this.#options;
+    const id = settings.get('fenceAgent', host)?.id;
+    return [...settings.all('fenceFaults')].flatMap(([by, { faults }]) =>
+      faults.filter(({ setting }) => setting === id).map((one) => ({ ...one, by: by as HostId })),
+    );
+  }
+
+  async check(host: HostId): Promise<CheckResult> {
+    const { settings, devices, isHeard } = this.#options;
+    const agent = settings.get('fenceAgent', host);
+    if (agent === null) throw new HoldfastError('bad-request', `${host} has no fence agent`);
+    const wasUp = isHeard(host);
+    let power: CheckResult['power'] = null;
+    let finding: Finding | null = null;
+    try {
+      power = await devices.power(agent);
+      if (power === 'off' && wasUp && (await this.answers(host))) finding = otherMachine(host);
+    } catch (error) {
+      finding = { text: asHoldfastError(error, 'unreachable').message };
+    }
+    await this.record(host, agent, finding);
+    return { power, problem: this.#own(host)?.text ?? null };
+  }
+
+  /** Whether the host is up now. It is still heard for some seconds after its end, so only a reply shows that. */
+  answers(host: HostId): Promise<boolean> {
+    const { network, timings } = this.#options;
+    return network.askOnAll(host, 'fence.ping', null, timings.failAfterMs).catch(() => false);
+  }
+
+  /** That an agent controls another machine stands until the agent is set again. */
+  record(host: HostId, agent: FenceAgent, finding: Finding | null): Promise<void> {
+    const { self, settings } = this.#options;
+    return this.#recording.run(async () => {
+      const before = this.#own(host);
+      if (settings.get('fenceAgent', host)?.id !== agent.id) return;
+      if (before?.isOtherMachine || before?.text === finding?.text) return;
+      const faults = (settings.get('fenceFaults', self)?.faults ?? []).filter(
+        (one) => one.host !== host && settings.get('fenceAgent', one.host)?.id === one.setting,
+      );
+      if (finding !== null) faults.push({ host, setting: agent.id, ...finding });
+      await settings.set('fenceFaults', { faults }, self);
+    });
+  }
+
+  #own(host: HostId): FenceFault | undefined {
+    return this.faultsOf(host).find(({ by }) => by === this.#options.self);
+  }
+
+  /** Each host begins behind its own name, so that a controller gets about one login in each interval. */
+  async #checkNext(): Promise<void> {
+    const { self, members, settings } = this.#options;
+    const all = members().toSorted();
+    const at = all.indexOf(self);
+    const others = [...all.slice(at + 1), ...all.slice(0, at)];
+    const hosts = others.filter((host) => settings.get('fenceAgent', host) !== null);
+    const next = hosts[this.#turn++ % hosts.length];
+    for (const host of hosts) if (host === next || this.#own(host)) await this.check(host);
+  }
+}

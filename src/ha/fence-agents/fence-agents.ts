@@ -1,0 +1,85 @@
+// Switches a silent host off through its fence agent, as a proof that none of its writes can still reach shared storage.
+// See docs/internals/protocols/fence-agents.md.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { FenceAgent } from '../../model/ha/fence-agent.ts';
+import type { HostId } from '../../model/ids.ts';
+import { Agreement } from './agreement.ts';
+import { AgentChecks, type Finding, otherMachine } from './checks.ts';
+import type { FenceOptions } from './options.ts';
+
+export class FenceAgents {
+  readonly checks: AgentChecks;
+  readonly #options: FenceOptions;
+  readonly #agreement: Agreement;
+  /** The attempts whose agent has not been started yet. Only these may serve a further caller. */
+  readonly #pending = new Map<HostId, Promise<void>>();
+  /** The hosts for which the last attempt has failed. */
+  readonly #failing = new Set<HostId>();
+
+  constructor(options: FenceOptions) {
+    this.#options = options;
+    this.#agreement = new Agreement(options);
+    this.checks = new AgentChecks(options);
+  }
+
+  has(host: HostId): boolean {
+    return this.#options.settings.get('fenceAgent', host) !== null;
+  }
+
+  /** Why the host's agent is not expected to work, as a sentence without its full stop. Null if nothing is known, or
+   * the host has no agent. */
+  problemOf(host: HostId): string | null {
+    const { members, isHeard } = this.#options;
+    if (!this.has(host)) return null;
+    if (members().length < 3)
+      return `The fence agent of ${host} is never used, since the other hosts are no majority`;
+    const faults = this.checks.faultsOf(host);
+    // A host that is down cannot withdraw its report.
+    const fault = faults.find((it) => it.isOtherMachine) ?? faults.find(({ by }) => isHeard(by));
+    if (fault === undefined) return null;
+    return `The fence agent of ${host} does not work from ${fault.by}. ${fault.text}`;
+  }
+
+  /** Resolves when an agent that was started after this call has reported that the host is off. Rejects at once while
+   * the host is heard or most hosts do not agree, and may then be called again. The host stays off. */
+  switchOff(host: HostId): Promise<void> {
+    return this.#pending.getOrInsertComputed(host, () => this.#attempt(host));
+  }
+
+  async #attempt(host: HostId): Promise<void> {
+    let agent: FenceAgent;
+    try {
+      await this.#agreement.reach(host);
+      await this.#options.settings.catchUp();
+      await this.#agreement.bind(host);
+      agent = this.#trustedAgentOf(host);
+    } finally {
+      this.#pending.delete(host);
+    }
+    const { devices, isHeard, emit, self } = this.#options;
+    const finding = await devices.switchOff(agent).then(
+      async (): Promise<Finding | null> =>
+        isHeard(host) && (await this.checks.answers(host)) ? otherMachine(host) : null,
+      (error: unknown): Finding => ({ text: asHoldfastError(error, 'unreachable').message }),
+    );
+    this.checks.record(host, agent, finding).catch(() => {}); // the next check records it again
+    if (finding === null) {
+      this.#failing.delete(host);
+      const text = `${host} was silent, and its fence agent has confirmed to ${self} that it is off. It stays off until you switch it on.`;
+      return emit('host.switchedOff', text, undefined, { host, agent: agent.agent });
+    }
+    const text = `${self} cannot switch ${host} off. ${finding.text}`;
+    if (!this.#failing.has(host)) emit('host.switchOffFailed', text, undefined, { host });
+    this.#failing.add(host);
+    throw new HoldfastError('unreachable', text);
+  }
+
+  #trustedAgentOf(host: HostId): FenceAgent {
+    const agent = this.#options.settings.get('fenceAgent', host);
+    if (agent === null) throw new HoldfastError('conflict', `${host} has no fence agent`);
+    if (this.checks.faultsOf(host).some((fault) => fault.isOtherMachine))
+      throw new HoldfastError('conflict', `The fence agent of ${host} controls another machine`);
+    return agent;
+  }
+}

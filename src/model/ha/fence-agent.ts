@@ -1,0 +1,94 @@
+// A host's fence agent: a program from Debian's `fence-agents` that switches the host off through its management
+// controller (BMC). Agents and options are listed here, because others run commands, write files, or report "off" for a
+// host that still has power.
+
+import type { HostId } from '../ids.ts';
+
+const seconds = { pattern: /^[12]?\d$/, expected: 'a number of seconds up to 29' };
+const port = { pattern: /^[1-9]\d{0,4}$/, expected: 'a port' };
+const uri = { pattern: /^\/[\w./~%:-]{0,200}$/, expected: 'a path that begins with /' };
+
+type OptionRules = Readonly<Record<string, { pattern: RegExp; expected: string }>>;
+
+const redfishOptions: OptionRules = {
+  ipport: port,
+  // The agent takes any value as true, also 0.
+  ssl_insecure: { pattern: /^1$/, expected: '1' },
+  systems_uri: uri,
+  redfish_uri: uri,
+};
+
+const ipmiOptions: OptionRules = {
+  ipport: port,
+  lanplus: { pattern: /^[01]$/, expected: '0 or 1' },
+  cipher: { pattern: /^\d{1,2}$/, expected: 'the number of a cipher suite' },
+  privlvl: { pattern: /^(operator|administrator)$/, expected: 'operator or administrator' },
+  target: { pattern: /^(0x[\da-f]{1,2}|\d{1,3})$/i, expected: 'an IPMB address, such as 0x82' },
+  power_wait: seconds,
+};
+
+/** The options of each agent, by the agent's own names. */
+export const fenceAgentOptions = {
+  fence_redfish: redfishOptions,
+  fence_ipmilan: ipmiOptions,
+  fence_idrac: ipmiOptions,
+  fence_ilo3: ipmiOptions,
+  fence_ilo4: ipmiOptions,
+  fence_ilo5: ipmiOptions,
+  fence_imm: ipmiOptions,
+} as const;
+
+export type FenceProgram = keyof typeof fenceAgentOptions;
+
+export const fencePrograms = Object.keys(fenceAgentOptions) as FenceProgram[];
+
+export type FenceAgent = {
+  /** Random, and new with each change. */
+  readonly id: string;
+  readonly agent: FenceProgram;
+  readonly address: string;
+  readonly username: string;
+  readonly password: string;
+  readonly options: Readonly<Record<string, string>>;
+};
+
+/** What one host has found wrong with another host's agent. */
+export type FenceFault = {
+  readonly host: HostId;
+  /** The `id` of the agent. */
+  readonly setting: string;
+  readonly text: string;
+  /** The agent has reported "off" while the host was up, so its "off" proves nothing. */
+  readonly isOtherMachine?: true;
+};
+
+export const fenceTimings = {
+  /** For how long most hosts must agree that a host is silent. Hosts return from a network outage some seconds apart. */
+  agreementMs: 10_000,
+  /** A run of the agent is ended after this time. */
+  runMs: { status: 20_000, off: 50_000 },
+  /** For how long a host that has agreed keeps from siding with the silent host. It outlasts the run. */
+  promiseMs: 60_000,
+  /** Each host checks one agent in this time. */
+  checkIntervalMs: 300_000,
+} as const;
+
+/** Why the agent must not be run, without the password; null if it may. */
+export function fenceAgentProblem(given: Omit<FenceAgent, 'id'>): string | null {
+  const { agent, address, username, password, options } = given;
+  if (!Object.hasOwn(fenceAgentOptions, agent))
+    return `The fence agent must be one of ${fencePrograms.join(', ')}`;
+  if (!/^([a-z\d][a-z\d.-]*|[\da-f]*:[\da-f]*:[\da-f:.]*)$/i.test(address))
+    return 'The address must be a host name or an IP address. Give a port as the option ipport';
+  // The agent reads one option from each line.
+  if (![username, password].every((text) => /^[^\p{Cc}\p{Zl}\p{Zp}]+$/u.test(text)))
+    return 'The user name and the password must each be one line without control characters';
+  const rules = fenceAgentOptions[agent];
+  for (const [name, value] of Object.entries(options)) {
+    const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
+    if (rule === undefined)
+      return `${agent} takes only the options ${Object.keys(rules).join(', ')}`;
+    if (!rule.pattern.test(value)) return `The option ${name} must be ${rule.expected}`;
+  }
+  return null;
+}
