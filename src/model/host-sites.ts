@@ -55,6 +55,11 @@ export class HostSites {
     return this.#runners.get(site) ?? [];
   }
 
+  /** The hosts that run VMs, at any site or none. */
+  fullHosts(): HostId[] {
+    return this.#hosts.flatMap(({ name, kind }) => (kind === 'full' ? (name as HostId) : []));
+  }
+
   /** The names of the sites that have a host that runs VMs. */
   withVmHosts(): string[] {
     return this.names.filter((site) => this.#runners.has(site));

@@ -15,6 +15,7 @@ import type { UefiBuild } from '../model/vm/firmware.ts';
 import type { Hardware } from '../model/vm/hardware.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
+import type { PathIdentity } from '../model/vm/path-identity.ts';
 import type { PortRulesByCard, RuleCounts } from '../model/vm/port-rules.ts';
 import type { MachineSettings } from '../model/vm/settings/values.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
@@ -320,6 +321,8 @@ export interface GuestDriver {
   pathHead(path: string): Promise<Uint8Array | null>;
   /** Never rejects, and never waits long. */
   pathLock(path: string): Promise<PathLock>;
+  /** Returns the ids of what is at this path, or null if no guest can use it now. */
+  pathIdentity(path: string): Promise<PathIdentity | null>;
   /** Returns why no guest can boot from `boot` on this machine now, or null if no reason is known. */
   bootProblem(boot: GuestLaunch['boot']): Promise<string | null>;
   /** Starts a guest. Rejects with `guest-failed`, `path-unusable` or `no-capacity`, and then leaves no process

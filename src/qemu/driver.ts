@@ -20,6 +20,7 @@ import {
 import { type HostId, type VmId } from '../model/ids.ts';
 import { roundSize } from '../model/quantities.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
+import type { PathIdentity } from '../model/vm/path-identity.ts';
 import type { RuleCounts } from '../model/vm/port-rules.ts';
 import { type Clock } from '../ports/clock.ts';
 import type { Guest, GuestDriver, GuestLaunch, PathLock, ServedDisk } from '../ports/guests.ts';
@@ -40,6 +41,7 @@ import { type MachineLaunch, servedObjects } from './machine-launch.ts';
 import { incomingLaunch, layerNamesOf, readMachineState } from './migration/machine-state.ts';
 import { withDevices } from './passthrough/start-attempts.ts';
 import { pathHead } from './path-head.ts';
+import { pathIdentity } from './path-identity.ts';
 import type { PathKind } from './path-kind.ts';
 import { PathProbes } from './path-probes.ts';
 import { QemuMachine, type QemuMachineOptions } from './qemu-machine.ts';
@@ -168,6 +170,10 @@ class QemuDriver implements GuestDriver {
 
   async pathLock(): Promise<PathLock> {
     return { fences: false, isHeld: false };
+  }
+
+  async pathIdentity(path: string): Promise<PathIdentity | null> {
+    return (await this.pathProblem(path)) === null ? pathIdentity(path, this.#clock) : null;
   }
 
   async bootProblem(boot: GuestLaunch['boot']): Promise<string | null> {

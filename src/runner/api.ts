@@ -49,6 +49,7 @@ import type { ReadChain } from '../storage/api/salvage.ts';
 import type { DiskWait, VmView } from '../storage/api/storage.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { CephPools } from './ceph-pools.ts';
+import type { PathIdentities } from './path-identities.ts';
 
 /** One row of a host's VM list. Hosts send these rows to each other. */
 export interface RunningVm extends Sizing {
@@ -78,6 +79,8 @@ export interface RunningVm extends Sizing {
   readonly lackedNics?: readonly string[];
   /** Why the path of one of its disks cannot be opened again, as a clause. */
   readonly pathProblem?: string;
+  /** That no other host has one of its disks at paths, as a clause. */
+  readonly unsharedPath?: string;
   /** Absent if the VM has no service checks. */
   readonly service?: ServiceStatus;
   /** The guest is to be restarted like a hung one: its checks had failed for this long when its host decided that. */
@@ -436,6 +439,7 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   pathProblem(path: string): Promise<string | null>;
   /** Returns the start of a disk at a path; null if this host cannot read it. */
   pathHead(path: string): Promise<Uint8Array | null>;
+  readonly pathIdentities: Pick<PathIdentities, 'identified'>;
   /** Kills all guests and refuses further starts, because this host was removed from the cluster. */
   leave(): void;
   readonly hasLeft: boolean;

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../model/errors.ts';
 import type { Emit } from '../model/events.ts';
+import type { Feature } from '../model/features.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostSites } from '../model/host-sites.ts';
 import type { HostId, VmId } from '../model/ids.ts';
@@ -52,6 +53,7 @@ export interface RunnerContext {
   readonly hostSites: () => HostSites;
   readonly storage: RunnerStorage;
   readonly guests: GuestDriver;
+  readonly upgrade: { has(feature: Feature): boolean };
   readonly cephPools: CephPools;
   readonly networkProbes?: Pick<NetworkProbes, 'faults'> | undefined;
   readonly socketPath: (vm: VmId, disk: string) => string;

@@ -83,6 +83,7 @@ export interface LocalVm extends GuestWatch {
   lackedNics: readonly string[];
   /** See path-watch.ts. */
   pathProblem: string | null;
+  unsharedPath: string | null;
   /** See space-watch.ts. */
   waitsForSpace: boolean;
   isDrilled: boolean;
@@ -206,6 +207,7 @@ export class LocalVms {
       operation: null,
       lackedNics: [],
       pathProblem: null,
+      unsharedPath: null,
       waitsForSpace: false,
       isDrilled: false,
       isPoweredOff: false,
@@ -383,6 +385,7 @@ export class LocalVms {
       ...(entry.guest?.thawProblem && { thawProblem: entry.guest.thawProblem }),
       ...(entry.lackedNics.length > 0 && { lackedNics: entry.lackedNics }),
       ...(entry.pathProblem !== null && { pathProblem: entry.pathProblem }),
+      ...(entry.unsharedPath !== null && { unsharedPath: entry.unsharedPath }),
       ready: heartbeat.isReady,
       wasHeard: heartbeat.hasResponded,
       ...sizingOf(this.#sizeOf(entry)),

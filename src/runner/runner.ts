@@ -56,6 +56,7 @@ import { IncomingMigrations } from './migration/incoming.ts';
 import { OutgoingMigrations } from './migration/outgoing.ts';
 import { watchNodes } from './node-watch.ts';
 import { Operations } from './operations/operations.ts';
+import { PathIdentities } from './path-identities.ts';
 import { watchPaths } from './path-watch.ts';
 import { PowerOff } from './power-off.ts';
 import { PowerOffRecorder } from './power-off-recorder.ts';
@@ -101,8 +102,10 @@ function createSharedParts(context: RunnerContext) {
     disks,
     tracker,
   });
+  const pathIdentities = new PathIdentities(context);
   const admission = new Admission(context, {
     vms,
+    pathIdentities,
     offer,
     repositoryProbes,
     hasLeft: () => fencing.hasLeft,
@@ -121,6 +124,7 @@ function createSharedParts(context: RunnerContext) {
     tracker,
     recorder,
     admission,
+    pathIdentities,
     repositoryProbes,
     offer,
     poweredOn,
@@ -174,14 +178,17 @@ function createParts(context: RunnerContext) {
 }
 
 /** Connects the parts to what changes around them. */
-function follow(context: RunnerContext, { vms, fencing }: ReturnType<typeof createParts>): void {
+function follow(
+  context: RunnerContext,
+  { vms, fencing, pathIdentities }: ReturnType<typeof createParts>,
+): void {
   const { storage, guests } = context;
   storage.onLease(fencing);
   guests.passthrough?.protectDisks?.(() =>
     storage.vms().flatMap(({ spec }) => pathDisks(spec.disks).map(({ path }) => path)),
   );
   context.cephPools.onChange(() => vms.notify());
-  watchPaths(context, vms);
+  watchPaths(context, vms, pathIdentities);
   watchPools(context);
   watchSpace(context, vms);
   watchStorageStalls(context, vms);
@@ -264,6 +271,7 @@ export function createRunner(context: RunnerContext): Runner {
     bootProblem: (boot) => guests.bootProblem(boot),
     pathProblem: (path) => guests.pathProblem(path),
     pathHead: (path) => guests.pathHead(path),
+    pathIdentities: parts.pathIdentities,
     onChange: (listener) => vms.onChange(listener),
     onPoweredOn: parts.poweredOn.subscribe,
     onPoweredOff: parts.poweredOff.subscribe,

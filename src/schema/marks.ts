@@ -28,6 +28,8 @@ export type Mark =
   | 'bootImage'
   | 'rbdImage'
   | 'diskPath'
+  /** An object: a change to the settings of a disk. */
+  | 'diskChange'
   /** An object: a network card. */
   | 'card'
   /** An object: a change to the address filter and the firewall of a card. */

@@ -36,6 +36,7 @@ export function addDiskSet(disks: Command, session: Session): void {
     .option('--label <label>', 'identifies it in a VM file and in OpenTofu', orNone(labelArgument))
     .addOption(new Option('--bus <bus>', 'how the guest sees the disk').choices(diskBuses))
     .option('--serial <serial>', 'serial number that the guest sees', orNone(serialArgument))
+    .option('--replaced', 'for a disk at a path: use the file or device that the path names now')
     .note(
       'The value `none` removes a limit, the label or the serial number. A lower limit of the storage policy wins. Bus and serial number take effect at the next start or `vm reboot`.',
     )
@@ -44,11 +45,17 @@ export function addDiskSet(disks: Command, session: Session): void {
       'holdfast disk set web/disk0 --iops none --write-iops 200',
       'holdfast disk set win/disk0 --bus scsi',
     )
-    .action(async (name, { label, bus, serial, ...rates }) => {
+    .action(async (name, { label, bus, serial, replaced, ...rates }) => {
       const { vm, disk } = parseDiskName(name);
       const given = Object.entries(rates).map(([key, value]) => [key, nullIfNone(value)]);
       const limits = given.length === 0 ? undefined : Object.fromEntries(given);
-      const change = defined({ label: nullIfNone(label), bus, serial: nullIfNone(serial), limits });
+      const change = defined({
+        label: nullIfNone(label),
+        bus,
+        serial: nullIfNone(serial),
+        limits,
+        identity: replaced && null,
+      });
       if (Object.keys(change).length === 0) throw new UsageError('No change was given.');
       const info = await session.call('PATCH /v1/vms/:vm', {
         vm,
@@ -62,7 +69,7 @@ export function addDiskSet(disks: Command, session: Session): void {
           ? ` The disk keeps its own, ${limitsText(changed.limits)}, but lower ones win.`
           : '';
       session.print(info, () =>
-        (label ?? bus ?? serial) === undefined
+        (label ?? bus ?? serial ?? replaced) === undefined
           ? `Limits of ${info.name}/${disk}: ${now}.${own}\n`
           : changedText(info),
       );

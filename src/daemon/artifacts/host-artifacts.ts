@@ -58,6 +58,7 @@ export async function openHostArtifacts(
       pathProblem: (path) => driver.pathProblem(path),
       pathHead: (path) => driver.pathHead(path),
       pathLock: (path) => driver.pathLock(path),
+      pathIdentity: (path) => driver.pathIdentity(path),
       ...(driver.targetFiles && { targetFiles: driver.targetFiles }),
       ...(driver.layerFormat && { layerFormat: driver.layerFormat }),
       ...(driver.passthrough && { passthrough: driver.passthrough }),

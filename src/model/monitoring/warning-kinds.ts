@@ -192,6 +192,11 @@ const kinds = {
     clause: 'the path of a disk is lost',
     plural: 'have a disk whose path cannot be opened',
   },
+  'vm-path-unshared': {
+    vm: 'path-unshared',
+    clause: 'no other host has one of its disks',
+    plural: 'have a disk that no other host has',
+  },
   'vm-image-missing': {
     vm: 'image-missing',
     clause: 'the image of a disk is missing',

@@ -5,6 +5,7 @@
 import { aboutVm, type Statement } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { DiskSettings } from './disk-settings.ts';
+import { overlaps, type PathIdentity } from './path-identity.ts';
 
 /** Format of the file. It is never guessed from the content, because the guest writes the content. */
 export const diskFormats = ['raw', 'qcow2'] as const;
@@ -14,6 +15,13 @@ export interface PathDisk extends DiskSettings {
   readonly name: string;
   readonly path: string;
   readonly format: DiskFormat;
+  /** What the path named when the VM got the disk. Absent: no host has recorded that yet. */
+  readonly identity?: PathIdentity;
+}
+
+/** Whether a write to one disk can change the other. */
+export function sharesData(one: PathDisk, other: PathDisk): boolean {
+  return one.path === other.path || overlaps(one.identity ?? [], other.identity ?? []);
 }
 
 /** Returns the format of a path for which the user names none. */

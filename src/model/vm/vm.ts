@@ -18,7 +18,7 @@ import type { Generation } from './generation.ts';
 import type { Hardware } from './hardware.ts';
 import type { ImportMark } from './import-mark.ts';
 import { isBridged, type Nic } from './nic.ts';
-import type { PathDisk } from './path-disk.ts';
+import { type PathDisk, sharesData } from './path-disk.ts';
 import type { RbdDisk } from './rbd-disk.ts';
 import { bootKinds } from './settings/basics.ts';
 import { ruleSettings } from './settings/ha.ts';
@@ -164,6 +164,14 @@ export function withSpec(record: NamespaceRecord, change: Partial<VmSpec>): Name
 
 export function pathDisks(disks: readonly DiskSpec[]): PathDisk[] {
   return disks.filter(isPathDisk);
+}
+
+/** The first of the VMs that has this file or device, or a part of it. */
+export function userOfPath<Vm extends { readonly spec: VmSpec }>(
+  disk: PathDisk,
+  vms: readonly Vm[],
+): Vm | undefined {
+  return vms.find(({ spec }) => pathDisks(spec.disks).some((one) => sharesData(one, disk)));
 }
 
 export const restartPriorities = ruleSettings.priority.type.choices;

@@ -6,6 +6,7 @@ import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { PathExportRequest } from '../../ports/hypervisor/disk-layers.ts';
 import type { ExportAddress } from '../../storage/api/export-copy.ts';
 import type { RunnerContext } from '../context.ts';
+import { identityProblem } from '../path-identities.ts';
 import type { DiskBackend, DiskHolder, GuestSizes, ReadScope } from './backend.ts';
 
 export function pathBackend({ guests }: RunnerContext, disk: PathDisk): DiskBackend {
@@ -48,6 +49,8 @@ export async function servePath(
   const { guests, self } = scope.context;
   const address = { socket: scope.newSocket(), exportName: disk.name };
   try {
+    const problem = await identityProblem(guests, disk);
+    if (problem !== null) throw new Error(problem);
     const served = await guests.layerFormat?.servePath?.({ ...address, disk, access });
     if (served === undefined) throw new Error('that needs QEMU');
     void scope.own(served).ended.then((error) => scope.fail(error));

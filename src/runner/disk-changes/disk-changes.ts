@@ -36,6 +36,7 @@ import type { LocalVms } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
+import { identityProblem } from '../path-identities.ts';
 import { closeRelays } from '../teardown.ts';
 import { itemOf, prepareReturn } from './bin-item.ts';
 import { type DiskSets, isNewImage } from './disk-set.ts';
@@ -87,7 +88,12 @@ export class DiskChanges implements DiskChanger {
       const disk = linkedTo(await this.#named(held, wanted), parent);
       await check();
       const parts = { backendOf: this.#parts.backendOf, disks: held.running?.disks ?? null };
-      if (isPathDisk(disk)) held.commit();
+      if (isPathDisk(disk)) {
+        const problem = held.running && (await identityProblem(this.#context.guests, disk));
+        if (problem)
+          throw new HoldfastError('path-unusable', `${disk.path} on ${self}: ${problem}`);
+        held.commit();
+      }
       await this.#parts.diskSets.change(held, {
         create: disk,
         parent,

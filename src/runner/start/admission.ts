@@ -32,9 +32,11 @@ import type { VmView } from '../../storage/api/storage.ts';
 import type { StartCheck } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import { isSuperseded, type LocalVm, type LocalVms } from '../local-vms.ts';
+import type { PathIdentities } from '../path-identities.ts';
 
 interface Parts {
   readonly vms: LocalVms;
+  readonly pathIdentities: PathIdentities;
   readonly offer: () => Offer | undefined;
   readonly repositoryProbes: { known(source: RestoreSource): Promise<void> };
   /** Whether this host was removed from the cluster. */
@@ -95,7 +97,7 @@ export class Admission {
 
   /** Throws `path-unusable` if this host lacks a capability that the VM requires, or cannot use its boot image or one
    * of its disks at paths. Another host may be able to. Throws `storage-unavailable` if it cannot use one of its RBD images. */
-  async assertResources({ name, spec, needs }: VmView): Promise<void> {
+  async assertResources({ vm, name, spec, needs }: VmView): Promise<void> {
     const { self, guests } = this.#context;
     const images = imagesOf(spec.disks);
     if (this.#context.cephPools.problemOf(images) !== null) await this.assertCephPools(name, spec);
@@ -112,8 +114,9 @@ export class Admission {
     }
     for (const disk of pathDisks(spec.disks)) {
       const problem = await guests.pathProblem(disk.path);
-      if (problem === null) continue;
-      throw new HoldfastError('path-unusable', unusableText(name, disk, self, problem));
+      if (problem !== null)
+        throw new HoldfastError('path-unusable', unusableText(name, disk, self, problem));
+      await this.#parts.pathIdentities.assertOwn(vm, spec, disk);
     }
   }
 

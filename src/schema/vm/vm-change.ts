@@ -8,6 +8,7 @@ import {
   Flag,
   field,
   type Infer,
+  marked,
   objects,
   optional,
   orNull,
@@ -31,6 +32,10 @@ const { name, boot } = VmRequestSchema.properties;
 const DiskChange = closed({
   label: removable(diskSettings.label, 'a label'),
   bus: diskSettings.bus,
+  identity: optional(
+    Type.Null(),
+    'For a disk at a path that you have replaced: the VM takes what the path names now. Needs the role `admin`.',
+  ),
   serial: removable(diskSettings.serial, 'a serial number'),
   limits: optional(
     orNull(limitsSchema(orNull(Iops), orNull(Bandwidth)), 'limits'),
@@ -77,7 +82,7 @@ export const VmChangeSchema = closed({
     'Gives the guest a new VM generation id, or its first one, at the next start.',
   ),
   disks: optional(
-    Type.Record(Type.String(), DiskChange),
+    Type.Record(Type.String(), marked('diskChange', DiskChange)),
     'Settings of disks, by name. Bus and serial number take effect at the next start.',
   ),
   skipRuleCheck: VmRequestSchema.properties.skipRuleCheck,

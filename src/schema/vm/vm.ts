@@ -105,6 +105,10 @@ const DiskSpec = Type.Union([
     name: Type.String(),
     path: text('Path of a disk on shared storage.'),
     format: field(DiskFormat, 'Format of a disk on shared storage.'),
+    identity: optional(
+      Type.Array(Type.String()),
+      'Ids of the file or device. The VM starts only on a host where the path has one of them.',
+    ),
     ...diskSettings,
   }),
   closed({
@@ -204,6 +208,7 @@ export const VmInfoSchema = closed({
             'out-of-space',
             'lacks-device',
             'path-lost',
+            'path-unshared',
             'image-missing',
             'watchdog-off',
             'cpu-unlimited',

@@ -218,6 +218,8 @@ export class Machine {
   sharedStorageProblem: string | null = null;
   /** How long it takes to check a path on that storage. */
   pathLookMs = 0;
+  /** The ids of the paths that name something else here than a shared file of that name. */
+  readonly pathIds = new Map<string, string>();
   /** How long a new daemon searches for the guests that the previous one left. */
   recoverMs = 0;
   readonly config: StoredConfig;

@@ -140,6 +140,7 @@ export const problemTargets: Readonly<Record<WarningCode | 'no-failover', string
   'vm-out-of-space': 'operating/devices.md#full-devices',
   'vm-panicked': 'reference/failures.md#guest-panics',
   'vm-path-lost': 'operating/shared-storage.md#failures',
+  'vm-path-unshared': 'operating/disk-identity.md',
   'vm-paused': 'operating/why.md#why-is-a-vm-down',
   'vm-runs-twice': 'operating/site-failover.md#the-first-site-returns',
   'vm-service-failing': 'operating/service-checks.md',

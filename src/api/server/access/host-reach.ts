@@ -24,6 +24,8 @@ function reachOf({ mark, holder, key, name, isInPath }: MarkedField): string | n
       ? 'User networking without `restrict`'
       : null;
   }
+  if (mark === 'diskChange')
+    return 'identity' in (holder[key] as object) ? 'Replacing a disk at a path' : null;
   if (name === undefined) return null;
   if (mark === 'diskPath' || (mark === 'storage' && name.includes('/'))) return 'A disk at a path';
   // A host reaches servers that the caller may not.

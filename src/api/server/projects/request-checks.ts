@@ -214,6 +214,7 @@ export const requestChecks: Record<Mark, Check | null> = {
   cardSecurity: null,
   bootImage: null,
   diskPath: null,
+  diskChange: null,
   rbdImage: null,
 };
 

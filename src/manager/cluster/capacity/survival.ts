@@ -182,6 +182,8 @@ function survivalOf(vm: VmInfo, ha: HaState, loss: Loss | undefined): Survival {
   if (lost !== undefined) return no('storage', lost.text);
   if (!vm.spec.protected)
     return no('unprotected', `HA is disabled for it, so it stays off if ${host} fails`);
+  const unshared = vm.faults?.find(({ kind }) => kind === 'path-unshared');
+  if (unshared !== undefined) return no('storage', unshared.text);
   if (ha.isDisarmed) return no('disarmed', `HA is disarmed, so it stays down if ${host} fails`);
   // A restart that lacks a host outlasts the repair of a copy, so it is named first.
   const isByHost = fragile === null || (loss !== 'storage' && redundancy.state === 'degraded');

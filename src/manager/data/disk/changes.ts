@@ -69,7 +69,7 @@ export function createDiskChanges(context: ManagerContext) {
       const alone = { ...spec, disks: [change.add] };
       return identities.holding({ vm, name, values: externalDisksOf(alone.disks) }, () =>
         runner.diskChanges.add(vm, change.add, control, () => {
-          assertPathsFree(alone, identities.owners.besides(null));
+          assertPathsFree(alone, () => storage.vms());
           assertImagesFree(alone, () => storage.vms());
         }),
       );
@@ -245,7 +245,7 @@ export async function defineDisk(
   view: VmView,
   asked: DiskRequest,
 ): Promise<DiskSpec> {
-  const { identities, storage, runner, policies, peer, projectLimits } = context;
+  const { storage, runner, policies, peer, projectLimits } = context;
   assertAccessible(view);
   const { name, memoryBytes } = view.spec;
   const defaultStorage = runner.cephPools.defaultStorage();
@@ -260,7 +260,8 @@ export async function defineDisk(
   }
   const alone = { ...view.spec, disks: [disk] };
   if (isPathDisk(disk)) {
-    assertPathsFree(alone, identities.owners.besides(null));
+    const known = await runner.pathIdentities.identified(view.spec, disk);
+    assertPathsFree({ ...alone, disks: [known] }, () => storage.vms());
     // The VM's next start would fail without it.
     const problem = await runner.pathProblem(disk.path);
     if (problem !== null) {
@@ -268,6 +269,7 @@ export async function defineDisk(
       throw new HoldfastError('path-unusable', text);
     }
     await assertPathFormats([request], runner);
+    return known;
   }
   if (namedStorageOf(disk) === undefined) return projectLimits.limitScratch(view.spec, disk);
   const complete = await withImages(alone, view.vm, runner.cephPools, () => storage.vms());

@@ -188,6 +188,13 @@ function ofFaults({ name: vm, faults = [] }: VmInfo): Warning[] {
         ),
       ],
     },
+    'path-unshared': {
+      effect: 'If its host fails, the VM stays down.',
+      advice: [
+        byHand('Mount the storage on the other hosts, at the same path'),
+        run('Or move the disk', 'POST /v1/vms/:vm/disks/:disk/move', { vm, disk: undefined }),
+      ],
+    },
     frozen: {
       effect:
         'A frozen guest cannot write to its disks. Holdfast keeps asking the guest agent to thaw them.',

@@ -8,7 +8,7 @@ import { isOnTestNetwork } from '../../../model/network/private-networks.ts';
 import { backingOf } from '../../../model/storage/backing.ts';
 import { withPresentSecurity } from '../../../model/vm/card-state.ts';
 import { uuidOf } from '../../../model/vm/machine-settings.ts';
-import type { DiskSpec, VmSpec } from '../../../model/vm/vm.ts';
+import { type DiskSpec, isPathDisk, type VmSpec } from '../../../model/vm/vm.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { addressValuesOf, floatingValuesOf, isAddressValue } from './addresses.ts';
 
@@ -34,7 +34,9 @@ export function identityOf(spec: Pick<VmSpec, 'uuid' | 'nics'>, vm = ''): string
 export function externalDisksOf(disks: readonly DiskSpec[]): string[] {
   return disks.flatMap((disk) => {
     const { external, address } = backingOf(disk);
-    return external ? `${external.noun} ${address}` : [];
+    if (external === undefined) return [];
+    const ids = (isPathDisk(disk) && disk.identity) || [];
+    return [address, ...ids].map((value) => `${external.noun} ${value}`);
   });
 }
 

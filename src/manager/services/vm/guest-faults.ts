@@ -15,6 +15,7 @@ export interface GuestFault {
     | 'out-of-space'
     | 'lacks-device'
     | 'path-lost'
+    | 'path-unshared'
     | 'image-missing'
     | 'watchdog-off'
     | 'cpu-unlimited';
@@ -54,6 +55,8 @@ export function guestFaults(
   if (lacked.length > 0)
     faults.push({ kind: 'lacks-device', text: `it is running without ${lacked.join(', ')}` });
   if (guest.pathProblem !== undefined) faults.push({ kind: 'path-lost', text: guest.pathProblem });
+  if (guest.unsharedPath !== undefined)
+    faults.push({ kind: 'path-unshared', text: guest.unsharedPath });
   const lost = rbdDisks(view.spec.disks).find((disk) => isMissing(disk, offer?.storages));
   if (lost !== undefined) faults.push({ kind: 'image-missing', text: missingText(lost) });
   if (guest.isWatchdogOff)

@@ -33,6 +33,7 @@ interface GuestHost {
   readonly bootProblem: string | null;
   readonly sharedStorageProblem: string | null;
   readonly pathLookMs: number;
+  readonly pathIds: ReadonlyMap<string, string>;
   readonly recoverMs: number;
   readonly ruleCounts: RuleCounts;
 }
@@ -85,6 +86,8 @@ export class Hypervisor {
       ruleCounts: async () => host.ruleCounts,
       pathHead: async () => null,
       pathLock: async () => ({ fences: false, isHeld: false }),
+      pathIdentity: async (path) =>
+        host.sharedStorageProblem === null ? [host.pathIds.get(path) ?? `nfs:${path}`] : null,
       pathProblem: async () => {
         if (host.pathLookMs > 0) await pause(host.pathLookMs);
         return host.sharedStorageProblem;

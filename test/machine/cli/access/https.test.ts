@@ -122,6 +122,7 @@ it('refuses an operator whatever reaches the host', async () => {
     ['POST /v1/vms', { ...vm, nics: [{ user: true }] }],
     ['POST /v1/vms/web/boot', { boot: 'rescue' }],
     ['PATCH /v1/vms/web', { boot: 'rescue' }],
+    ['PATCH /v1/vms/web', { disks: { disk0: { identity: null } } }],
     ['PATCH /v1/vms/web', { nics: { nic0: null, nic1: forwarding } }],
     ['PATCH /v1/vms/web', { addNics: [{ user: true }] }],
   ] as const) {

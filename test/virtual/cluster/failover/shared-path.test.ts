@@ -65,7 +65,9 @@ describe('a VM whose only disk is a path', () => {
   it('has the namespace object alone, and is failed over with what it wrote', async () => {
     await run();
     expect(web().objects.map(({ kind }) => kind)).toEqual(['namespace']);
-    expect(web().spec.disks).toEqual([{ name: 'disk0', path: '/mnt/nfs/web.img', format: 'raw' }]);
+    expect(web().spec.disks).toMatchObject([
+      { name: 'disk0', path: '/mnt/nfs/web.img', format: 'raw' },
+    ]);
     cluster.machine('host-1').crash();
     await writesOn('host-2');
     expect(starts()).toEqual(['host-2']);
@@ -189,7 +191,7 @@ describe('a VM with disks of both kinds', () => {
     const serving = { disk: 'disk1', socket: '/s', readOnly: false, onEnded: () => {} };
     await expect(manager().serveDisk('web', serving)).rejects.toMatchObject(refused);
     await cluster.wait(manager().setDiskPolicy('web', 'disk2', 'single'));
-    expect(web().spec.disks[1]).toEqual({
+    expect(web().spec.disks[1]).toMatchObject({
       name: 'disk1',
       path: '/mnt/nfs/web.qcow2',
       format: 'qcow2',

@@ -95,6 +95,9 @@ it('moves a guest with a disk on shared storage only to a host that can use it',
   web.target.virtual.sharedStorageProblem = 'it does not exist';
   expect((await web.migrate()).error).toMatch(/\/shared\/web\.img.*it does not exist/);
   web.target.virtual.sharedStorageProblem = null;
+  web.target.virtual.pathIds.set('/shared/web.img', 'local:copy');
+  expect((await web.migrate()).error).toMatch(/web\.img.*it names another file or device/);
+  web.target.virtual.pathIds.clear();
   expect((await web.migrate()).phase).toBe('completed');
   await web.expectWorking(web.target, 1);
 });

@@ -1,6 +1,7 @@
 // A VM's hard disks and CD-ROM images.
 
 import { HoldfastError } from '../../../../model/errors.ts';
+import { vmSubject } from '../../../../model/facts/subject.ts';
 import { withoutNulls } from '../../../../model/json.ts';
 import { diskBytesFor } from '../../../../model/limits.ts';
 import { namedStorageOf } from '../../../../model/storage/backing.ts';
@@ -13,21 +14,24 @@ import {
 } from '../../../../model/vm/disk-settings.ts';
 import { effectiveSettings } from '../../../../model/vm/effective-limits.ts';
 import { formatProblem } from '../../../../model/vm/image-signature.ts';
+import { sharesData } from '../../../../model/vm/path-disk.ts';
 import {
   cdromNames,
   cdromOf,
   type DiskSpec,
   hardDisks,
   isObjectDisk,
+  isPathDisk,
   pathDisks,
   rbdDisks,
+  userOfPath,
   type VmSpec,
 } from '../../../../model/vm/vm.ts';
 import type { Runner } from '../../../../runner/api.ts';
 import type { VmChangeBody } from '../../../../schema/vm/vm-change.ts';
+import type { VmView } from '../../../../storage/api/storage.ts';
 import { refused } from '../../../refused.ts';
 import type { DiskRequest } from '../../../requests.ts';
-import type { Owner, Owners } from '../../../services/identity/identity.ts';
 import { withDiskLayout } from '../layout.ts';
 import type { CopySource, CopyStep, Part, SourceDisk } from '../part.ts';
 import { withImages } from '../rbd-disks.ts';
@@ -35,15 +39,20 @@ import { assertDiskSettings } from '../spec.ts';
 export const disksPart: Part = {
   async create(base, request, { context, vm, layout }) {
     const { storage, runner, identities, projectLimits } = context;
-    const disks = await Promise.all(base.disks.map((it) => projectLimits.limitScratch(base, it)));
+    const disks = await Promise.all(
+      base.disks.map((it) =>
+        isPathDisk(it)
+          ? runner.pathIdentities.identified(base, it)
+          : projectLimits.limitScratch(base, it),
+      ),
+    );
     const spec = withDiskLayout({ ...base, disks }, layout);
     await assertPathFormats(request.disks, runner);
-    assertPathsFree(spec, identities.owners.besides(vm));
+    const others = () => storage.vms().filter((one) => one.vm !== vm);
+    assertPathsFree(spec, others);
     if (rbdDisks(spec.disks).length === 0) return spec;
     await identities.owners.caughtUp(); // for the images of other VMs
-    return withImages(spec, vm, runner.cephPools, () =>
-      storage.vms().filter((one) => one.vm !== vm),
-    );
+    return withImages(spec, vm, runner.cephPools, others);
   },
   change: withChangedDisks,
   copy(spec, step) {
@@ -102,6 +111,8 @@ function withChangedDisks(spec: VmSpec, { disks: changes = {} }: VmChangeBody): 
     if (disk === undefined) throw refused(name, `VM ${spec.name} has no such disk`);
     if ('media' in disk)
       throw refused(name, 'only a hard disk has a label, a bus, a serial number and limits');
+    if (changes[name]?.identity === null && !isPathDisk(disk))
+      throw refused(`${name}.identity`, 'only a disk with a `path` has one');
   }
   const disks = spec.disks.map((disk) => {
     const change = changes[disk.name];
@@ -112,14 +123,17 @@ function withChangedDisks(spec: VmSpec, { disks: changes = {} }: VmChangeBody): 
   return { ...spec, disks };
 }
 
-function changedDisk(disk: DiskSpec, { limits, ...plain }: DiskSettingsChange): DiskSpec {
+function changedDisk(disk: DiskSpec, { limits, identity, ...plain }: DiskSettingsChange): DiskSpec {
   const settings = withoutNulls({
-    ...disk,
+    ...diskSettingsOf(disk),
     ...plain,
     limits: limits === null ? null : withoutNulls({ ...disk.limits, ...limits }),
   }) as DiskSettings;
   assertDiskSettings(disk.name, settings);
-  return withDiskSettings(disk, settings);
+  const changed = withDiskSettings(disk, settings);
+  if (!isPathDisk(changed) || identity !== null) return changed;
+  const { identity: _forgotten, ...rest } = changed;
+  return rest;
 }
 
 /** Throws for a file that has another format than it would be opened with. Only for a new VM: afterwards its guest may
@@ -140,16 +154,15 @@ export async function assertPathFormats(
   }
 }
 
-/** Throws if two VMs, or two disks of one VM, would write to the same path: nothing would keep them apart. This
- * catches mistakes and guarantees nothing: the directory may lag, and one file may have two paths. */
-export function assertPathsFree(spec: VmSpec, others: Owners): void {
-  const users = new Map<string, Owner>();
-  for (const { name, path } of pathDisks(spec.disks)) {
-    const user = users.get(`file ${path}`) ?? others.get(`file ${path}`);
-    if (user !== undefined) {
-      const text = `${name} of VM ${spec.name}: ${path} is already used by ${user.text}`;
-      throw new HoldfastError('name-in-use', text, { subjects: user.subjects });
-    }
-    users.set(`file ${path}`, { text: `its ${name}`, subjects: [] });
+/** Throws if two VMs, or two disks of one VM, would write to the same file or device, also under different paths. */
+export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): void {
+  const disks = pathDisks(spec.disks);
+  for (const [index, disk] of disks.entries()) {
+    const own = disks.slice(0, index).find((one) => sharesData(one, disk));
+    const other = own ? undefined : userOfPath(disk, others());
+    if (own === undefined && other === undefined) continue;
+    const user = own ? `its ${own.name}` : `VM ${other?.name}`;
+    const text = `${disk.name} of VM ${spec.name}: ${disk.path} is already used by ${user}`;
+    throw new HoldfastError('name-in-use', text, { subjects: other ? [vmSubject(other)] : [] });
   }
 }

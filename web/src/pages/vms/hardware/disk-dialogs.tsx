@@ -188,10 +188,11 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   const [old] = useState(diskFormOf(disk));
   const [form, bind] = useForm(old);
   const [policy, setPolicy] = useState('');
+  const [isReplaced, setReplaced] = useState(false);
   const ofPolicy = 'policy' in disk && ratesText(disk.policy.limits);
   const name = `${vm.name}/${disk.name}`;
   async function save(): Promise<void> {
-    const change = diskChange(old, form);
+    const change = { ...diskChange(old, form), ...(isReplaced && { identity: null }) };
     if (Object.keys(change).length > 0) {
       const body = { disks: { [disk.name]: change } };
       reportChange(`Changed ${name}`, await call('PATCH /v1/vms/:vm', { vm: vm.id, body }));
@@ -214,6 +215,14 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
         <TextField label="Label" hint="For VM files and OpenTofu." {...bind('label')} />
       </div>
       <p class="muted">The bus and the serial number change at the next start or reboot.</p>
+      {'identity' in disk && (
+        <CheckField
+          label="I have replaced the file or device"
+          hint={`The VM then uses whatever ${disk.path} names now.`}
+          value={isReplaced}
+          onChange={setReplaced}
+        />
+      )}
     </Dialog>
   );
 }

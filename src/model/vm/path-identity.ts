@@ -1,0 +1,36 @@
+// The identity of a disk at a path. A path is only a name: on another host, or after a reboot, it may name other data.
+// So a VM records what the path named (docs/internals/protocols/disk-identity.md).
+
+/** The ids of one file or block device. Two hosts may know it by different ids, so one common id shows that it is the same. */
+export type PathIdentity = readonly string[];
+
+/** Begins an id that Holdfast has made up, because the storage has none that all hosts see. */
+export const madeUpPrefix = 'unnamed:';
+
+export const partitionId = (deviceId: string, number: string): string =>
+  `${deviceId}#part${number}`;
+
+/** The ids of the device of which this is a partition; empty if it is none. */
+export function wholeDeviceOf(identity: PathIdentity): PathIdentity {
+  return identity.flatMap((id) => /^(.+)#part\d+$/.exec(id)?.[1] ?? []);
+}
+
+export function isSameDisk(one: PathIdentity, other: PathIdentity): boolean {
+  return one.some((id) => other.includes(id));
+}
+
+/** Whether a write to one can change the other. */
+export function overlaps(one: PathIdentity, other: PathIdentity): boolean {
+  return (
+    isSameDisk(one, [...other, ...wholeDeviceOf(other)]) || isSameDisk(wholeDeviceOf(one), other)
+  );
+}
+
+/** Whether the disk may be used on a host where its path has the identity `found`. */
+export function accepts(
+  { identity, unfenced }: { readonly identity?: PathIdentity; readonly unfenced?: boolean },
+  found: PathIdentity,
+): boolean {
+  if (identity === undefined || isSameDisk(identity, found)) return true;
+  return unfenced === true && [...identity, ...found].every((id) => id.startsWith(madeUpPrefix));
+}

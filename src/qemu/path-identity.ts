@@ -1,0 +1,112 @@
+// Finds the ids of the file or block device at a path (docs/internals/protocols/disk-identity.md). A child process asks
+// the file system, for the same reason as in `pathKind`. Reading /sys and /proc asks no storage.
+
+import { readdir, readFile, realpath } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { madeUpPrefix, type PathIdentity, partitionId } from '../model/vm/path-identity.ts';
+import { runTool } from '../platform/tool.ts';
+import type { Clock } from '../ports/clock.ts';
+import { isAnswered } from './path-kind.ts';
+
+/** What `stat`, `realpath` and `findmnt` say of a path. */
+export interface PathFacts {
+  readonly realPath: string;
+  readonly inode: string;
+  readonly birth: string;
+  /** The numbers of the block device that it is, such as `8:16`; `0:0` for a file. */
+  readonly device: string;
+  readonly fsid: string;
+  readonly mount: {
+    readonly fstype: string;
+    readonly source: string;
+    readonly options: string;
+    readonly 'maj:min': string;
+  };
+}
+
+const script = `set -e
+stat --dereference --printf='%i %.9W %Hr:%Lr ' -- "$1"
+stat --file-system --printf='%i\\0' -- "$1"
+realpath --zero -- "$1"
+findmnt --json --list --nofsroot --output FSTYPE,SOURCE,OPTIONS,MAJ:MIN --target "$1"`;
+
+/** File systems that only one machine can mount at a time. */
+const localType = /^(ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|tmpfs|overlay|vfat|exfat|ntfs3|fuseblk)$/;
+
+const textIn = (path: string): Promise<string> =>
+  readFile(path, 'utf8').then(
+    (text) => text.trim(),
+    () => '',
+  );
+
+/** Resolves with null if the path cannot be examined in time. */
+export async function pathIdentity(path: string, clock: Clock): Promise<PathIdentity | null> {
+  const identity = factsOf(path)
+    .then((facts) => identityOf(path, facts))
+    .catch(() => null);
+  return (await isAnswered(identity, clock)) ? identity : null;
+}
+
+async function factsOf(path: string): Promise<PathFacts> {
+  const said = await runTool('sh', ['-c', script, 'sh', path]);
+  const [numbers = '', realPath = '', mounts = ''] = said.split('\0');
+  const [inode = '', birth = '', device = '', fsid = ''] = numbers.split(' ');
+  const { filesystems } = JSON.parse(mounts) as { filesystems: PathFacts['mount'][] };
+  // The last mount hides the others, such as the placeholder of an automount.
+  const mount = filesystems.at(-1) as PathFacts['mount'];
+  return { realPath, inode, birth, device, fsid, mount };
+}
+
+/** `root` has the folders /etc, /proc and /sys. */
+export async function identityOf(path: string, facts: PathFacts, root = ''): Promise<PathIdentity> {
+  const { realPath, inode, birth, device, fsid, mount } = facts;
+  const machine = await textIn(`${root}/etc/machine-id`);
+  if (device !== '0:0') {
+    const id = await deviceId(await realpath(`${root}/sys/dev/block/${device}`));
+    return [id ?? `${madeUpPrefix}${machine}:${path}`];
+  }
+  const { fstype, source, options } = mount;
+  if (localType.test(fstype)) {
+    // Only their fsid tells a file from its snapshots. That of XFS is the device's number, which a reboot can change.
+    const volume = fstype === 'btrfs' || fstype === 'zfs' ? fsid : '';
+    return [`local:${machine}:${volume}:${inode}:${birth}`];
+  }
+  // Before the colon stands a server, and hosts may name different servers of one file system.
+  const exported = source.slice(source.indexOf(':/') + 1);
+  if (fstype === 'nfs' || fstype === 'nfs4') {
+    const server = /(?:^|,)addr=([^,]+)/.exec(options)?.[1];
+    const volume = await nfsVolume(mount['maj:min'], root);
+    return [`nfs:${server}:${exported}:${inode}`, ...(volume ? [`nfs:${volume}:${inode}`] : [])];
+  }
+  const byName = `${fstype}:${exported}:${realPath}:${inode}`;
+  return fsid === '0' ? [`${madeUpPrefix}${byName}`] : [`${fstype}:${fsid}:${inode}`, byName];
+}
+
+/** The fsid that the NFS server gives the file system. Null if it is a small number, as admins set on any server. */
+async function nfsVolume(device: string, root: string): Promise<string | null> {
+  const rows = (await textIn(`${root}/proc/fs/nfsfs/volumes`)).split('\n');
+  const fsid = rows.map((row) => row.split(/\s+/)).find((row) => row[3] === device)?.[4];
+  return fsid?.split(':').some((half) => half.length > 4) ? fsid : null;
+}
+
+/** The WWID of a LUN, or the UUID of a logical volume. `folder` is the device's in /sys. */
+async function deviceId(folder: string): Promise<string | null> {
+  const mapped = await textIn(`${folder}/dm/uuid`);
+  const [, mappedPartition] = /^part(\d+)-/.exec(mapped) ?? [];
+  const partition = mappedPartition ?? (await textIn(`${folder}/partition`));
+  if (partition !== '' || mapped.startsWith('mpath-')) {
+    const below = mapped === '' ? dirname(folder) : await firstSlave(folder);
+    const id = below && (await deviceId(below));
+    return id && partition !== '' ? partitionId(id, partition) : id;
+  }
+  if (mapped !== '') return `dm:${mapped}`;
+  const wwid = (await textIn(`${folder}/wwid`)) || (await textIn(`${folder}/device/wwid`));
+  if (wwid !== '') return `wwid:${wwid}`;
+  const array = await textIn(`${folder}/md/uuid`);
+  return array === '' ? null : `md:${array}`;
+}
+
+async function firstSlave(folder: string): Promise<string | null> {
+  const [name] = await readdir(`${folder}/slaves`);
+  return name === undefined ? null : realpath(`${folder}/slaves/${name}`);
+}
