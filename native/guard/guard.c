@@ -19,6 +19,8 @@
  * A pause does not stop a PCI device. So a guest with --stop-device is killed where another is paused, and dma-stopper.c
  * stops its devices.
  *
+ * A paused guest gives up its locks on disk images, and continues only when image-holder.c has taken them again.
+ *
  * The jail, the firmware and the TPM are the work of ../launcher/, which runs in children of the guard.
  *
  * The protocol is described in docs/internals/protocols/guard.md, the reasons in docs/internals/decisions/0002.
@@ -52,6 +54,7 @@
 #include "../launcher/launcher.h"
 #include "../launcher/process.h"
 #include "dma-stopper.h"
+#include "image-holder.h"
 
 #define MAX_CLIENTS 16
 #define IN_BYTES 256
@@ -78,6 +81,7 @@ static struct {
 	bool standing;       /* whether the guest is stopped, as last reported by the kernel */
 	bool by_deadline;    /* why it is PAUSING or PAUSED */
 	bool deadline_told;  /* `paused deadline` is said once per pause, even if others interfere */
+	bool awaits_locks;   /* it is RUNNING, but gets its SIGCONT only when its images are locked again */
 	bool is_fenced;      /* it has been KILLED */
 	bool exit_by_signal;
 	int exit_number;
@@ -225,7 +229,7 @@ static void signal_guest(int signal)
 }
 
 /* Kills what the guest left behind in other process groups. The guard is a "subreaper", and so the parent of these
- * processes. Stoppers end by themselves. */
+ * processes. Stoppers and the holder end by themselves. */
 static void kill_orphans(void)
 {
 	DIR *proc = opendir("/proc");
@@ -244,7 +248,8 @@ static void kill_orphans(void)
 		close(fd);
 		stat[bytes > 0 ? bytes : 0] = '\0';
 		const char *rest = strrchr(stat, ')'); /* the name in brackets may contain anything */
-		if (rest != NULL && sscanf(rest, ") %*c %d", &parent) == 1 && parent == getpid() && !is_stopper(pid))
+		if (rest != NULL && sscanf(rest, ") %*c %d", &parent) == 1 && parent == getpid() && !is_stopper(pid) &&
+		    !is_holder(pid))
 			kill(pid, SIGKILL);
 	}
 	closedir(proc);
@@ -276,6 +281,8 @@ static void watch(void)
 		}
 		if (info.si_pid == linker)
 			linker = 0;
+		else if (is_holder(info.si_pid))
+			forget_holder();
 		else if (guest_has_tpm() || is_stopper(info.si_pid))
 			signal_guest(SIGKILL); /* its TPM or a stopper has died */
 		while (waitid(P_PID, (id_t)info.si_pid, &info, WEXITED) < 0 && errno == EINTR)
@@ -295,6 +302,8 @@ static void watch(void)
 		/* Somebody else's SIGCONT does not count as a resume. */
 		if (!guest.standing && guest.state != RUNNING) {
 			guest.state = PAUSING;
+			signal_guest(SIGSTOP);
+		} else if (!guest.standing && guest.awaits_locks) {
 			signal_guest(SIGSTOP);
 		}
 	}
@@ -346,6 +355,20 @@ static void check_deadline(void)
 		pause_guest(true);
 }
 
+/* Unlocks the images of a paused guest, and lets a resumed one continue once they are locked. */
+static void follow_holder(void)
+{
+	if (guest.state >= KILLED)
+		return;
+	if (!steer_holder(guest.pid, log_file, guest.state == PAUSED)) {
+		signal_guest(SIGKILL);
+	} else if (guest.state == RUNNING && guest.awaits_locks && !images_are_unlocked()) {
+		guest.awaits_locks = false;
+		guest.standing = false;
+		signal_guest(SIGCONT);
+	}
+}
+
 static bool set_deadline(int64_t deadline_ms)
 {
 	struct itimerspec when = {
@@ -379,8 +402,8 @@ static void command_resume(struct client *client, int64_t deadline_ms)
 	} else {
 		answer_waiting(FOR_PAUSE, "resumed by another command");
 		guest.state = RUNNING;
-		guest.standing = false;
-		signal_guest(SIGCONT);
+		guest.awaits_locks = true;
+		follow_holder();
 		say_ok(client);
 	}
 }
@@ -454,6 +477,10 @@ static void command(struct client *client, char *line)
 			answer_waiting(FOR_EXIT, NULL);
 	} else if (strcmp(verb, "status") == 0) {
 		command_status(client);
+	} else if (strcmp(verb, "hold") == 0 || strcmp(verb, "holder") == 0) {
+		if (strcmp(verb, "hold") == 0)
+			hold_images();
+		say(client, "ok holder=%s", guest.state >= KILLED ? "failed" : holder_state());
 	} else if (strcmp(verb, "release") == 0) {
 		command_release(client);
 	} else {
@@ -682,18 +709,19 @@ static void read_signals(void)
 __attribute__((noreturn)) static void serve(const char *program)
 {
 	for (;;) {
-		struct pollfd fds[MAX_CLIENTS + 4] = {
+		struct pollfd fds[MAX_CLIENTS + 5] = {
 			{ .fd = timer, .events = POLLIN },
 			{ .fd = signals, .events = POLLIN },
 			{ .fd = exec_pipe, .events = POLLIN },
 			{ .fd = listener, .events = POLLIN },
+			[4 + MAX_CLIENTS] = { .fd = guest.state < KILLED ? holder_channel() : -1, .events = POLLIN },
 		};
 		for (int i = 0; i < MAX_CLIENTS; i++) {
 			bool may_speak = clients[i].waits == NOTHING && clients[i].in_bytes < IN_BYTES;
 			fds[4 + i].fd = clients[i].fd;
 			fds[4 + i].events = (short)((may_speak ? POLLIN : 0) | (clients[i].out_bytes > 0 ? POLLOUT : 0));
 		}
-		int ready = poll(fds, MAX_CLIENTS + 4, -1);
+		int ready = poll(fds, MAX_CLIENTS + 5, -1);
 		turn++;
 		check_deadline();
 		if (ready < 0)
@@ -726,6 +754,8 @@ __attribute__((noreturn)) static void serve(const char *program)
 				client_commands(&clients[i]);
 		if (fds[3].revents != 0)
 			client_accept();
+		check_deadline();
+		follow_holder();
 		if (ending && guest.state == EXITED) {
 			unlink(guest.socket_path);
 			exit(0);

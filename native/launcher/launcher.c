@@ -1,7 +1,7 @@
 /*
  * The launcher: all that a guest needs besides its deadline. jail.c confines it, linker.c passes sockets to and from the
- * jail, efivars.c initialises the UEFI variables, and tpm.c runs the TPM. tool.c, pass-file.c, relay.c and
- * device-users.c work without a guard.
+ * jail, efivars.c initialises the UEFI variables, and tpm.c runs the TPM. tool.c, pass-file.c, relay.c,
+ * image-lock.c and device-users.c work without a guard.
  *
  * It is linked into the guard's executable, so that an upgrade cannot pair a guard with another release's launcher.
  */
@@ -13,12 +13,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "address.h"
 #include "device-users.h"
 #include "efivars.h"
+#include "image-lock.h"
 #include "jail.h"
 #include "launcher.h"
 #include "linker.h"
@@ -37,6 +39,8 @@ void run_subcommand(int count, char **values)
 		check_jail(values[2]);
 	if (count == 5 && strcmp(values[1], "--pass-file") == 0)
 		exit(pass_file(values[2], values[3], values[4]));
+	if (count == 3 && (strcmp(values[1], "--test-lock") == 0 || strcmp(values[1], "--try-lock") == 0))
+		exit(test_image_lock(values[2], strcmp(values[1], "--try-lock") == 0));
 	if (count >= 5 && count <= 7 && strcmp(values[1], "--pass-tap") == 0)
 		exit(pass_tap(values[2], values[3], values[4], count > 5 ? atoi(values[5]) : 1, count > 6 ? values[6] : NULL));
 	if (count == 6 && strcmp(values[1], "--pass-usb") == 0)
@@ -116,6 +120,7 @@ void become_guest(char **arguments, pid_t parent, int log_file, int report)
 	int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
 	die_with(parent);
 	setsid();
+	prctl(PR_SET_PTRACER, parent); /* Yama would keep the guard's holder from the images of a guest that is not root's */
 	dup2(nothing, 0);
 	dup2(log_file, 1);
 	dup2(log_file, 2);

@@ -77,7 +77,7 @@ export interface GuestLaunch {
   /** By the name of a disk of the store that has any, its qcow2 layers from the bottom up. They are not in `disks`, and
    * not in `Guest.disks`. The guest writes to the last one. */
   readonly layers?: Readonly<Record<string, readonly ServedDisk[]>>;
-  /** Names of disks at paths whose lock the guest neither takes nor heeds. A migration's target adds those of its source. */
+  /** Names of disks at paths whose lock the guest neither takes nor heeds. */
   readonly locklessDisks?: readonly string[];
   /** Names of disks that the guest is started without, and may get while it runs. */
   readonly absentDisks: readonly string[];
@@ -192,9 +192,9 @@ export interface Guest {
   /** Names of the disks that the guest has or may have. They are known even to a daemon that found the guest at its
    * start; a disk that was being attached when the previous daemon died is included. Null if unknown. */
   readonly disks: readonly string[] | null;
-  /** Names of the disks at paths that it was launched with and writes only under a lock that fences. It has those locks
-   * now, unless it is an incoming guest, which takes them before its first write. Absent: none. */
-  readonly fencedDisks?: readonly string[];
+  /** Names of the disks at paths that it writes only under a lock that fences. It has those locks when its start resolves,
+   * unless it is an incoming guest, which takes them before its first write. Undefined: no later disk gets one either. */
+  readonly fencedDisks?: readonly string[] | undefined;
   /** The guest has sent a heartbeat since its start or last reset, to this daemon or an earlier one. */
   readonly hasSentHeartbeat: boolean;
   /** The guest's agent has since closed its port, so missing heartbeats do not indicate a hang. */
@@ -254,7 +254,7 @@ export interface Guest {
    * a clean `exited` event. Resolves when no process of the guest is left; `kill` removes its files. */
   powerOff(): Promise<void>;
   /** Kills the guest, paused or not, unless it has exited, and removes its files. Resolves when no process of the guest
-   * is left. */
+   * is left, and no request to a disk that it had locked. */
   kill(): Promise<void>;
   /** An earlier daemon was migrating it, so its processors may be stopped until its next `resume`. `recover` tries to
    * pause such a guest, but does not wait long for that. */
@@ -317,7 +317,8 @@ export interface GuestDriver {
   /** Returns why no guest can use what is at this path on this machine now, or null if no reason is known. Never waits
    * long, even if the storage does not answer. */
   pathProblem(path: string): Promise<string | null>;
-  /** Returns the first `signatureBytes` at this path, or null if they cannot be read in time. */
+  /** Returns the first `signatureBytes` at this path, or null if they cannot be read in time. On NFS the read waits for
+   * the writes that killed processes of this machine have left behind. */
   pathHead(path: string): Promise<Uint8Array | null>;
   /** Never rejects, and never waits long. */
   pathLock(path: string): Promise<PathLock>;

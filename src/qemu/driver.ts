@@ -30,6 +30,7 @@ import type { Passthrough } from '../ports/hypervisor/passthrough.ts';
 import { targetFiles } from './block-copy/target-files.ts';
 import { GuestCgroups, guestsFolderOf } from './cgroups/guest-cgroups.ts';
 import type { BootImage } from './command-line.ts';
+import { locksAtStart } from './disk-locks.ts';
 import { QemuGuest } from './guest/guest.ts';
 import { GuestTable, type GuestTableOptions } from './guest/guest-table.ts';
 import { recoverGuests } from './guest/recovery.ts';
@@ -42,7 +43,8 @@ import { incomingLaunch, layerNamesOf, readMachineState } from './migration/mach
 import { withDevices } from './passthrough/start-attempts.ts';
 import { pathHead } from './path-head.ts';
 import { pathIdentity } from './path-identity.ts';
-import type { PathKind } from './path-kind.ts';
+import { notResponding, type PathKind } from './path-kind.ts';
+import { testLock } from './path-lock.ts';
 import { PathProbes } from './path-probes.ts';
 import { QemuMachine, type QemuMachineOptions } from './qemu-machine.ts';
 import { isPlainWord, type RunFiles, runFiles, socketPathProblem } from './run-files.ts';
@@ -168,8 +170,13 @@ class QemuDriver implements GuestDriver {
     return (await this.pathProblem(path)) === null ? pathHead(path, this.#clock) : null;
   }
 
-  async pathLock(): Promise<PathLock> {
-    return { fences: false, isHeld: false };
+  async pathLock(path: string): Promise<PathLock> {
+    if (!this.#machine.hasAgentPort) return { fences: false, isHeld: false };
+    // Storage that hangs gets one probe at a time, and no test.
+    const problem = await this.pathProblem(path);
+    if (problem !== null) return { fences: false, isHeld: problem === notResponding };
+    const { state, fences } = await testLock(this.#options, path);
+    return { fences, isHeld: state === 'held' || state === 'unanswered' };
   }
 
   async pathIdentity(path: string): Promise<PathIdentity | null> {
@@ -217,7 +224,12 @@ class QemuDriver implements GuestDriver {
     const same =
       typeof source === 'string' ? machine : { ...machine, layers: layerNamesOf(launch) };
     const hiddenCpuFeatures = (await this.#machine.surplusCpuFeatures?.(machine.facts)) ?? [];
-    const guest = await this.start({ ...incomingLaunch(launch, same, host), hiddenCpuFeatures });
+    const guest = await this.start({
+      ...incomingLaunch(launch, same, host),
+      hiddenCpuFeatures,
+      ...(wanted.locklessDisks && { locklessDisks: wanted.locklessDisks }),
+      ...(typeof source === 'string' && { lockedBySource: machine.lockedDisks ?? [] }),
+    });
     try {
       await guest.receive(source, machine);
     } catch (error) {
@@ -235,8 +247,11 @@ class QemuDriver implements GuestDriver {
     try {
       const image = await this.#bootImage(wanted);
       const kinds = await this.#pathKinds(wanted);
+      const locks = this.#machine.hasAgentPort && {
+        diskLocks: await locksAtStart(this.#options, wanted),
+      };
       return await withDevices(this.#table.passthrough, wanted, async (passed) => {
-        const launch = this.#withHomeNodes(this.#withSyntheticFlags(passed));
+        const launch = this.#withHomeNodes(this.#withSyntheticFlags({ ...passed, ...locks }));
         const jailed = (await this.#machine.jailedCommand?.(launch, files, image, kinds)) ?? null;
         const command = jailed ?? {
           jailOptions: [],

@@ -22,6 +22,8 @@ export interface GuestAccess {
   /** Updates the launch record, and rejects if that takes longer than `limitMs` (by default a few seconds). Does nothing once
    * the guest was killed, powered off or detached. */
   save(change: LaunchChange, limitMs?: number): Promise<void>;
+  /** Has the guard hold the images that QEMU has open now, and no others. Resolves with whether it does. */
+  holdImages(): Promise<boolean>;
   /** Runs the task when no device is being changed. */
   betweenChanges<T>(task: () => Promise<T>): Promise<T>;
 }

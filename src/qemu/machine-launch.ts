@@ -75,7 +75,16 @@ export interface PassedHardware {
 /** By the guest's NUMA node: the host's node that it prefers, or null. */
 export type HomeNodes = readonly (number | null)[];
 
+/** `fencing`: an NFS 4 server refuses the guest's writes once it has lost the lock. */
+export type DiskLock = 'fencing' | 'plain';
+/** By the name of each disk at a path that QEMU locks. */
+export type DiskLocks = Readonly<Record<string, DiskLock>>;
+
 export interface MachineLaunch extends GuestLaunch {
+  /** Absent: its program takes no locks. */
+  readonly diskLocks?: DiskLocks;
+  /** Only for a live migration: the disks whose locks the source holds until the switchover. */
+  readonly lockedBySource?: readonly string[];
   /** What it got while it ran. `cpus` and `memoryBytes` stay as it booted: queues and the memory map depend on them. */
   readonly added?: AddedDevices;
   /** Absent: they follow from the disks and the cards. */

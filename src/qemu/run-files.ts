@@ -24,6 +24,8 @@ import type { GuestLaunch, ServedDisk } from '../ports/guests.ts';
 import { writeSecureBootTemplate } from './firmware/secure-boot.ts';
 import {
   type Assignment,
+  type DiskLock,
+  type DiskLocks,
   type MachineLaunch,
   presentSize,
   type StartedMachine,
@@ -113,6 +115,8 @@ export interface LaunchRecord {
   /** Names of the guest's disks, those attached since the start included, and one whose attaching may not have
    * finished. */
   readonly disks: readonly string[];
+  /** Absent: it takes no locks, not on later disks either. */
+  readonly diskLocks?: DiskLocks;
   /** For disks that are attached later; absent: 512. */
   readonly physicalBlockBytes?: number;
   readonly taps?: readonly Tap[];
@@ -169,6 +173,7 @@ export interface LaunchRecord {
     readonly source: string;
     /** Null: the target is a file. Releases before 0.6.0 do not say. */
     readonly targetSocket?: string | null;
+    readonly targetLock?: DiskLock | undefined;
     readonly isSettled: boolean;
   };
   /** The disks that had layers at the start. Releases before 0.8.0 do not say. */
@@ -242,6 +247,7 @@ async function prepareFolder(
     memoryBytes: presentSize(launch).memoryBytes,
     boot: bootId(),
     disks: launch.disks.map((disk) => disk.name),
+    ...(launch.diskLocks && { diskLocks: launch.diskLocks }),
     ...(launch.layers && { layeredDisks: Object.keys(launch.layers) }),
     physicalBlockBytes: physicalBlockBytesOf(launch),
     taps,

@@ -250,7 +250,7 @@ export function guestConformance(
       await expectNothingLeft(runDir);
     });
 
-    test('has a disk at a path of any name, past the page cache and without locks, and tells what it asks of it', async () => {
+    test('has a disk at a path of any name, past the page cache, and tells what it asks of it', async () => {
       const runDir = tempFolder();
       const driver = await open(runDir);
       const odd = oddlyNamedDisk();
@@ -268,7 +268,6 @@ export function guestConformance(
         expect(Number.parseInt(/^flags:\s*(\d+)/m.exec(info)?.[1] ?? '', 8) & oDirect).toBe(
           oDirect,
         );
-        expect(info).not.toMatch(/^lock:/m);
       }
       expect(infos.length).toBeGreaterThan(0);
       // Each number is written and flushed; requests under way are counted later.

@@ -57,8 +57,11 @@ export async function openHostArtifacts(
       },
       pathProblem: (path) => driver.pathProblem(path),
       pathHead: (path) => driver.pathHead(path),
-      pathLock: (path) => driver.pathLock(path),
       pathIdentity: (path) => driver.pathIdentity(path),
+      async pathLock(path) {
+        await ready().catch(() => undefined); // a start reports that
+        return driver.pathLock(path);
+      },
       ...(driver.targetFiles && { targetFiles: driver.targetFiles }),
       ...(driver.layerFormat && { layerFormat: driver.layerFormat }),
       ...(driver.passthrough && { passthrough: driver.passthrough }),

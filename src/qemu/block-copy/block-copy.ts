@@ -13,6 +13,7 @@ import type {
 } from '../../ports/hypervisor/block-copy.ts';
 import { nbdNode, pathNode } from '../devices/disks.ts';
 import { fileNodeName } from '../devices/layer-nodes.ts';
+import { openLocked, withLock } from '../disk-locks.ts';
 import type { GuestAccess } from '../guest-access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import {
@@ -77,13 +78,17 @@ export class QemuBlockCopy implements BlockCopy {
     if (record() === null) throw guestFailed('its launch record is lost; reboot it first');
     const { node: source, driver, hasBacking } = await insertedDisk(qmp(), disk);
     const targetSocket = 'path' in target ? null : target.socket;
-    await save({ mirror: { disk, id, source, targetSocket, isSettled: false } });
+    const mirror = { disk, id, source, targetSocket, isSettled: false };
+    await save({ mirror });
     const node = nodeOf({ disk, id });
     // QEMU copies the zeros of a preallocated image as data.
     const detectsZeros = driver !== 'nbd' && !hasDefect(qmp().version, 'detect-zeroes');
     const thin = detectsZeros ? { 'detect-zeroes': 'unmap' } : {};
-    if ('path' in target) await this.#addFile(node, target.path, thin);
-    else {
+    if ('path' in target) {
+      const add = (isLocked: boolean) => this.#addFile(node, target.path, isLocked, thin);
+      const targetLock = await openLocked(this.#options, target.path, add);
+      await save({ mirror: { ...mirror, targetLock } });
+    } else {
       const served = await importDisk(record()?.jail, target);
       await qmp().execute('blockdev-add', { ...nbdNode({ ...served, name: node }), ...thin });
     }
@@ -148,7 +153,13 @@ export class QemuBlockCopy implements BlockCopy {
     await continueGuest(qmp());
     await closeNode(qmp(), dropped);
     await closeNode(qmp(), filterNodeOf(dropped));
-    await save({ mirror: { ...last, isSettled: true } });
+    const locks = record()?.diskLocks;
+    // The holder closes the dropped file too.
+    if ((locks?.[last.disk] ?? last.targetLock) !== undefined) await this.#options.holdImages();
+    await save({
+      mirror: { ...last, isSettled: true },
+      ...(locks && side === 'target' && { diskLocks: withLock(locks, last.disk, last.targetLock) }),
+    });
   }
 
   async reconnect(exports: readonly ServedDisk[]): Promise<void> {
@@ -189,7 +200,7 @@ export class QemuBlockCopy implements BlockCopy {
   }
 
   /** A jailed guest can open no file, so it gets a descriptor, through the monitor that is usually free. */
-  async #addFile(name: string, path: string, options: object): Promise<void> {
+  async #addFile(name: string, path: string, isLocked: boolean, options: object): Promise<void> {
     const { qmp, guardPath, files } = this.#options;
     const removeSet = () => qmp().execute('remove-fd', { 'fdset-id': fdSet }).catch(ifRefused);
     await removeSet();
@@ -198,6 +209,7 @@ export class QemuBlockCopy implements BlockCopy {
       { name, path: `/dev/fdset/${fdSet}`, format: 'raw' },
       'file',
       qmp().version,
+      isLocked,
     );
     const file = { ...node.file, 'node-name': fileNodeName(name) };
     await qmp().execute('blockdev-add', { ...node, file, ...options }, stepTimeoutMs);

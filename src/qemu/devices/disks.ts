@@ -5,9 +5,8 @@
 // remounts its file system read-only, and whether the VM restarts elsewhere is for HA to decide, not for a timer.
 //
 // A disk at a path is opened with O_DIRECT, so that no page cache holds back a write that another host should see. Its
-// I/O runs on threads, which stop with the process. QEMU's image locking is off: on NFS the locks outlive their host,
-// and a paused guest keeps them, so they would prevent exactly the restart that the VM's lock allows
-// (docs/internals/decisions/0012-disks-on-shared-storage.md). The format is always given, never probed.
+// I/O runs on threads, which stop with the process. QEMU locks only the files that it writes, so that a reader that dies
+// leaves no lock on NFS 3 (docs/internals/protocols/image-locks.md). The format is always given, never probed.
 //
 // Linux names disks in the order in which it finds them. So an absent virtio disk gets a zero-size placeholder, which keeps
 // the next disk from taking its name. The last disk needs none, and gets an empty root port.
@@ -61,29 +60,32 @@ export interface ImageLayer extends ImageFile {
 
 type ImageNode = Readonly<Record<string, unknown> & { file: object }>;
 
+type ImageAccess = 'read' | 'write' | 'writeLocked';
+
 /** `version` is that of the QEMU which opens it; null if unknown. */
 export function imageNode(
   layer: ImageLayer,
   version: string | null,
-  isReadOnly = false,
+  access: ImageAccess,
 ): ImageNode {
   const { format, backing, dataFile } = layer;
   const isQcow2 = format === 'qcow2';
   const discard = isQcow2 && hasDefect(version, 'qcow2-discard') ? 'ignore' : 'unmap';
   const both = {
     cache: { direct: true },
-    ...(isReadOnly ? { 'read-only': true } : { discard }),
+    ...(access === 'read' ? { 'read-only': true } : { discard }),
   };
   const fileNode = ({ path, kind }: ImageFile): object => {
     const driver = kind === 'device' ? 'host_device' : 'file';
-    return { driver, filename: path, locking: 'off', aio: 'threads', ...both };
+    const locking = access === 'writeLocked' ? 'on' : 'off';
+    return { driver, filename: path, locking, aio: 'threads', ...both };
   };
   return {
     driver: format,
     ...both,
     ...(isQcow2 && withoutCacheTimer),
     file: fileNode(layer),
-    ...(backing === undefined ? {} : { backing: backing && imageNode(backing, version, true) }),
+    ...(backing === undefined ? {} : { backing: backing && imageNode(backing, version, 'read') }),
     ...(dataFile === undefined ? {} : { 'data-file': fileNode(dataFile) }),
   };
 }
@@ -92,9 +94,10 @@ export function pathNode(
   { name, path, format }: PathDisk,
   kind: PathKind,
   version: string | null,
-  image?: ImageLayer,
+  isLocked: boolean,
+  image: ImageLayer = { path, kind, format },
 ): ImageNode {
-  return { 'node-name': name, ...imageNode(image ?? { path, kind, format }, version) };
+  return { 'node-name': name, ...imageNode(image, version, isLocked ? 'writeLocked' : 'write') };
 }
 
 /** The node of a placeholder: it passes everything on to `child`, which can be exchanged while the guest runs. */
@@ -108,7 +111,7 @@ function nodeArguments(
   { cephFolder }: RunFiles,
   kinds: ReadonlyMap<string, PathKind>,
   layers: readonly ServedDisk[],
-  version: string | null,
+  { qemuVersion, diskLocks }: MachineLaunch,
   image?: ImageLayer,
 ): string[] {
   if (disk === undefined) {
@@ -117,7 +120,8 @@ function nodeArguments(
   }
   if ('socket' in disk) return chainNodes([disk, ...layers].map(nbdNode)).flatMap(blockdev);
   if ('image' in disk) return rbdArguments(disk, cephFolder);
-  return blockdev(pathNode(disk, kinds.get(disk.path) ?? 'file', version, image));
+  const [kind, isLocked] = [kinds.get(disk.path) ?? 'file', diskLocks?.[name] !== undefined];
+  return blockdev(pathNode(disk, kind, qemuVersion ?? null, isLocked, image));
 }
 
 /** Whether the disk is absent, and has only a root port. */
@@ -169,7 +173,7 @@ export function diskArguments(
     const trim = driver === 'ide-hd' &&
       hasDefect(version, 'ide-trim') && { discard_granularity: 0 };
     const properties = { ...common, ...trim, drive, bootindex: bootIndexes.get(name) };
-    const nodes = nodeArguments(name, disk, files, kinds, layers, version, images?.get(name));
+    const nodes = nodeArguments(name, disk, files, kinds, layers, launch, images?.get(name));
     if (attachment?.bus !== undefined) {
       // Its root port stays empty: the ports behind it keep their buses.
       const port = place.rootPort === true ? rootPort(launch, name, place.address) : [];

@@ -37,6 +37,8 @@ export async function exitEvent(
   const asked = shutdownReason ?? (said.includes('terminating on signal') ? said : null);
   const ofTpm = /^tpm: (.*)$/m.exec(said)?.[1];
   if (ofTpm !== undefined && asked === null) return unclean(`its TPM failed: ${ofTpm} ${log}`);
+  const ofHolder = /^holder: (.*)$/m.exec(said)?.[1];
+  if (ofHolder !== undefined && asked === null) return unclean(`${ofHolder} ${log}`);
   // A QEMU that was killed because it hung while it ended had been asked to end before. Then the signal says nothing.
   if ('signal' in exit && asked === null) {
     return unclean(`QEMU was killed by signal ${exit.signal} ${log}`);

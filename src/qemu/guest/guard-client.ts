@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { type Spawned, spawnDetached } from '../../platform/linux/spawn.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { type Clock, pause, type Timer } from '../../ports/clock.ts';
 import { LineSocket } from '../line-socket.ts';
 import { guestFailed } from '../run-files.ts';
 
@@ -42,6 +42,8 @@ interface Pending {
 }
 
 const maxLineBytes = 1024;
+/** The holder can block, and a reply that waited for it would hold up the deadlines behind it. */
+const holderPollMs = 5;
 const states: readonly string[] = ['running', 'pausing', 'paused', 'exiting', 'exited'];
 
 function exitOf(text: string | undefined): GuestExit | null {
@@ -147,6 +149,17 @@ export class GuardClient {
   /** Resolves when no process of the guest is left. */
   async kill(): Promise<void> {
     await this.#ask('kill', this.#timeouts.freeingMs?.());
+  }
+
+  /** Has the guard's holder take the guest's disk images. Resolves with whether it has done so in time. */
+  async holdImages(): Promise<boolean> {
+    const giveUpAtMs = this.#clock.now() + this.#timeouts.timeoutMs;
+    let state = (await this.#ask('hold')).get('holder');
+    while (state === 'busy' && this.#clock.now() < giveUpAtMs) {
+      await pause(this.#clock, holderPollMs);
+      state = (await this.#ask('holder')).get('holder');
+    }
+    return state === 'ready';
   }
 
   /** Ends a guard whose guest has exited. */

@@ -233,6 +233,17 @@ export class QemuGuest extends LaunchFacts implements Guest {
     await this.#devices.attached;
   }
 
+  /** See `GuestAccess.holdImages`. */
+  async holdImages(): Promise<boolean> {
+    return (await this.#process.guard?.holdImages().catch(() => false)) ?? false;
+  }
+
+  /** Records that none of its locks fences. */
+  async distrustLocks(): Promise<void> {
+    const disks = Object.keys(this.launch.record?.diskLocks ?? {});
+    await this.#saveOrThrow({ diskLocks: Object.fromEntries(disks.map((it) => [it, 'plain'])) });
+  }
+
   async lackingCpuFlags(): Promise<string[]> {
     return lackingCpuFlags(this.#requireQmp());
   }
@@ -475,6 +486,7 @@ export class QemuGuest extends LaunchFacts implements Guest {
       isMigrating: () => this.#migration.isActive,
       qmp: () => this.#requireQmp(),
       record: () => this.launch.record,
+      holdImages: () => this.holdImages(),
       save: (change, limitMs) =>
         this.#ending.isReleased ? Promise.resolve() : this.#saveOrThrow(change, limitMs),
       betweenChanges: (task) => this.#devices.betweenChanges(task),

@@ -34,6 +34,11 @@ export class LaunchFacts {
     return this.launch.record?.disks ?? null;
   }
 
+  get fencedDisks(): readonly string[] | undefined {
+    const locks = this.launch.record?.diskLocks;
+    return locks && Object.keys(locks).filter((disk) => locks[disk] === 'fencing');
+  }
+
   get taps(): readonly Tap[] {
     return this.launch.record?.taps ?? [];
   }

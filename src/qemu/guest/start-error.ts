@@ -5,6 +5,7 @@ import { type PathDisk, unusableText } from '../../model/vm/path-disk.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { nicRefusal } from '../devices/nic-problems.ts';
 import { rbdDisksOf, rbdRefusal } from '../devices/rbd.ts';
+import { lockedPath } from '../disk-locks.ts';
 import type { GuestCommand } from '../guest-machine.ts';
 import { refusedOpen } from '../jail/jailed-command.ts';
 import { passthroughRefusal } from '../passthrough/guest-arguments.ts';
@@ -33,6 +34,8 @@ export function startError(
   for (const disk of launch.disks) {
     const why = 'path' in disk ? (refusalOf(disk, said) ?? refusedOpen(disk, command, said)) : null;
     if ('path' in disk && why !== null) {
+      if (/^Failed to (get .*lock|lock byte \d+)$/m.test(why))
+        return lockedPath(host, launch.name, disk);
       return unusablePath(host, launch, disk, `${why} (log: ${files.guestLog})`);
     }
   }
@@ -51,9 +54,9 @@ export function unusablePath(host: string, launch: GuestLaunch, disk: PathDisk, 
 }
 
 /** QEMU's reason for refusing this disk, or null. QEMU prints it in its last line, after the whole `-blockdev`
- * argument. */
+ * argument. Only a hint about a lock follows it. */
 function refusalOf({ name }: PathDisk, said: string): string | null {
-  const line = said.split('\n').at(-1) ?? '';
+  const line = said.split('\n').findLast((it) => !it.startsWith('Is another process')) ?? '';
   const end = line.lastIndexOf('}: ');
   const isOfDisk = line.includes(`-blockdev {`) && line.includes(`"node-name":"${name}"`);
   return isOfDisk && end >= 0 ? line.slice(end + '}: '.length) : null;

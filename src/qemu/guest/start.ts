@@ -143,6 +143,21 @@ async function checkForcedFlags(
   throw new HoldfastError('path-unusable', aboutVm(name, `${host} has no CPU flag ${lacking}`));
 }
 
+/** Without the guard's holder a lock does not fence, because it would end before the requests of a killed guest. */
+async function holdLocks(
+  { options: { log } }: GuestTable,
+  launch: MachineLaunch,
+  guest: QemuGuest,
+): Promise<void> {
+  if (Object.keys(launch.diskLocks ?? {}).length === 0) return;
+  if (!guest.hasResponded) throw refusal(launch, 'it was paused before it had locked its disks');
+  if (await guest.holdImages()) return;
+  log.warn("the guard cannot hold the guest's disk images, so their locks do not fence", {
+    vm: launch.name,
+  });
+  await guest.distrustLocks();
+}
+
 export async function launchGuest(
   table: GuestTable,
   launch: MachineLaunch,
@@ -188,6 +203,7 @@ export async function launchGuest(
     // The limit may end while the taps are attached. A guest that was killed reports no exit.
     if (tooLong !== null) throw tooLong;
     await checkForcedFlags(table, launch, guest);
+    await holdLocks(table, launch, guest);
     if (rbdDisksOf(launch).length > 0) {
       // Its Ceph clients would connect later, and nobody would know that they have to be fenced.
       if (!guest.hasResponded)

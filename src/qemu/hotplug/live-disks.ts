@@ -17,6 +17,7 @@ import { diskDevice, scsiControllerOf } from '../devices/disk-buses.ts';
 import { emptyNodeName, type ImageLayer, nbdNode, pathNode } from '../devices/disks.ts';
 import { addIoThread, mayUseIoThread } from '../devices/io-threads.ts';
 import { chainNodes } from '../devices/layer-nodes.ts';
+import { openLocked, withLock } from '../disk-locks.ts';
 import { type GuestAccess, refuseWhileMigrating } from '../guest-access.ts';
 import { imageChain } from '../jail/image-chain.ts';
 import { importDisk } from '../jail/sockets.ts';
@@ -197,7 +198,7 @@ export class LiveDisks implements DiskHotplug {
       diskChanges: { ...this.#changes, [name]: socket === null ? {} : { isServed: true } },
       ...(limits && { diskLimits: { ...diskLimits, [name]: limits } }),
     });
-    if (isPathDisk(disk)) await this.#addFile(disk);
+    if (isPathDisk(disk)) await this.#addLockedFile(disk);
     else {
       const chain: ServedDisk[] = [];
       for (const served of [{ name, socket: socket as string }, ...layers]) {
@@ -221,8 +222,15 @@ export class LiveDisks implements DiskHotplug {
     if (limits !== undefined && isQemu) await throttle(qmp(), { [name]: limits });
   }
 
+  async #addLockedFile(disk: PathDisk): Promise<void> {
+    const { record, save } = this.#options;
+    const lock = await openLocked(this.#options, disk.path, (it) => this.#addFile(disk, it));
+    const locks = record()?.diskLocks;
+    if (locks !== undefined) await save({ diskLocks: withLock(locks, disk.name, lock) });
+  }
+
   /** A jailed guest can open no file, so it gets a descriptor. */
-  async #addFile(disk: PathDisk): Promise<void> {
+  async #addFile(disk: PathDisk, isLocked: boolean): Promise<void> {
     const { qmp, record, guardPath, files } = this.#options;
     const image = await this.#image(disk);
     const controller = scsiControllerOf(disk.name, record()?.machine?.controllers?.scsi ?? 1);
@@ -231,7 +239,7 @@ export class LiveDisks implements DiskHotplug {
       !mayUseIoThread('path', qmp().version) &&
       (await hasIoThread(qmp(), controller));
     const add = (path: string) => {
-      const node = pathNode(disk, image.kind, qmp().version, { ...image, path });
+      const node = pathNode(disk, image.kind, qmp().version, isLocked, { ...image, path });
       return qmp().execute('blockdev-add', needsFilter ? withCompletionFilter(node) : { ...node });
     };
     if (record()?.jail === undefined) return void (await add(disk.path));
@@ -260,10 +268,12 @@ export class LiveDisks implements DiskHotplug {
   }
 
   async #forget(name: string): Promise<void> {
-    const { record, save } = this.#options;
-    const { machine, disks = [], diskLimits } = record() ?? {};
+    const { record, save, holdImages } = this.#options;
+    const { machine, disks = [], diskLimits, diskLocks } = record() ?? {};
     if (machine === undefined || !machine.diskOrder.includes(name)) return;
+    if (diskLocks?.[name] !== undefined) await holdImages(); // closes the holder's descriptor too
     await save({
+      ...(diskLocks && { diskLocks: withLock(diskLocks, name, undefined) }),
       disks: without(disks, name),
       machine: withoutDisk(machine, name),
       diskChanges: { ...this.#changes, [name]: {} },

@@ -13,6 +13,7 @@ import { imageChain } from '../jail/image-chain.ts';
 import { imageToolJail } from '../jail/jailed-command.ts';
 import type { JailSettings } from '../jail/jailer.ts';
 import { pathKind } from '../path-kind.ts';
+import { testLock } from '../path-lock.ts';
 import { stepTimeoutMs } from '../qmp/block-job.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { removeStale, StorageDaemon, type StorageDaemonOptions } from './storage-daemon.ts';
@@ -53,7 +54,10 @@ export async function servePath(
     await qmp.execute('nbd-server-start', { addr });
     await chmod(join(own, 'nbd'), 0o600);
     await rename(join(own, 'nbd'), socket);
-    const added = { ...imageNode(image, tool.qmp().version, !writable), 'node-name': node };
+    const isLocked =
+      writable && (await testLock(options, request.disk.path)).state !== 'unsupported';
+    const mode = isLocked ? 'writeLocked' : writable ? 'write' : 'read';
+    const added = { ...imageNode(image, qmp.version, mode), 'node-name': node };
     await qmp.execute('blockdev-add', added, stepTimeoutMs);
     if (access === 'readBesideGuest') await assertSmallClusters(qmp);
     const served = { type: 'nbd', id: 'export', 'node-name': node, name, writable };

@@ -43,6 +43,7 @@ export async function describeMachine(options: Options): Promise<RunningMachine>
     cdrom2: record.cdrom2,
     portRules: record.portRules,
     disks: await attachedDisks(qmp(), record),
+    lockedDisks: Object.keys(record.diskLocks ?? {}),
     layers: await layersOf(options),
     facts: await machine.facts?.(qmp(), started),
     hasSentHeartbeat: record.heard === true,

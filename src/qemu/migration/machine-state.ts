@@ -30,6 +30,8 @@ export interface RunningMachine {
   readonly started: StartedMachine;
   /** The disks that it has now, in the order in which it got them. */
   readonly disks: readonly string[];
+  /** The disks at paths that it has locked. Absent: none. */
+  readonly lockedDisks?: readonly string[];
   /** The names of the layers of each disk that has any, from the bottom up. */
   readonly layers?: Readonly<Record<string, readonly string[]>> | undefined;
   readonly cdrom?: GuestLaunch['cdrom'];
