@@ -11,6 +11,7 @@ import { clusterRoutes } from '../../src/api/routes/cluster/cluster.ts';
 import { devicePoolRoutes } from '../../src/api/routes/cluster/device-pools.ts';
 import { deviceRoutes } from '../../src/api/routes/cluster/devices.ts';
 import { drillRoutes } from '../../src/api/routes/cluster/drills.ts';
+import { fenceAgentRoutes } from '../../src/api/routes/cluster/fence-agents.ts';
 import { haRoutes } from '../../src/api/routes/cluster/ha.ts';
 import { hostRoutes } from '../../src/api/routes/cluster/hosts.ts';
 import { maintenanceRoutes } from '../../src/api/routes/cluster/maintenance.ts';
@@ -192,7 +193,14 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
     title: 'Hosts',
     contents: 'Hosts with their devices and sites, maintenance, shutdown and updates',
     guide: 'hosts.md',
-    routes: [hostRoutes, deviceRoutes, maintenanceRoutes, siteRoutes, updateRoutes],
+    routes: [
+      hostRoutes,
+      deviceRoutes,
+      maintenanceRoutes,
+      siteRoutes,
+      fenceAgentRoutes,
+      updateRoutes,
+    ],
     types: ['Host'],
   },
   'host-networks': {

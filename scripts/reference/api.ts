@@ -83,6 +83,12 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/vms/:vm/disks/:disk/serve': { socket: '/tmp/web.sock', readOnly: true },
   'PUT /v1/hosts/:host/devices/:device/drain': {},
   'PUT /v1/hosts/:host/maintenance': { on: true },
+  'PUT /v1/hosts/:host/fence-agent': {
+    agent: 'fence_redfish',
+    address: '192.0.2.91',
+    username: 'fence',
+    password: 'PASSWORD',
+  },
   'PUT /v1/hosts/:host/site': { site: 'east' },
   'PUT /v1/sites/:site/maintenance': { on: true },
   'GET /v1/cluster/ok-to-stop': { hosts: 'h1' },

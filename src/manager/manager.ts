@@ -34,6 +34,7 @@ import { createSnapshots } from './data/snapshots/snapshots.ts';
 import { causesOf, clusterStatus, clusterSummary } from './diagnosis/status.ts';
 import { DeviceDrains } from './hosts/device-drains.ts';
 import { Drills } from './hosts/drill/drills.ts';
+import { FenceAgentAdmin } from './hosts/fence-agents.ts';
 import { discardFound } from './hosts/found-replicas.ts';
 import { ioWorkersOf } from './hosts/io-workers.ts';
 import { Qualifications } from './hosts/qualification/qualifications.ts';
@@ -166,6 +167,7 @@ function plannedDowntime(context: ManagerContext, capacity: Capacity, downtime: 
     prepareRestart: (forMs: number) => context.runner.prepareRestart(forMs),
     maintenance: downtime.maintenance,
     sites: { list: listSites.bind(null, context), set: setHostSite.bind(null, context) },
+    fenceAgents: new FenceAgentAdmin(context),
     shutdown: downtime.shutdown,
     update: new ClusterUpdate(loggingAs(context, 'update'), capacity, downtime, rivals),
     hostNetworks: new HostNetworks(loggingAs(context, 'network'), capacity, downtime, rivals),

@@ -20,6 +20,7 @@ const debianPackages: Readonly<Record<string, string>> = {
   'mkfs.ext4': 'e2fsprogs',
   'mkfs.xfs': 'xfsprogs',
   fence_redfish: 'fence-agents',
+  fence_ipmilan: 'fence-agents',
   lzop: 'lzop',
   ssh: 'openssh-client',
   'ssh-keygen': 'openssh-client',

@@ -23,7 +23,7 @@ async function run(agent: FenceAgent, action: 'status' | 'off'): Promise<'on' | 
   const lines = Object.entries({ ...options, action }).map(([name, it]) => `${name}="${it}"\n`);
   const { stdout, said } = await runTool(agent.agent, [], {
     input: lines.join(''),
-    env: { ...env, PYTHONUTF8: '1', PYTHONWARNINGS: 'ignore' },
+    env: { ...env, PYTHONWARNINGS: 'ignore' },
     timeoutMs: fenceTimings.runMs[action],
   }).then(
     (stdout) => ({ stdout, said: 'it reports no power state' }),
@@ -57,5 +57,10 @@ function complaintOf(said: string, password: string): string {
       line.replace(/^[\d-]+ [\d:,]+ \w+: (Failed: )?|<[\w.]+ object at \w+>[:,] /g, ''),
     )
     .filter((line) => line.trim() !== '' && !line.startsWith("Please use '-h'"));
-  return printable(lines.at(-1) ?? '').slice(0, maxComplaintLength);
+  const last = printable(lines.at(-1) ?? '').slice(0, maxComplaintLength);
+  // fence_redfish ignores the status of a reply, and then misses a key in its body.
+  const isRefusal = /^(KeyError|Unable to get PowerState)/.test(last);
+  return isRefusal
+    ? `the controller refuses, so check the user name and the password (${last})`
+    : last;
 }

@@ -12,6 +12,7 @@ import { clusterRoutes } from './cluster/cluster.ts';
 import { devicePoolRoutes } from './cluster/device-pools.ts';
 import { deviceRoutes } from './cluster/devices.ts';
 import { drillRoutes } from './cluster/drills.ts';
+import { fenceAgentRoutes } from './cluster/fence-agents.ts';
 import { haRoutes } from './cluster/ha.ts';
 import { hostRoutes } from './cluster/hosts.ts';
 import { maintenanceRoutes } from './cluster/maintenance.ts';
@@ -59,6 +60,7 @@ export const generalRoutes = {
   ...devicePoolRoutes,
   ...maintenanceRoutes,
   ...siteRoutes,
+  ...fenceAgentRoutes,
   ...haRoutes,
   ...addressRoutes,
   ...updateRoutes,

@@ -17,6 +17,7 @@ import { clusterHandlers } from './cluster/cluster-handlers.ts';
 import { deviceHandlers } from './cluster/device-handlers.ts';
 import { devicePoolHandlers } from './cluster/device-pool-handlers.ts';
 import { drillHandlers } from './cluster/drill-handlers.ts';
+import { fenceAgentHandlers } from './cluster/fence-agent-handlers.ts';
 import { haHandlers } from './cluster/ha-handlers.ts';
 import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
 import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
@@ -146,6 +147,7 @@ export function addRoutes(
     ...deviceHandlers(manager),
     ...maintenanceHandlers(manager),
     ...siteHandlers(manager),
+    ...fenceAgentHandlers(manager),
     ...haHandlers(manager),
     ...whyHandlers(manager),
     ...vmHandlers(manager),

@@ -29,6 +29,7 @@ const parts: Parts = {
   workers: async () => (await import('./workers-command.ts')).addHostWorkers,
   maintenance: async () => (await import('../maintenance/maintenance-commands.ts')).addMaintenance,
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addHostShutdown,
+  'fence-agent': async () => (await import('./fence-agent-commands.ts')).addFenceAgent,
   'add-device': async () => addDeviceCommand,
   'drain-device remove-device': async () => (await import('./device-commands.ts')).addDeviceRemoval,
   'list-found discard-found': async () => (await import('./found-commands.ts')).addFoundCommands,

@@ -8,6 +8,7 @@ const publicSettings = new Set([
   'addressClaim',
   'maintenance',
   'hostSite',
+  'fenceFaults',
   'disarmed',
   'timingProfile',
   'secondPath',

@@ -22,7 +22,7 @@ export class AgentChecks {
   constructor(options: FenceOptions) {
     this.#options = options;
     const { self, network, jobs, settings, isWitness } = options;
-    network.serve('fence.check', ({ host }) => this.check(host));
+    network.serve('fence.check', ({ host }) => this.#check(host));
     network.serve('fence.ping', () => true);
     const job = jobs.start('fence-agent-checks', {
       intervalMs: fenceTimings.checkIntervalMs,
@@ -42,7 +42,15 @@ export class AgentChecks {
     );
   }
 
-  async check(host: HostId): Promise<CheckResult> {
+  async checkFrom(from: HostId, host: HostId): Promise<CheckResult> {
+    const { network, timings } = this.#options;
+    const timeoutMs = fenceTimings.runMs.status + 3 * timings.failAfterMs;
+    return network.ask(from, 'fence.check', { host }, timeoutMs).catch((error: unknown) => {
+      return { power: null, problem: asHoldfastError(error).message };
+    });
+  }
+
+  async #check(host: HostId): Promise<CheckResult> {
     const { settings, devices, isHeard } = this.#options;
     const agent = settings.get('fenceAgent', host);
     if (agent === null) throw new HoldfastError('bad-request', `${host} has no fence agent`);
@@ -92,6 +100,6 @@ export class AgentChecks {
     const others = [...all.slice(at + 1), ...all.slice(0, at)];
     const hosts = others.filter((host) => settings.get('fenceAgent', host) !== null);
     const next = hosts[this.#turn++ % hosts.length];
-    for (const host of hosts) if (host === next || this.#own(host)) await this.check(host);
+    for (const host of hosts) if (host === next || this.#own(host)) await this.#check(host);
   }
 }

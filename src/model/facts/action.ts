@@ -65,6 +65,10 @@ const commands = {
   'GET /v1/hosts/:host/why': ['host why :host'],
   'POST /v1/hosts/tokens': ['host token'],
   'DELETE /v1/hosts/:host': ['host remove :host'],
+  'PUT /v1/hosts/:host/fence-agent': [
+    'host fence-agent set :host --address ADDRESS --username USER',
+  ],
+  'POST /v1/hosts/:host/fence-agent/test': ['host fence-agent test :host'],
   'PUT /v1/hosts/:host/site': ['site set :site :host'],
   'PUT /v1/sites/:site/maintenance': ['site maintenance :on :site'],
   'GET /v1/hosts/:host/maintenance': ['host maintenance status :host'],

@@ -81,8 +81,8 @@ export function fenceAgentProblem(given: Omit<FenceAgent, 'id'>): string | null 
   if (!/^([a-z\d][a-z\d.-]*|[\da-f]*:[\da-f]*:[\da-f:.]*)$/i.test(address))
     return 'The address must be a host name or an IP address. Give a port as the option ipport';
   // The agent reads one option from each line.
-  if (![username, password].every((text) => /^[^\p{Cc}\p{Zl}\p{Zp}]+$/u.test(text)))
-    return 'The user name and the password must each be one line without control characters';
+  if (![username, password].every((text) => /^[ -~]+$/.test(text)))
+    return 'The user name and the password may have only printable ASCII characters';
   const rules = fenceAgentOptions[agent];
   for (const [name, value] of Object.entries(options)) {
     const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
@@ -91,4 +91,26 @@ export function fenceAgentProblem(given: Omit<FenceAgent, 'id'>): string | null 
     if (!rule.pattern.test(value)) return `The option ${name} must be ${rule.expected}`;
   }
   return null;
+}
+
+/** Equal for two agents that are known to switch the same machine. */
+export function controllerOf({ address, options }: FenceAgent): string {
+  const { ipport = '', systems_uri = '', target = '' } = options;
+  return [address.toLowerCase(), ipport, systems_uri, target].join(' ');
+}
+
+/** From words such as `ipport=8443`. */
+export function parseOptions(words: readonly string[]): Record<string, string> {
+  return Object.fromEntries(
+    words.map((word) => {
+      const [name = '', ...value] = word.split('=');
+      return [name, value.join('=')];
+    }),
+  );
+}
+
+export function optionsText(options: FenceAgent['options']): string {
+  return Object.entries(options)
+    .map((option) => option.join('='))
+    .join(' ');
 }

@@ -116,6 +116,7 @@ const kinds = {
     clause: 'not every host has its processor',
   },
   'qemu-defect': { host: 'qemu-defect', vm: 'qemu-defect', clause: 'its QEMU has a known defect' },
+  'fence-agent-failing': { host: 'fence-agent-failing' },
   'ldap-unavailable': { host: 'ldap-unavailable' },
   'beyond-size': { host: 'beyond-size' },
   'report-failed': {

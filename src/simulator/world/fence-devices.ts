@@ -1,4 +1,5 @@
-// The management controllers of the simulated machines. A fence agent's address is the name of the machine that it controls.
+// The management controllers of the simulated machines. A fence agent's address is the name of the machine that it controls,
+// which may end in `-bmc`.
 
 import type { FenceAgent } from '../../model/ha/fence-agent.ts';
 import { pause } from '../../ports/clock.ts';
@@ -11,7 +12,8 @@ const requestMs = 1000;
 export function virtualFenceDevices(world: Surroundings, process: Process): FenceDevices {
   async function reach({ address }: FenceAgent): Promise<Machine> {
     await pause(process, requestMs);
-    const machine = world.members.some(({ name }) => name === address) && world.machine(address);
+    const member = world.members.find(({ name }) => [name, `${name}-bmc`].includes(address));
+    const machine = member && world.machine(member.name);
     if (!machine || !machine.isControllerUp) throw new Error(`${address} does not answer`);
     return machine;
   }

@@ -206,6 +206,7 @@ it('has each command that removes something, unless that can be made again', () 
   const canBeMadeAgain = [
     ...['cluster address', 'firewall', 'private-network', 'pool', 'policy', 'project'],
     ...['backup schedule', 'backup job', 'webhook', 'email', 'second-factor'],
+    'host fence-agent',
   ].map((group) => `${group} remove`);
   canBeMadeAgain.push('network remove-vlan', 'firewall remove-rule', 'pool remove-device');
   const commands = new Map(commandsOf(silentProgram()).map((one) => [fullName(one).slice(9), one]));

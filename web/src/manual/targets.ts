@@ -90,6 +90,7 @@ export const problemTargets: Readonly<Record<WarningCode | 'no-failover', string
   'host-quarantined': 'operating/faulty-links.md#quarantine',
   'host-removed': 'operating/recovery.md#reinstall-or-replace-a-host',
   'host-shutting-down': 'operating/maintenance.md#shut-down-or-reboot-a-host',
+  'fence-agent-failing': 'operating/fence-agents.md#when-an-agent-does-not-work',
   'import-unfinished': 'operating/move.md#half-imported-vms',
   'ldap-bind-refused': 'operating/ldap.md#when-the-bind-account-is-refused',
   'ldap-unavailable': 'operating/ldap.md#while-the-directory-is-down',

@@ -189,6 +189,8 @@ const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
     'GET /v1/hosts/:host/why',
     'GET /v1/hosts/:host/maintenance',
     'GET /v1/hosts/:host/passthrough-devices',
+    'PUT /v1/hosts/:host/fence-agent',
+    'POST /v1/hosts/:host/fence-agent/test',
   ],
   '/hosts/:host?replace=:device': [
     'the drive replacement on :host',

@@ -31,6 +31,7 @@ import { clockWarnings } from './clocks.ts';
 import { duplicateWarnings } from './duplicates.ts';
 import { emptySiteWarnings } from './empty-sites.ts';
 import { encryptionWarnings } from './encryption.ts';
+import { fenceAgentWarnings } from './fence-agents.ts';
 import { firewallWarnings } from './firewall.ts';
 import { foundWarnings } from './found-replicas.ts';
 import { hostFaultWarnings } from './host-faults.ts';
@@ -147,6 +148,7 @@ function sourcesOf(
     firewall: () => firewallWarnings(context.groupCopies.lagging().filter(isWanted)),
     backup: () => backupWarnings(scheduleInfos(context, isWanted)),
     LDAP: ({ hosts }) => ldapWarnings(settings, hosts),
+    'fence agent': ({ hosts }) => fenceAgentWarnings(context, hosts),
     'CA key': () => caKeyWarnings(context, status.hosts.length),
     'CA rotation': () => caRotationWarnings(context),
     *'backup job'() {

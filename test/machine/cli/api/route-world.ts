@@ -115,6 +115,7 @@ const settingKinds = [
   'privateNetwork',
   'daemonGrace',
   'hostSite',
+  'fenceAgent',
 ];
 
 export class RouteWorld {
@@ -190,6 +191,17 @@ export class RouteWorld {
     }
     if (path.startsWith('/v1/device-pools/'))
       return { ...fixedHints, pool: [dongle.name], host: ['host-1'], address: [dongleAddress] };
+    if (path.includes('/fence-agent')) {
+      const body = { agent: 'fence_redfish', address: 'host-2', username: 'x', password } as const;
+      await this.cluster.wait(this.#manager.fenceAgents.set('host-2', body));
+      return {
+        ...fixedHints,
+        host: ['host-2'],
+        address: ['host-2'],
+        username: ['x'],
+        options: [{}],
+      };
+    }
     if (path === '/v1/shares') return { ...fixedHints, image: ['image:base'] };
     if (path.endsWith('/serve')) return { ...fixedHints, vm: ['db'] };
     if (path.startsWith('/v1/imports/')) return { ...fixedHints, vm: [await this.#beginImport()] };

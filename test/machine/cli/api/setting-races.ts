@@ -38,6 +38,7 @@ const { conf, pool, user, key } = cephDefinition;
 const job = { calendar: 'daily', repository: name };
 const addRule = { rule: { direction: 'in', action: 'allow' } };
 const mail = { server: 'mail.example', from: 'a@mail.example', to: ['b@mail.example'] };
+const fenceAgent = { agent: 'fence_redfish', address: 'host-1', username: name, password };
 const events = ['pool.set'];
 const enrol = { secret: 'A'.repeat(32), code: '000001' };
 
@@ -188,6 +189,8 @@ export const races: readonly Race[] = [
   both(['PUT /v1/hosts/:host/devices/:device/drain', { force: true }]),
   both(['DELETE /v1/hosts/:host/devices/:device/drain']),
   one(['POST /v1/hosts/:host/devices/:device/accept']),
+  both(['PUT /v1/hosts/:host/fence-agent', fenceAgent]),
+  both(['DELETE /v1/hosts/:host/fence-agent']),
   both(['PUT /v1/hosts/:host/site', { site: name }]),
   both(['PUT /v1/sites/:site/maintenance', { on: true, force: true }], undefined, { on: true }),
   both(['PUT /v1/sites/:site/maintenance', { on: false }], undefined, { on: false }),
@@ -253,6 +256,7 @@ export const otherRoutes: readonly RouteKey[] = [
   'POST /v1/email-notifications/:notification/test',
   'POST /v1/webhooks/:webhook/test',
   'POST /v1/standbys/plan',
+  'POST /v1/hosts/:host/fence-agent/test',
   'POST /v1/ldap/test',
   'POST /v1/sso/browser-flows',
   'POST /v1/sso/device-flows',

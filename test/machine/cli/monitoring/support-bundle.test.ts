@@ -51,6 +51,7 @@ it('collects logs and state without secrets, with and without the daemon', async
       { kind: 'disarmed', key: '', value: { since: 4711 } },
       { kind: 'webhook', key: 'chat', value: { url } },
       { kind: 'storage', key: 'fast', value: { type: 'ceph', key: 'PLANTED-cephx-key' } },
+      { kind: 'fenceAgent', key: 'h1', value: { password: 'PLANTED' } },
       { kind: 'password', key: 'u1', value: { hash } },
       { kind: 'of-a-newer-release', key: '', value: ['PLANTED-unknown-setting', 'PLANTED'] },
     ],
@@ -91,6 +92,8 @@ it('collects logs and state without secrets, with and without the daemon', async
   const pending = [{ field: 'cloudInit', active: 'PLANTED' }];
   Object.assign(manager, { listVms: async () => manager.vms().map((vm) => ({ ...vm, pending })) });
   await manager.webhooks.create({ name: 'chat', url, events: ['*'] });
+  const login = { address: 'host-2', username: 'fence', password: 'PLANTED' };
+  await manager.fenceAgents.set('host-2', { agent: 'fence_redfish', ...login });
   const up = await bundle();
   expect(leaks(up.text)).toEqual([]);
   for (const name of ['status', 'vms', 'webhooks', 'events'])

@@ -20,6 +20,7 @@ import { memoryByHost } from '../../picture/live-scene.ts';
 import { PassthroughDevices } from '../pools/host-devices.tsx';
 import { stateOf } from '../vms/vm-state.tsx';
 import { HostDevices } from './devices.tsx';
+import { FenceAgentCard } from './fence-agent.tsx';
 import { Findings } from './findings.tsx';
 import { useHostDetails } from './host-details.ts';
 import { HostBadges, isConnected } from './host-state.tsx';
@@ -127,6 +128,7 @@ function Details({ polled }: { polled: HostReply }) {
       </div>
       {!outage && <Vms vms={vms} />}
       <HostDevices host={host} />
+      <FenceAgentCard host={name} />
       {isConnected(polled) && <IoWorkers host={name} />}
       {isConnected(polled) && <PassthroughDevices host={name} />}
       {polled.state !== 'hostDown' && <HostCharts host={name} />}
