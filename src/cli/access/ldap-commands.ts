@@ -1,6 +1,6 @@
 // `holdfast ldap ...`: the login with Active Directory or LDAP.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { formatDuration } from '../../model/quantities.ts';
 import { keepsBindPassword, ldapLimits } from '../../model/settings/ldap.ts';
 import { roleGroupPairs } from '../../model/settings/sign-in-lists.ts';
@@ -12,10 +12,10 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pairs } from '../shell/tables.ts';
+import { printSaved } from '../tables/pending.ts';
 import { durationBetween } from '../values/quantity-arguments.ts';
 import { readPassword } from './prompts.ts';
 import { groupsNote, roleGroupsOf } from './role-groups.ts';
-import { changeText } from './texts.ts';
 
 export function ldapCommands(session: Session): Command {
   const group = new Command('ldap')
@@ -39,7 +39,7 @@ export function ldapCommands(session: Session): Command {
       saved.findings.filter(({ result }) => result !== 'ok'),
     );
     const text = ldapText(io, saved) + (problems && `\nThe settings are saved, but:\n${problems}`);
-    session.print(saved, () => changeText(io, text.trimEnd(), saved));
+    printSaved(session, saved, text.trimEnd());
   });
 
   group
@@ -60,7 +60,7 @@ export function ldapCommands(session: Session): Command {
     .examples('holdfast ldap off')
     .action(async () => {
       const saved = await session.call('DELETE /v1/ldap');
-      session.print(saved, () => changeText(session.io, 'The LDAP login is off.', saved));
+      printSaved(session, saved, 'The LDAP login is off.');
     });
   return group;
 }
@@ -75,7 +75,8 @@ function setCommand(group: Command) {
       'each as ldaps://HOST, or ldap://HOST for StartTLS; several for failover',
     )
     .option('--ca-file <file>', 'trust only this CA for the servers, in PEM')
-    .addOption(new Option('--public-ca', "trust the system's CAs again").conflicts('caFile'))
+    .option('--public-ca', "trust the system's CAs again")
+    .conflicts('caFile')
     .option(
       '--bind-dn <dn>',
       'the account with which the cluster searches; in Active Directory also USER@DOMAIN',

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
-import { Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { ApiError, createClient } from '../../api/client/client.ts';
 import { presentedChain } from '../../api/client/remote/certificate.ts';
 import { registerRemote } from '../../api/client/remote/transport.ts';
@@ -17,9 +17,10 @@ import type { Io } from '../shell/io.ts';
 import { configFolder, isTokenText, loadLogin, loginPath, saveLogin } from '../shell/login-file.ts';
 import { learnRevocations } from '../shell/revocations.ts';
 import type { Session } from '../shell/session.ts';
+import { changeText } from '../tables/pending.ts';
 import { ask, passwordFileOption, readPassword } from './prompts.ts';
 import { codeOption, logInAtProvider, logInByPassword } from './sign-in.ts';
-import { changeText, rolesText } from './texts.ts';
+import { rolesText } from './texts.ts';
 
 const statusCommand = '`holdfast cluster remote-access status`';
 
@@ -30,20 +31,10 @@ export function loginCommand(session: Session) {
     .option('--user <user>', 'your user name, local or in the LDAP directory (default: ask)')
     .addOption(passwordFileOption())
     .addOption(codeOption())
-    .addOption(
-      new Option('--sso', 'sign in at the identity provider, in any browser').conflicts([
-        'user',
-        'passwordFile',
-        'code',
-        'tokenFile',
-      ]),
-    )
-    .addOption(
-      new Option(
-        '--token-file <file>',
-        'use the API token in this file, or in standard input with -',
-      ).conflicts(['user', 'passwordFile', 'code']),
-    )
+    .option('--sso', 'sign in at the identity provider, in any browser')
+    .conflicts('user', 'passwordFile', 'code', 'tokenFile')
+    .option('--token-file <file>', 'use the API token in this file, or in standard input with -')
+    .conflicts('user', 'passwordFile', 'code')
     .option(
       '--fingerprint <sha256>',
       'trust the CA with this fingerprint (default: ask)',

@@ -6,7 +6,7 @@ import type { RemoteAccessReply } from '../../schema/access/access.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { changeText } from './texts.ts';
+import { printSaved } from '../tables/pending.ts';
 
 export function addRemoteAccess(cluster: Command, session: Session): void {
   const group = cluster
@@ -35,7 +35,7 @@ export function addRemoteAccess(cluster: Command, session: Session): void {
       const change = await session.call('PUT /v1/cluster/remote-access', {
         body: { enabled: true, port },
       });
-      session.print(change, () => changeText(session.io, statusText(session.io, change), change));
+      printSaved(session, change, statusText(session.io, change));
       if (change.url === null) throw new AlreadyReported();
     });
 
@@ -47,7 +47,7 @@ export function addRemoteAccess(cluster: Command, session: Session): void {
       const change = await session.call('PUT /v1/cluster/remote-access', {
         body: { enabled: false },
       });
-      session.print(change, () => changeText(session.io, statusText(session.io, change), change));
+      printSaved(session, change, statusText(session.io, change));
     });
 }
 

@@ -5,9 +5,9 @@ import { isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import { type Login, loadLogin, saveLogin } from '../shell/login-file.ts';
 import type { Session } from '../shell/session.ts';
+import { changeText, printSaved } from '../tables/pending.ts';
 import { passwordFileOption, readPassword } from './prompts.ts';
 import { askCode, codeOption, enrol, recoveryText } from './sign-in.ts';
-import { changeText } from './texts.ts';
 
 const policyText = (required: boolean): string =>
   `A second factor is ${required ? 'required' : 'optional'} for local and LDAP users.`;
@@ -44,7 +44,7 @@ export function secondFactorCommands(session: Session): Command {
     .action(async (name) => {
       const user = await session.call('DELETE /v1/users/:user/second-factor', { user: name });
       const text = `User ${user.name} has no second factor, and must log in again.`;
-      session.print(user, () => changeText(session.io, text, user));
+      printSaved(session, user, text);
     });
 
   group
@@ -61,7 +61,7 @@ export function secondFactorCommands(session: Session): Command {
       const effect = required
         ? ' Those without one are logged out, and set it up at their next login.'
         : '';
-      session.print(saved, () => changeText(session.io, policyText(required) + effect, saved));
+      printSaved(session, saved, policyText(required) + effect);
     });
   return group;
 }
@@ -117,7 +117,7 @@ function addOwnCommands(group: Command, session: Session): void {
       const password = await readPassword(io, 'Password', options.passwordFile);
       const body = { password, code: options.code ?? (await askCode(io)) };
       const user = await session.call('POST /v1/session/second-factor/remove', { body });
-      session.print(user, () => changeText(io, 'Removed your second factor. Log in again.', user));
+      printSaved(session, user, 'Removed your second factor. Log in again.');
     });
 }
 

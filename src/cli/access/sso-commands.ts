@@ -1,6 +1,6 @@
 // `holdfast sso ...`: single sign-on with OpenID Connect.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { ssoDefaults } from '../../model/settings/sign-in.ts';
 import { readScopes, roleGroupPairs } from '../../model/settings/sign-in-lists.ts';
 import type { SsoReply, SsoRequestBody } from '../../schema/access/sign-in.ts';
@@ -10,8 +10,8 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pairs } from '../shell/tables.ts';
+import { printSaved } from '../tables/pending.ts';
 import { groupsNote, roleGroupsOf } from './role-groups.ts';
-import { changeText } from './texts.ts';
 
 export function ssoCommands(session: Session): Command {
   const group = new Command('sso')
@@ -29,7 +29,7 @@ export function ssoCommands(session: Session): Command {
 
   setCommand(group).action(async (options) => {
     const saved = await session.call('PATCH /v1/sso', { body: await changeOf(session, options) });
-    session.print(saved, () => changeText(session.io, ssoText(session.io, saved), saved));
+    printSaved(session, saved, ssoText(session.io, saved));
   });
 
   group
@@ -38,7 +38,7 @@ export function ssoCommands(session: Session): Command {
     .examples('holdfast sso off')
     .action(async () => {
       const saved = await session.call('DELETE /v1/sso');
-      session.print(saved, () => changeText(session.io, 'Single sign-on is off.', saved));
+      printSaved(session, saved, 'Single sign-on is off.');
     });
   return group;
 }
@@ -54,9 +54,8 @@ function setCommand(group: Command) {
       '--client-secret-file <file>',
       'read the client secret from this file, or from standard input with -',
     )
-    .addOption(
-      new Option('--public-client', 'remove the client secret').conflicts('clientSecretFile'),
-    )
+    .option('--public-client', 'remove the client secret')
+    .conflicts('clientSecretFile')
     .option(
       '--device-client-id <id>',
       "another client for `holdfast login --sso`, or the same one without its secret; '' removes it",
@@ -66,7 +65,8 @@ function setCommand(group: Command) {
       'read the secret of that client from this file (default: no secret)',
     )
     .option('--ca-file <file>', 'trust only this CA for the provider, in PEM')
-    .addOption(new Option('--public-ca', "trust the system's CAs again").conflicts('caFile'))
+    .option('--public-ca', "trust the system's CAs again")
+    .conflicts('caFile')
     .option('--admins <groups...>', 'the groups with the role admin')
     .option('--operators <groups...>', 'the groups with the role operator')
     .option('--viewers <groups...>', 'the groups with the role viewer')

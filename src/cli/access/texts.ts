@@ -1,14 +1,6 @@
 // Words that the commands for users, tokens and remote access share.
 
-import type { Saved } from '../../model/text/unsaved-text.ts';
 import type { ApiTokenReply } from '../../schema/access/access.ts';
-import type { Io } from '../shell/io.ts';
-import { pendingText } from '../tables/pending.ts';
-
-/** `text`, and a warning if some host has not saved the change. */
-export function changeText(io: Io, text: string, saved: Saved): string {
-  return `${text}\n${pendingText(io, saved)}`;
-}
 
 /** Such as "viewer, operator in shop". */
 export function rolesText({

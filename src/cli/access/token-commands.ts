@@ -1,6 +1,6 @@
 // `holdfast token ...`: API tokens for scripts. Join tokens are `holdfast host token`.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { utcText } from '../../model/calendar/local-time.ts';
 import { accessLimits, roles } from '../../model/settings/access.ts';
 import type { ApiTokenReply } from '../../schema/access/access.ts';
@@ -10,8 +10,9 @@ import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { tableOf } from '../shell/tables.ts';
 import { showReply } from '../shell/watch.ts';
+import { changeText, printSaved } from '../tables/pending.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { changeText, rolesText } from './texts.ts';
+import { rolesText } from './texts.ts';
 
 export function tokenCommands(session: Session): Command {
   const group = new Command('token')
@@ -30,11 +31,7 @@ export function tokenCommands(session: Session): Command {
     .argument('<name>', 'what the token is for')
     .option('--user <user>', 'its user (default: yourself)')
     .option('--project <project>', 'let it work only in this project')
-    .addOption(
-      new Option('--role <role>', "the highest role that it grants (default: its user's)").choices(
-        roles,
-      ),
-    )
+    .choiceOption('--role <role>', "the highest role that it grants (default: its user's)", roles)
     .option(
       '--expires-in <duration>',
       'its lifetime, at most 366d (default: 30d)',
@@ -59,7 +56,7 @@ export function tokenCommands(session: Session): Command {
       const id = isTokenText(text) ? (text.split('.')[1] ?? '') : text;
       const token = await session.call('DELETE /v1/tokens/:id', { id });
       const done = `Revoked token ${token.id} of ${token.user}.`;
-      session.print(token, () => changeText(session.io, done, token));
+      printSaved(session, token, done);
     });
   return group;
 }

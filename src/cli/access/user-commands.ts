@@ -11,8 +11,8 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { tableOf } from '../shell/tables.ts';
 import { showReply } from '../shell/watch.ts';
+import { printSaved } from '../tables/pending.ts';
 import { passwordFileOption, readNewPassword, readPassword } from './prompts.ts';
-import { changeText } from './texts.ts';
 
 const rolesNote =
   'A viewer reads. An operator also manages VMs and uses their consoles. An admin may do everything, which amounts to root on all hosts. With none, a user has only roles in projects.';
@@ -45,7 +45,7 @@ export function userCommands(session: Session): Command {
       const password = await readNewPassword(session.io, passwordFile);
       const user = await client.call('POST /v1/users', { body: { name, role, password } });
       const text = `Created user ${user.name} with the role ${role}.`;
-      session.print(user, () => changeText(session.io, text, user));
+      printSaved(session, user, text);
     });
 
   group
@@ -58,7 +58,7 @@ export function userCommands(session: Session): Command {
     .action(async (name, role) => {
       const user = await session.call('PUT /v1/users/:user/role', { user: name, body: { role } });
       const text = `User ${user.name} has the role ${role}.`;
-      session.print(user, () => changeText(session.io, text, user));
+      printSaved(session, user, text);
     });
 
   addSetPassword(group, session);
@@ -75,7 +75,7 @@ export function userCommands(session: Session): Command {
       const again = isExternal(user)
         ? `, who can sign in again while the ${user.identity ? 'provider' : 'directory'} allows it`
         : '';
-      session.print(user, () => changeText(session.io, `Removed user ${user.name}${again}.`, user));
+      printSaved(session, user, `Removed user ${user.name}${again}.`);
     });
   return group;
 }
@@ -110,7 +110,7 @@ function addSetPassword(group: Command, session: Session): void {
             body: { password: await readNewPassword(io, passwordFile) },
           }));
       const text = `Changed the password of ${user.name}, who must log in again.`;
-      session.print(user, () => changeText(io, text, user));
+      printSaved(session, user, text);
     });
 }
 

@@ -5,10 +5,10 @@ import { HoldfastError } from '../../model/errors.ts';
 import { sameJson } from '../../model/json.ts';
 import type { FirewallGroupReply } from '../../schema/network/firewall.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
-import { changeText } from '../access/texts.ts';
 import { reachText } from '../firewall/firewall-text.ts';
 import { describeError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { changeText } from '../tables/pending.ts';
 import type { GroupSource } from './group-file.ts';
 
 /** One group of the files. */

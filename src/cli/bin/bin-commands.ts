@@ -1,6 +1,6 @@
 // `holdfast bin ...`: the recycle bin.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { roundSize } from '../../model/quantities.ts';
 import { itemText, restoredText, settingText } from '../../model/storage/bin-text.ts';
 import { binLimits } from '../../model/storage/recycle-bin.ts';
@@ -33,11 +33,8 @@ export function binCommands(session: Session): Command {
     .description('Bring a removed VM or disk back, or undo a restore or a revert')
     .argument('<item>', 'name or id of the item')
     .option('--name <name>', 'give a VM another name')
-    .addOption(
-      new Option('--to <vm>', 'add a copy of its disk to this VM, and keep the item').conflicts(
-        'name',
-      ),
-    )
+    .option('--to <vm>', 'add a copy of its disk to this VM, and keep the item')
+    .conflicts('name')
     .option('--disk <disk>', 'with --to: which disk, if the item has several')
     .note(
       'A VM comes back powered off. To undo a restore or a revert, the VM must be off; its present disks then go to the recycle bin.',

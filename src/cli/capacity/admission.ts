@@ -1,6 +1,6 @@
 // `holdfast cluster admission`.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { reserveText } from '../../model/ha/capacity.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import { wholeNumber } from '../shell/arguments.ts';
@@ -20,14 +20,12 @@ export function addAdmission(cluster: Command, session: Session): void {
       wholeNumber(0, 63),
     )
     .option('--site-failure <yes|no>', 'also keep memory for the loss of any one site', yesOrNo)
-    .addOption(
-      new Option('--action <action>', 'what becomes of a start that would use the reserve').choices(
-        ['warn', 'refuse'] as const,
-      ),
-    )
-    .addOption(
-      new Option('--off', 'keep no reserve').conflicts(['hostFailures', 'siteFailure', 'action']),
-    )
+    .choiceOption('--action <action>', 'what becomes of a start that would use the reserve', [
+      'warn',
+      'refuse',
+    ])
+    .option('--off', 'keep no reserve')
+    .conflicts('hostFailures', 'siteFailure', 'action')
     .note('Restarts by HA are never refused.')
     .examples(
       'holdfast cluster admission',

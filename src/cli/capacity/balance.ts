@@ -1,6 +1,6 @@
 // `holdfast cluster balance`.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
 import { applyDiskPlan, diskPlanText } from '../disk/balance-disks.ts';
 import type { Io } from '../shell/io.ts';
@@ -13,21 +13,16 @@ export function addBalance(cluster: Command, session: Session): void {
     .command('balance')
     .description('Even out the load of the hosts, and the replicas on their devices')
     .option('--apply', 'carry out the proposed moves')
-    .addOption(
-      new Option('--only <what>', 'balance only VMs, or only disks')
-        .choices(['vms', 'disks'] as const)
-        .conflicts(['auto', 'autoDisks']),
+    .choiceOption('--only <what>', 'balance only VMs, or only disks', ['vms', 'disks'])
+    .conflicts('auto', 'autoDisks')
+    .choiceOption('--auto <state>', 'let the master balance VMs by itself', ['on', 'off'])
+    .conflicts('apply')
+    .choiceOption(
+      '--auto-disks <state>',
+      'let the cluster balance disks by itself (on by default)',
+      ['on', 'off'],
     )
-    .addOption(
-      new Option('--auto <state>', 'let the master balance VMs by itself')
-        .choices(['on', 'off'] as const)
-        .conflicts('apply'),
-    )
-    .addOption(
-      new Option('--auto-disks <state>', 'let the cluster balance disks by itself (on by default)')
-        .choices(['on', 'off'] as const)
-        .conflicts('apply'),
-    )
+    .conflicts('apply')
     .note('Without options, this only shows the load and what it would move.')
     .examples(
       'holdfast cluster balance',

@@ -1,6 +1,6 @@
 // `holdfast cluster what-if`.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import type { WhatIfReply } from '../../schema/cluster/capacity.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -22,7 +22,8 @@ export function addWhatIf(cluster: Command, session: Session): void {
       'sites that fail, separated by commas',
       accumulated((text) => text.split(',')),
     )
-    .addOption(new Option('--pairs', 'check each pair of hosts').conflicts('site'))
+    .option('--pairs', 'check each pair of hosts')
+    .conflicts('site')
     .option(
       '--check',
       'exit with status 1 if a protected VM would be down, or a split hides the answer',

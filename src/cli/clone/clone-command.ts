@@ -1,6 +1,6 @@
 // `holdfast vm clone`: a copy of a VM, template or snapshot.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { cloudInitOf } from '../create/vm-create.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
@@ -38,7 +38,8 @@ export function addClone(vm: Command, session: Session): void {
     .option('--tags <tags>', "tags instead of the source's, such as test,team=web", tagsArgument)
     .option('--description <text>', "notes instead of the source's")
     .option('--template', 'mark the clone as a template')
-    .addOption(new Option('--start', 'start the clone when it is complete').conflicts('template'))
+    .option('--start', 'start the clone when it is complete')
+    .conflicts('template')
     .option('--skip-unreadable', 'copy around blocks that no replica can read, and list them')
     .option('--no-wait', 'return when the task has begun')
     .note(

@@ -1,6 +1,6 @@
 // `holdfast cluster repair`.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { repairPriorities } from '../../model/settings/repair-priority.ts';
 import { repairSharesText, repairText } from '../../model/text/repair-text.ts';
 import type { RepairReply } from '../../schema/storage/repair.ts';
@@ -13,20 +13,17 @@ export function addRepair(cluster: Command, session: Session): void {
   cluster
     .command('repair')
     .description('Show when all disks are redundant again, or set the priority of repair')
-    .addOption(
-      new Option(
-        '--priority <priority>',
-        'how much of busy devices and links a repair gets',
-      ).choices(repairPriorities),
+    .choiceOption(
+      '--priority <priority>',
+      'how much of busy devices and links a repair gets',
+      repairPriorities,
     )
-    .addOption(
-      new Option(
-        '--partial-replicas <state>',
-        'whether new writes get a second copy while a replica is away',
-      )
-        .choices(['on', 'off'] as const)
-        .conflicts('priority'),
+    .choiceOption(
+      '--partial-replicas <state>',
+      'whether new writes get a second copy while a replica is away',
+      ['on', 'off'],
     )
+    .conflicts('priority')
     .note(
       'The priority also applies to running repairs. Moves of replicas give way to guests sooner: they keep 10%, 25% or 40% of a busy device or link.',
     )

@@ -1,6 +1,6 @@
 // `holdfast cluster update`: updates and reboots the hosts, one at a time.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { isUpdating, rebootChoices, updateRefusal } from '../../model/ha/update.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { printableLines } from '../../model/text/printable.ts';
@@ -28,10 +28,11 @@ export function addUpdate(cluster: Command, session: Session): void {
     .description('Update and reboot all hosts, one at a time')
     .option('--dry-run', 'only show the plan')
     .option('--hosts <names>', 'only these hosts, in this order, separated by commas', names)
-    .addOption(
-      new Option('--reboot <when>', 'whether a host reboots after its script; auto: if needed')
-        .choices(rebootChoices)
-        .default('auto' as const),
+    .choiceOption(
+      '--reboot <when>',
+      'whether a host reboots after its script; auto: if needed',
+      rebootChoices,
+      'auto',
     )
     .option('--allow-downtime', allowDowntime)
     .option('--allow-restart', allowRestart)

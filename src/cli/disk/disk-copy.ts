@@ -1,6 +1,6 @@
 // The options of `holdfast disk add` that make the new disk a copy of a VM's disk, or of a backup's.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import type { DiskCopySource } from '../../schema/backup/disk-copy.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
 import { keyFileOption, repositoryHelp, repositoryKeys } from '../backup/repository-options.ts';
@@ -16,14 +16,8 @@ type CopyOptions = Partial<Record<'copy' | 'snapshot' | 'backup' | 'from' | 'key
 
 export function withCopyOptions(command: Command) {
   return command
-    .addOption(
-      new Option('--copy <vm/disk>', "copy this VM's disk, also while that VM runs").conflicts([
-        'backup',
-        'from',
-        'keyFile',
-        'salvage',
-      ]),
-    )
+    .option('--copy <vm/disk>', "copy this VM's disk, also while that VM runs")
+    .conflicts('backup', 'from', 'keyFile', 'salvage')
     .option('--snapshot <name>', 'with --copy: copy the disk as this snapshot has it')
     .option('--backup <backup/disk>', 'copy this disk of the backup with this id')
     .option('--from <repository>', `with --backup: ${repositoryHelp}`)

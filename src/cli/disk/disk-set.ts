@@ -1,6 +1,6 @@
 // `holdfast disk set`: a disk's I/O limits, label, bus and serial number.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { type LimitKey, limitsText } from '../../model/disk-limits.ts';
 import { sameJson } from '../../model/json.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
@@ -34,7 +34,7 @@ export function addDiskSet(disks: Command, session: Session): void {
     .option('--read-bandwidth <size>', 'data read per second', limit('readBandwidth'))
     .option('--write-bandwidth <size>', 'data written per second', limit('writeBandwidth'))
     .option('--label <label>', 'identifies it in a VM file and in OpenTofu', orNone(labelArgument))
-    .addOption(new Option('--bus <bus>', 'how the guest sees the disk').choices(diskBuses))
+    .choiceOption('--bus <bus>', 'how the guest sees the disk', diskBuses)
     .option('--serial <serial>', 'serial number that the guest sees', orNone(serialArgument))
     .option('--replaced', 'for a disk at a path: use the file or device that the path names now')
     .note(

@@ -1,6 +1,6 @@
 // `holdfast policy ...`: the named storage policies of the cluster.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { deviceClasses } from '../../model/device.ts';
 import { type LimitKey, storedLimits } from '../../model/disk-limits.ts';
 import { limits } from '../../model/limits.ts';
@@ -82,11 +82,10 @@ function addCreate(policy: Command, session: Session): void {
       1,
     )
     .option('--thick', 'allocate all space at creation (default: thin)')
-    .addOption(
-      new Option(
-        '--class <class>',
-        'use only this device class; without it, large devices are used first',
-      ).choices(deviceClasses),
+    .choiceOption(
+      '--class <class>',
+      'use only this device class; without it, large devices are used first',
+      deviceClasses,
     )
     .option('--iops <number>', 'requests per second on each disk', limit('iops'))
     .option('--read-iops <number>', 'reads per second', limit('readIops'))

@@ -1,17 +1,17 @@
 // `holdfast firewall ...`: groups of firewall rules.
 
-import { Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { firewallLimits } from '../../model/network/firewall-group.ts';
 import { ruleSyntax, ruleText } from '../../model/network/rule-text.ts';
 import { counted } from '../../model/text/counted.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { Infer } from '../../schema/common.ts';
 import type { FirewallGroupChangeSchema } from '../../schema/network/firewall.ts';
-import { changeText } from '../access/texts.ts';
 import { describeError, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { textLines } from '../shell/tables.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { changeText, printSaved } from '../tables/pending.ts';
 import { addCardCommands } from './card-commands.ts';
 import { groupTable, groupText, reachText } from './firewall-text.ts';
 import { addOrphanCommands } from './orphan-commands.ts';
@@ -35,12 +35,8 @@ function rulesCommand(parent: Command, verb: string) {
   const more = (one: string, before: string[] = []) => [...before, one];
   return groupCommand(parent, verb)
     .option('--rule <rule>', 'a rule; repeat the option for more', more)
-    .addOption(
-      new Option(
-        '-f, --file <file>',
-        'a file with one rule on each line, or - for standard input',
-      ).conflicts('rule'),
-    )
+    .option('-f, --file <file>', 'a file with one rule on each line, or - for standard input')
+    .conflicts('rule')
     .note(syntaxNote);
 }
 
@@ -62,7 +58,7 @@ export function firewallCommands(session: Session): Command {
       const body = { name, project: options.project, rules: given.map(({ rule }) => rule) };
       const saved = await session.call('POST /v1/firewall-groups', { body }).catch(blaming(given));
       const text = `Created firewall group ${name} with ${counted(given.length, 'rule')}. Attach it with \`holdfast firewall attach ${name} VM\`.`;
-      session.print(saved, () => changeText(session.io, text, saved));
+      printSaved(session, saved, text);
     });
 
   addEditCommands(firewall, session);
@@ -75,7 +71,7 @@ export function firewallCommands(session: Session): Command {
     .action(async (group) => {
       const saved = await session.call('DELETE /v1/firewall-groups/:group', { group });
       const text = `Removed firewall group ${saved.name}.`;
-      session.print(saved, () => changeText(session.io, text, saved));
+      printSaved(session, saved, text);
     });
   return firewall;
 }
@@ -179,7 +175,8 @@ function addEditCommands(firewall: Command, session: Session): void {
 
   rulesCommand(firewall, 'set')
     .description('Replace all rules of a firewall group')
-    .addOption(new Option('--empty', 'remove all its rules').conflicts(['rule', 'file']))
+    .option('--empty', 'remove all its rules')
+    .conflicts('rule', 'file')
     .examples('holdfast firewall set http --file http.rules')
     .action(async (group, options) => {
       const given = await givenRules(options);

@@ -1,7 +1,7 @@
 // `holdfast host drain-device` and `holdfast host remove-device`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { mainDeviceName } from '../../model/device.ts';
 import { driveText } from '../../model/monitoring/device-text.ts';
 import { roundSize } from '../../model/quantities.ts';
@@ -65,19 +65,10 @@ function addDrain(host: Command, session: Session): void {
     .argument('<device>', 'path or id of the device, or "main"')
     .option('--force', 'begin even if some replicas cannot move now')
     .option('--no-wait', 'return at once, and empty the device in the background')
-    .addOption(
-      new Option('--status', 'only show what is on the device, and what could not move').conflicts([
-        'force',
-        'wait',
-        'cancel',
-      ]),
-    )
-    .addOption(
-      new Option('--cancel', 'end the drain, so that the device takes replicas again').conflicts([
-        'force',
-        'wait',
-      ]),
-    )
+    .option('--status', 'only show what is on the device, and what could not move')
+    .conflicts('force', 'wait', 'cancel')
+    .option('--cancel', 'end the drain, so that the device takes replicas again')
+    .conflicts('force', 'wait')
     .note(
       'A replica leaves only when its successor is in sync. The command waits until the device is empty. If all that is left is blocked, or a disk has blocks that no replica can read, it says why and exits with status 1. The drain continues even then, and after Ctrl-C and reboots.',
     )

@@ -4,11 +4,11 @@ import { type Command, Option } from '@commander-js/extra-typings';
 import { fencePrograms, optionsText, parseOptions } from '../../model/ha/fence-agent.ts';
 import type { FenceAgentReply, FenceAgentTestReply } from '../../schema/cluster/fence-agents.ts';
 import { passwordFileOption, readPassword } from '../access/prompts.ts';
-import { changeText } from '../access/texts.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { pairs } from '../shell/tables.ts';
+import { changeText } from '../tables/pending.ts';
 
 export function addFenceAgent(parent: Command, session: Session): void {
   const group = parent

@@ -140,17 +140,15 @@ function addDeviceCommand(host: Command, session: Session): void {
       'use at most this much, such as 400GiB (default: all)',
       deviceCapacity,
     )
-    .addOption(
-      new Option(
-        '--format <drive>',
-        'first format this blank drive, list it in /etc/fstab, and mount it at the path',
-      ).conflicts(['adopt', 'fromCluster', 'skipMountCheck']),
+    .option(
+      '--format <drive>',
+      'first format this blank drive, list it in /etc/fstab, and mount it at the path',
     )
-    .addOption(
-      new Option(
-        '--file-system <type>',
-        'the file system that --format makes (default: ext4)',
-      ).choices(deviceFileSystems),
+    .conflicts('adopt', 'fromCluster', 'skipMountCheck')
+    .choiceOption(
+      '--file-system <type>',
+      'the file system that --format makes (default: ext4)',
+      deviceFileSystems,
     )
     .option('--skip-mount-check', 'accept a directory that is not a mount point')
     .option('--adopt', "take over a lost host's data device or store, and keep its replicas")

@@ -25,7 +25,8 @@ export function addCdrom(parent: Command, session: Session): void {
     .argument('<name>', 'name or id of the VM')
     .addOption(driveOption())
     .option('--keep', 'keep the copy, for an `insert` without an image')
-    .addOption(new Option('--discard', 'delete the copy').conflicts('keep'))
+    .option('--discard', 'delete the copy')
+    .conflicts('keep')
     .note("The VM's copy is deleted, unless the VM was created with it from a file.")
     .examples('holdfast vm cdrom eject web')
     .action((vm, options) => eject(session, vm, options));

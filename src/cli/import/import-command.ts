@@ -1,7 +1,7 @@
 // `holdfast vm import`: creates VMs from their definitions in VMware, libvirt, Proxmox or OVF.
 
 import { resolve } from 'node:path';
-import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { isSpecialTarget, type Mapping } from '../../import/mappings.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
@@ -56,21 +56,8 @@ function importCommand(vm: Command) {
     .command('import')
     .description('Create VMs from VMware, libvirt, Proxmox, OVF or OVA, powered off')
     .argument('[file...]', 'the VMs to import; see below (required without --file)')
-    .addOption(
-      new Option(
-        '-f, --file <file>',
-        'import the VMs of this move file; run it again to continue',
-      ).conflicts([
-        'name',
-        'vm',
-        'filterIp',
-        'staticIp',
-        'bootOrder',
-        'adopt',
-        'hold',
-        'privateNetwork',
-      ]),
-    )
+    .option('-f, --file <file>', 'import the VMs of this move file; run it again to continue')
+    .conflicts('name', 'vm', 'filterIp', 'staticIp', 'bootOrder', 'adopt', 'hold', 'privateNetwork')
     .option(
       '--wave <wave>',
       'with --file: the wave to import or try, or `all` (repeatable)',
@@ -105,20 +92,14 @@ function importCommand(vm: Command) {
       '--policy <name>',
       "storage policy of its disks (default: the cluster's default policy)",
     )
-    .addOption(
-      new Option('--disk-bus <bus>', 'attach all disks to this bus instead of their own').choices(
-        diskBuses,
-      ),
+    .choiceOption(
+      '--disk-bus <bus>',
+      'attach all disks to this bus instead of their own',
+      diskBuses,
     )
-    .addOption(
-      new Option('--nic-model <model>', 'give all network cards this model').choices(nicModels),
-    )
-    .addOption(
-      new Option(
-        '--convert',
-        'then give the guest virtio drivers and devices, as `vm convert` does',
-      ).conflicts(['diskBus', 'nicModel']),
-    )
+    .choiceOption('--nic-model <model>', 'give all network cards this model', nicModels)
+    .option('--convert', 'then give the guest virtio drivers and devices, as `vm convert` does')
+    .conflicts('diskBus', 'nicModel')
     .addOption(staticIpOption())
     .option(
       '--allow-backing <dir>',

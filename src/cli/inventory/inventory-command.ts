@@ -1,6 +1,6 @@
 // `holdfast inventory`: the VMs as a dynamic inventory, in the protocol of Ansible's inventory scripts.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { resultText } from '../shell/formats.ts';
 import type { Session } from '../shell/session.ts';
 import { canRun, hasReservedName, inventoryOf, variablesOf } from './inventory.ts';
@@ -9,7 +9,8 @@ export function inventoryCommand(session: Session): Command {
   return new Command('inventory')
     .description('Print the VMs as an inventory for Ansible')
     .option('--list', 'print all groups and VMs (the default)')
-    .addOption(new Option('--host <vm>', 'print only the variables of this VM').conflicts('list'))
+    .option('--host <vm>', 'print only the variables of this VM')
+    .conflicts('list')
     .note(
       'Give Ansible an executable file that runs this command with its arguments. The groups are holdfast_vms, no_address, tag_TAG, project_PROJECT, host_HOST and power_STATE, with _ for every character but letters and digits. Templates and standby VMs are left out.',
     )

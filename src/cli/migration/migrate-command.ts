@@ -1,6 +1,6 @@
 // `holdfast vm migrate` and `holdfast vm migrations`.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { HoldfastError } from '../../model/errors.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { MigrationReply, MigrationRequestBody } from '../../schema/vm/migration.ts';
@@ -24,16 +24,8 @@ export function addMigrate(vm: Command, session: Session): void {
     .option('--no-auto-converge', 'never slow down a guest that changes its memory quickly')
     .option('--move-replicas', 'afterwards, move a replica of each disk to the target')
     .option('--no-wait', 'return when the migration is queued')
-    .addOption(
-      new Option('--cancel', "cancel the VM's migration").conflicts([
-        'to',
-        'bandwidth',
-        'maxDowntime',
-        'autoConverge',
-        'moveReplicas',
-        'wait',
-      ]),
-    )
+    .option('--cancel', "cancel the VM's migration")
+    .conflicts('to', 'bandwidth', 'maxDowntime', 'autoConverge', 'moveReplicas', 'wait')
     .note(
       'The VMs of its `together` group move with it. Ctrl-C cancels the migration, and the guest keeps running where it is. `holdfast cluster migration` has the default limits.',
     )

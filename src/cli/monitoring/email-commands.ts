@@ -1,6 +1,6 @@
 // `holdfast email create|list|test|remove`.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { formatAddress, parseAddress } from '../../model/address.ts';
 import { selectionText, smtpSecurities } from '../../model/monitoring/email.ts';
 import type { EmailReply } from '../../schema/monitoring/email.ts';
@@ -82,9 +82,7 @@ function addCreate(email: Command, session: Session): void {
       'event types or groups, separated by commas (default: failovers, and failures of hosts, storage and backups)',
       list,
     )
-    .addOption(
-      new Option('--security <mode>', 'how the connection is encrypted').choices(smtpSecurities),
-    )
+    .choiceOption('--security <mode>', 'how the connection is encrypted', smtpSecurities)
     .option('--ca-file <file>', "trust this certificate, or this CA's, for the server")
     .option('--user <name>', 'log in to the server with this name')
     .addOption(passwordFileOption())

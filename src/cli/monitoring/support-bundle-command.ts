@@ -3,7 +3,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { ApiClient, createClient } from '../../api/client/client.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { assembleBundle, type Manifest, type Source } from '../../daemon/support/bundle.ts';
@@ -36,11 +36,8 @@ export function supportBundleCommand(session: Session) {
     .description("Collect this host's logs and state into an archive, without secrets")
     .argument('[file]', 'the archive to create (default: holdfast-support-HOST-TIME.tar.gz)')
     .option('--dir <dir>', "the host's directory (default: /var/lib/holdfast)")
-    .addOption(
-      new Option('--config <file>', "the host's configuration file, instead of --dir").conflicts(
-        'dir',
-      ),
-    )
+    .option('--config <file>', "the host's configuration file, instead of --dir")
+    .conflicts('dir')
     .option('--log <file>', "the daemon's output, if it was redirected to a file")
     .note(
       'This also works while the daemon is down. Keys, tokens, password hashes, cloud-init data, webhook URLs, guest consoles and disk contents are left out. Names and addresses of hosts and VMs are included.',

@@ -1,7 +1,7 @@
 // `holdfast webhook create|list|test|remove`.
 
 import { readFile } from 'node:fs/promises';
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import type { WebhookReply } from '../../schema/monitoring/webhooks.ts';
 import { plainName } from '../shell/arguments.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
@@ -20,7 +20,8 @@ export function webhookCommands(session: Session): Command {
     .command('create')
     .description('Create a webhook')
     .argument('<name>', 'name of the webhook: lower-case letters, digits, hyphens', plainName)
-    .addOption(new Option('--url <url>', 'the http or https URL').conflicts('urlFile'))
+    .option('--url <url>', 'the http or https URL')
+    .conflicts('urlFile')
     .option('--url-file <file>', 'read the URL from a file, to keep it off the command line')
     .requiredOption(
       '--events <types>',

@@ -15,7 +15,7 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, Refusals, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, showView, watchOption } from '../shell/watch.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { currentText, networksText, planText, statusText } from './network-text.ts';
 
@@ -87,13 +87,9 @@ function addViews(network: Command, session: Session): void {
     .description('Show the progress of the last change')
     .addOption(watchOption())
     .examples('holdfast network status')
-    .action(async ({ watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/network/change'),
-        text: (status) => statusText(session.io, status),
-      });
-    });
+    .action(({ watch }) =>
+      showReply(session, { watch, text: statusText }, 'GET /v1/network/change'),
+    );
 }
 
 function addChanges(network: Command, session: Session): void {

@@ -1,6 +1,6 @@
 // `holdfast cluster plan`.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import {
   hostMemoryRange,
@@ -29,11 +29,7 @@ export function addPlan(cluster: Command, shell: Session): void {
       'only this vSphere cluster, as NAME or VCENTER/NAME; repeatable',
       accumulated((name) => [name]),
     )
-    .addOption(
-      new Option('--power <state>', 'only the VMs in this power state')
-        .choices(powerChoices)
-        .default('all' as const),
-    )
+    .choiceOption('--power <state>', 'only the VMs in this power state', powerChoices, 'all')
     .option(
       '--host-cpus <count>',
       'CPUs (threads) of each new host',
@@ -50,11 +46,7 @@ export function addPlan(cluster: Command, shell: Session): void {
       'judge this number of hosts instead of finding one',
       wholeNumber(minHosts, limits.maxHosts),
     )
-    .addOption(
-      new Option('--policy <name>', 'storage policy of all disks (default: mirror)').choices(
-        planPolicies,
-      ),
-    )
+    .choiceOption('--policy <name>', 'storage policy of all disks (default: mirror)', planPolicies)
     .option(
       '--vcpu-ratio <count>',
       'the most vCPUs for each CPU after a failure',

@@ -1,12 +1,12 @@
 // `holdfast pool ...`: pools of PCI and USB devices.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import type { DevicePoolSaved } from '../../schema/cluster/device-pools.ts';
-import { changeText } from '../access/texts.ts';
 import { describeError, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { textLines } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
+import { changeText } from '../tables/pending.ts';
 import { hostDeviceTable, poolTable, poolText } from '../tables/pools.ts';
 
 function poolCommand(parent: Command, verb: string) {
@@ -25,7 +25,8 @@ export function poolCommands(session: Session): Command {
 
   poolCommand(pools, 'create')
     .description('Create an empty device pool')
-    .addOption(new Option('--pci', 'for PCI devices').conflicts('usb'))
+    .option('--pci', 'for PCI devices')
+    .conflicts('usb')
     .option('--usb', 'for USB devices')
     .option('--description <text>', 'a note for people')
     .examples('holdfast pool create gpu --pci')

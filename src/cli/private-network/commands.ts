@@ -6,10 +6,10 @@ import type {
   PrivateNetworkDetail,
   PrivateNetworkReply,
 } from '../../schema/network/private-networks.ts';
-import { changeText } from '../access/texts.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { pairs, tableOf, withNotes } from '../shell/tables.ts';
+import { changeText, printSaved } from '../tables/pending.ts';
 
 export function privateNetworkCommands(session: Session): Command {
   const { io } = session;
@@ -61,7 +61,7 @@ export function privateNetworkCommands(session: Session): Command {
     .examples('holdfast private-network remove backend')
     .action(async (network) => {
       const saved = await session.call('DELETE /v1/private-networks/:network', { network });
-      session.print(saved, () => changeText(io, `Removed private network ${saved.name}.`, saved));
+      printSaved(session, saved, `Removed private network ${saved.name}.`);
     });
   return group;
 }

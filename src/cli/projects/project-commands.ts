@@ -6,11 +6,11 @@ import { parseSize } from '../../model/quantities.ts';
 import { idleGrantText } from '../../model/settings/access.ts';
 import { projectRoles } from '../../model/settings/projects.ts';
 import type { ProjectChangeBody } from '../../schema/access/projects.ts';
-import { changeText } from '../access/texts.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { showReply } from '../shell/watch.ts';
+import { changeText, printSaved } from '../tables/pending.ts';
 import { excessText, projectTable, projectText } from './project-text.ts';
 
 const names = (text: string): string[] =>
@@ -33,12 +33,10 @@ function settingsCommand(group: Command, verb: string) {
     .command(verb)
     .argument('<project>', 'name of the project')
     .option('--networks <networks>', 'its bridges and VLANs, such as br1,br0:20,br0:30-39', names)
-    .addOption(
-      new Option('--filter <filter>', 'the address filter that new cards must have').choices([
-        ...filterKinds,
-        'none',
-      ] as const),
-    )
+    .choiceOption('--filter <filter>', 'the address filter that new cards must have', [
+      ...filterKinds,
+      'none',
+    ])
     .option(
       '--addresses <ranges>',
       'the IP addresses that its cards may have, such as 192.0.2.64/26',
@@ -109,7 +107,7 @@ export function projectCommands(session: Session): Command {
         body: { name, ...changeOf(options) },
       });
       const text = `Created project ${name}. Add members with \`holdfast project grant ${name} --user NAME --role operator\`.`;
-      session.print(saved, () => changeText(io, text, saved));
+      printSaved(session, saved, text);
     });
 
   settingsCommand(group, 'set')
@@ -136,7 +134,7 @@ export function projectCommands(session: Session): Command {
     .examples('holdfast project remove shop')
     .action(async (project) => {
       const saved = await session.call('DELETE /v1/projects/:project', { project });
-      session.print(saved, () => changeText(io, `Removed project ${project}.`, saved));
+      printSaved(session, saved, `Removed project ${project}.`);
     });
   return group;
 }
@@ -164,7 +162,7 @@ function addGrantCommands(group: Command, session: Session): void {
       const saved = await session.call('POST /v1/projects/:project/grant', { project, body });
       const users = await session.call('GET /v1/users', {}).catch(() => []);
       const note = body.user === undefined ? null : idleGrantText(users, body.user, body.role);
-      session.print(saved, () => changeText(session.io, note ? `${text}\n${note}` : text, saved));
+      printSaved(session, saved, note ? `${text}\n${note}` : text);
     });
 
   command('revoke')
@@ -173,6 +171,6 @@ function addGrantCommands(group: Command, session: Session): void {
     .action(async (project, body) => {
       const text = `Revoked the grant of ${granteeText(body)} in project ${project}.`;
       const saved = await session.call('POST /v1/projects/:project/revoke', { project, body });
-      session.print(saved, () => changeText(session.io, text, saved));
+      printSaved(session, saved, text);
     });
 }

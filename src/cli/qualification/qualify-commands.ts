@@ -1,6 +1,6 @@
 // `holdfast cluster qualify`, and `holdfast host accept-device` for a drive that has failed its power test.
 
-import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { HoldfastError } from '../../model/errors.ts';
 import { networkSyntax, parseNetworks } from '../../model/qualification/networks.ts';
 import { qualificationLimits, type StepName, stepNames } from '../../model/qualification/steps.ts';
@@ -53,15 +53,8 @@ export function addQualify(cluster: Command, session: Session): void {
       accumulated(stepsIn),
     )
     .option('-y, --yes', 'do not ask for confirmation')
-    .addOption(
-      new Option('--no-wait', 'return when the task has begun').conflicts([
-        'html',
-        'json',
-        'strict',
-        'details',
-        'pullPower',
-      ]),
-    )
+    .option('--no-wait', 'return when the task has begun')
+    .conflicts('html', 'json', 'strict', 'details', 'pullPower')
     .note(
       'Without options, only the harmless steps run. --pull-power alone runs only the power test. Ctrl-C cancels the run, and prints what it has found.',
     )

@@ -1,6 +1,6 @@
 // `holdfast host token|invite|join|install-service`: bring a further machine into the cluster.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { configFileIn, defaultHostDir, findHost } from '../../daemon/setup/default-host.ts';
 import { systemdRuns } from '../../daemon/setup/service.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
@@ -55,10 +55,11 @@ function addJoin(host: Command, session: Session): void {
     .addOption(newHostOptions.storageAddress)
     .addOption(newHostOptions.haAddress)
     .addOption(newHostOptions.site)
-    .addOption(
-      new Option('--kind <kind>', 'a witness only votes in quorums; it has no data and no VMs')
-        .choices(['full', 'witness'] as const)
-        .default('full' as const),
+    .choiceOption(
+      '--kind <kind>',
+      'a witness only votes in quorums; it has no data and no VMs',
+      ['full', 'witness'],
+      'full',
     )
     .addOption(newHostOptions.dir)
     .note(

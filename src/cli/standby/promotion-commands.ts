@@ -68,12 +68,11 @@ function addTest(group: Command, session: Session): void {
       '--bridge <name>',
       'an isolated bridge on which the copies reach each other (default: no network)',
     )
-    .addOption(
-      new Option(
-        '--private-network',
-        'the copies keep their addresses, and reach each other on temporary private networks',
-      ).conflicts('bridge'),
+    .option(
+      '--private-network',
+      'the copies keep their addresses, and reach each other on temporary private networks',
     )
+    .conflicts('bridge')
     .addOption(holdOption())
     .option('--salvage', salvageHelp)
     .option(

@@ -10,7 +10,12 @@ export function printSaved<Reply extends Saved>(
   reply: Reply,
   text: string,
 ): void {
-  session.print(reply, () => `${text}\n${pendingText(session.io, reply)}`);
+  session.print(reply, () => changeText(session.io, text, reply));
+}
+
+/** `text`, and a warning if some host has not saved the change. */
+export function changeText(io: Io, text: string, saved: Saved): string {
+  return `${text}\n${pendingText(io, saved)}`;
 }
 
 export function pendingText(io: Io, saved: Saved): string {

@@ -1,7 +1,7 @@
 // `holdfast vm recover`: shows what survives of an inaccessible VM and, with consent, makes a new VM from it. With `--from`,
 // it rebuilds VMs from Ceph instead.
 
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { clusterTime } from '../../api/client/cluster-time.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { mayMerge, mergeEffect } from '../../model/text/recovery-text.ts';
@@ -18,12 +18,11 @@ export function addRecover(vm: Command, session: Session): void {
   vm.command('recover')
     .description('Create a VM from what survives of an inaccessible one, or rebuild VMs from Ceph')
     .argument('[name]', 'name or id of the VM (with --from, default: all)')
-    .addOption(
-      new Option(
-        '--all',
-        'copy each VM whose votes are lost for good, as NAME-recovered-ID (without --accept-data-loss: only list them)',
-      ).conflicts(['as', 'from', 'dryRun', 'start']),
+    .option(
+      '--all',
+      'copy each VM whose votes are lost for good, as NAME-recovered-ID (without --accept-data-loss: only list them)',
     )
+    .conflicts('as', 'from', 'dryRun', 'start')
     .option('--as <name>', 'create a VM with this name (default: only show what survives)', vmName)
     .option(
       '--accept-data-loss',
@@ -34,12 +33,8 @@ export function addRecover(vm: Command, session: Session): void {
       'take each block from the newest replica that has it, also from unfinished ones',
     )
     .option('--policy <name>', 'storage policy of the new disks (default: those of the original)')
-    .addOption(
-      new Option(
-        '--from <storage>',
-        'rebuild VMs from the metadata of the RBD images in this storage',
-      ).conflicts(['as', 'merge', 'policy']),
-    )
+    .option('--from <storage>', 'rebuild VMs from the metadata of the RBD images in this storage')
+    .conflicts('as', 'merge', 'policy')
     .option('--dry-run', 'with --from: only show what would be recovered')
     .option('--start', 'with --from: start the VMs that were protected')
     .note(

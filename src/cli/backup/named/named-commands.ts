@@ -113,11 +113,8 @@ function addSet(group: Command, session: Session): void {
     .argument('<repository>', nameHelp, plainName)
     .option('--no-virtual-host', 'reach the bucket at ENDPOINT/BUCKET again')
     .option('--no-ca-file', "trust the system's CAs again")
-    .addOption(
-      new Option('--credentials-from-env', 'take new credentials from the environment').conflicts(
-        'credentialsFile',
-      ),
-    )
+    .option('--credentials-from-env', 'take new credentials from the environment')
+    .conflicts('credentialsFile')
     .addOption(lockDaysOption())
     .option('--location <location>', 'where the repository has moved to')
     .option('--key-file <file>', 'its present key, if another cluster has changed that', withHome)

@@ -36,7 +36,7 @@ function dependentOptions() {
 
 export function addTrialOptions(command: CommandUnknownOpts): void {
   const help = 'only boot a temporary copy, cut off from its networks; the old VM may keep running';
-  command.addOption(new Option('--try', help).conflicts(['dryRun', 'adopt', 'warm']));
+  command.option('--try', help).conflicts('dryRun', 'adopt', 'warm');
   for (const option of dependentOptions()) {
     option.description = `with --try: ${option.description}`;
     command.addOption(option);
