@@ -1,5 +1,6 @@
 // A button that opens a dialog. The dialog follows its props, and ends with the button.
 
+import { Plus } from 'lucide-preact';
 import type { ComponentProps, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Button } from './button.tsx';
@@ -15,4 +16,9 @@ export function DialogButton({ dialog, ...button }: Props) {
       {isOpen && <CloseDialog.Provider value={() => setOpen(false)}>{dialog}</CloseDialog.Provider>}
     </>
   );
+}
+
+/** The main action of a page that lists things: it adds one. */
+export function CreateButton(props: Props) {
+  return <DialogButton variant="primary" icon={Plus} {...props} />;
 }

@@ -21,6 +21,20 @@ export interface Column<Row> {
   readonly width?: string;
 }
 
+/** A column that shows one field of its rows, and sorts by it. A missing text comes first. */
+export function fieldColumn<
+  Row extends { readonly [_ in Key]?: FieldValue },
+  Key extends keyof Row,
+>(
+  header: string,
+  key: Key,
+  show: (value: Row[Key]) => ComponentChildren = (value) => value,
+): Column<Row> {
+  return { header, cell: (row) => show(row[key]), sortBy: (row) => row[key] ?? '' };
+}
+
+type FieldValue = string | number | null | undefined;
+
 export interface Sort {
   readonly header: string;
   readonly isDescending: boolean;
@@ -97,7 +111,8 @@ export interface TableProps<Row> {
   readonly label: string;
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
-  readonly rowKey: (row: Row) => string;
+  /** By default the row's `id`, or else its `name`. */
+  readonly rowKey?: (row: Row) => string;
   /** Shown instead of a table without rows. */
   readonly empty?: ComponentChildren;
   /** Only this many rows are shown, after sorting. */
@@ -106,6 +121,11 @@ export interface TableProps<Row> {
   readonly toneOf?: (row: Row) => Tone | undefined;
   /** What opens below a row when its first cell is clicked; false if there is nothing. */
   readonly detailsOf?: (row: Row) => ComponentChildren;
+}
+
+export function keyOfRow<Row>({ rowKey }: Pick<TableProps<Row>, 'rowKey'>, row: Row) {
+  const { id, name } = row as { id?: string; name?: string };
+  return rowKey?.(row) ?? id ?? name;
 }
 
 function BodyRow<Row>({ table, row }: { table: TableProps<Row>; row: Row }) {
@@ -137,7 +157,7 @@ function BodyRow<Row>({ table, row }: { table: TableProps<Row>; row: Row }) {
 }
 
 export function Table<Row>(table: TableProps<Row>) {
-  const { label, columns, rows, rowKey, empty, most } = table;
+  const { label, columns, rows, empty, most } = table;
   const [sort, setSort] = useState<Sort | null>(null);
   const sorted = useMemo(() => sortRows(rows, columns, sort), [rows, columns, sort]);
   if (rows.length === 0 && empty !== undefined) return <>{empty}</>;
@@ -151,7 +171,7 @@ export function Table<Row>(table: TableProps<Row>) {
         </thead>
         <tbody>
           {sorted.slice(0, most).map((row) => (
-            <BodyRow key={rowKey(row)} table={table} row={row} />
+            <BodyRow key={keyOfRow(table, row)} table={table} row={row} />
           ))}
         </tbody>
       </table>

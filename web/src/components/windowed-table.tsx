@@ -1,7 +1,7 @@
 // A table that renders only the rows in view, so that 10,000 cost no more than 30. All rows have one height.
 
 import { useMemo, useState } from 'preact/hooks';
-import { Cells, HeaderCells, type Sort, sortRows, type TableProps } from './table.tsx';
+import { Cells, HeaderCells, keyOfRow, type Sort, sortRows, type TableProps } from './table.tsx';
 
 const rowPixels = 42;
 const spareRows = 8;
@@ -37,7 +37,7 @@ export function WindowedTable<Row>(props: Omit<TableProps<Row>, 'empty'>) {
           {spacer(first)}
           {shown.map((row, index) => (
             <tr
-              key={props.rowKey(row)}
+              key={keyOfRow(props, row)}
               aria-rowindex={first + index + 2}
               style={{ height: `${rowPixels}px` }}
             >

@@ -230,12 +230,5 @@ function SceneTable({ scene }: { scene: Scene }) {
         ) || 'None',
     },
   ];
-  return (
-    <Table
-      label="Hosts, VMs and networks"
-      columns={columns}
-      rows={scene.hosts}
-      rowKey={(host) => host.name}
-    />
-  );
+  return <Table label="Hosts, VMs and networks" columns={columns} rows={scene.hosts} />;
 }

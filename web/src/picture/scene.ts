@@ -1,7 +1,6 @@
 // What the cluster picture shows. The overview builds a scene from the API, and a rehearsal one for each frame.
 
 import type { NetworkPartitions } from '../../../src/model/ha/partitions.ts';
-import { append } from '../../../src/model/primitives/multimap.ts';
 import type { VmWord } from '../../../src/model/vm/vm-words.ts';
 
 export type NetworkName = 'ha' | 'storage';
@@ -54,9 +53,7 @@ export function isSplit({ ha, storage }: Scene): boolean {
 }
 
 export function vmsByHost({ vms }: Scene): Map<string, SceneVm[]> {
-  const groups = new Map<string, SceneVm[]>();
-  for (const vm of vms) append(groups, vm.host, vm);
-  return groups;
+  return Map.groupBy(vms, ({ host }) => host);
 }
 
 export interface SceneSite {
@@ -68,8 +65,7 @@ export interface SceneSite {
 /** Empty if no host has a site. Sites that run VMs come first, and the hosts without a site last. */
 export function sitesOf({ hosts }: Scene): SceneSite[] {
   if (hosts.every(({ site }) => site === undefined)) return [];
-  const groups = new Map<string | null, SceneHost[]>();
-  for (const host of hosts) append(groups, host.site ?? null, host);
+  const groups = Map.groupBy(hosts, ({ site }) => site ?? null);
   const rank = (site: SceneSite): number =>
     site.name === null ? 2 : Number(site.hosts.every(({ isWitness }) => isWitness));
   return [...groups]

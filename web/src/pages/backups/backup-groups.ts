@@ -1,6 +1,5 @@
 // The backups of a repository by VM. A VM is its id: names are changed and used again.
 
-import { append } from '../../../../src/model/primitives/multimap.ts';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
 import { formatTime } from '../../format.ts';
 
@@ -35,8 +34,7 @@ export function searchBackups(
 
 /** By name. Of VMs with the same name, the one with the newest backup is first. */
 export function groupBackups(backups: readonly BackupReply[]): BackupGroup[] {
-  const byVm = new Map<string, BackupReply[]>();
-  for (const backup of backups) append(byVm, backup.vm, backup);
+  const byVm = Map.groupBy(backups, ({ vm }) => vm);
   const { compare } = new Intl.Collator('en', { numeric: true });
   return [...byVm.values()]
     .map((own) => ({ backups: own, newest: own.at(-1) as BackupReply }))

@@ -38,7 +38,6 @@ export function Coverage({
       label="Ages"
       columns={[...columns, { header: 'Backed up by', secondary: true, cell: namesOf }]}
       rows={{ data: worst, error }}
-      rowKey={({ id }) => id}
       empty={<EmptyState icon={Archive} title="No VMs" />}
     />
   );

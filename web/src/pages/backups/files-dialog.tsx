@@ -128,7 +128,6 @@ export function FilesDialog(props: { backup: BackupReply; at: RepositoryForm }) 
               label="Files"
               columns={columnsOf(folder, open, urlOf)}
               rows={entries}
-              rowKey={({ name }) => name}
               empty={<EmptyState icon={Folder} title={emptyTitle} />}
             />
           )}

@@ -9,6 +9,7 @@ import { NotedBadge, type Word } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { openDialog } from '../../components/dialog.tsx';
 import type { Column } from '../../components/table.tsx';
+import { fieldColumn } from '../../components/table.tsx';
 import { timeOrDash } from '../../format.ts';
 import { keepText, repositoryFormOf } from './backup-values.ts';
 import { chooseRepository } from './chosen-repository.ts';
@@ -27,11 +28,11 @@ export const planState = (state: keyof typeof states, note: ComponentChildren) =
   <NotedBadge word={states[state]} note={note} />
 );
 
-export const vmColumn: Column<{ readonly vmName: string }> = {
-  header: 'VM',
-  sortBy: ({ vmName }) => vmName,
-  cell: ({ vmName }) => <a href={path`/vms/${vmName}/backups`}>{vmName}</a>,
-};
+export const vmColumn: Column<{ readonly vmName: string }> = fieldColumn(
+  'VM',
+  'vmName',
+  (vmName) => <a href={path`/vms/${vmName}/backups`}>{vmName}</a>,
+);
 
 export const lastBackupColumn: Column<Pick<Schedule, 'lastSuccessAt'>> = {
   header: 'Last backup',

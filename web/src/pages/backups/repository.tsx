@@ -125,7 +125,6 @@ function Backups(props: {
         label={props.label}
         columns={[...factColumns, { header: 'Actions', align: 'end', cell: actions }]}
         rows={rows}
-        rowKey={({ id }) => id}
         empty={<EmptyState icon={Archive} title="No backups" />}
       />
       {rows.length < backups.length && (

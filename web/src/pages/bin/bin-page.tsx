@@ -15,7 +15,7 @@ import { TextField, useForm } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
 import { toastSaved } from '../../components/saved.ts';
 import { EmptyState } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime } from '../../format.ts';
 import { restoreItem, undoItem } from './bin-actions.tsx';
@@ -103,37 +103,18 @@ function KeepDialog({ keepMs }: BinSetting) {
 }
 
 const columns: readonly Column<BinItem>[] = [
-  { header: 'Name', cell: ({ name }) => <strong>{name}</strong>, sortBy: ({ name }) => name },
-  { header: 'Kind', cell: ({ kind }) => kinds[kind], sortBy: ({ kind }) => kind },
+  fieldColumn('Name', 'name', (name) => <strong>{name}</strong>),
+  fieldColumn('Kind', 'kind', (kind) => kinds[kind]),
+  { ...fieldColumn('Project', 'project'), secondary: true },
   {
-    header: 'Project',
+    ...fieldColumn('Size', 'sizeBytes', (sizeBytes) => (
+      <span class="nowrap">{roundSize(sizeBytes)}</span>
+    )),
     secondary: true,
-    cell: ({ project }) => project,
-    sortBy: ({ project }) => project ?? '',
   },
-  {
-    header: 'Size',
-    secondary: true,
-    cell: ({ sizeBytes }) => <span class="nowrap">{roundSize(sizeBytes)}</span>,
-    sortBy: ({ sizeBytes }) => sizeBytes,
-  },
-  {
-    header: 'Removed',
-    cell: ({ removedAt }) => formatTime(removedAt),
-    sortBy: ({ removedAt }) => removedAt,
-  },
-  {
-    header: 'By',
-    secondary: true,
-    cell: ({ removedBy }) => removedBy,
-    sortBy: ({ removedBy }) => removedBy ?? '',
-  },
-  {
-    header: 'Expires',
-    secondary: true,
-    cell: ({ expiresAt }) => formatTime(expiresAt),
-    sortBy: ({ expiresAt }) => expiresAt,
-  },
+  fieldColumn('Removed', 'removedAt', formatTime),
+  { ...fieldColumn('By', 'removedBy'), secondary: true },
+  { ...fieldColumn('Expires', 'expiresAt', formatTime), secondary: true },
   {
     header: 'State',
     secondary: true,
@@ -185,7 +166,6 @@ export function BinPage() {
         label="Items"
         columns={columns}
         rows={items}
-        rowKey={({ id }) => id}
         empty={<EmptyState icon={Trash2} title="The recycle bin is empty" />}
       />
     </Page>

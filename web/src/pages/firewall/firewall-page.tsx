@@ -1,14 +1,14 @@
 // The list of firewall groups.
 
 import './firewall.css';
-import { BrickWall, Plus } from 'lucide-preact';
+import { BrickWall } from 'lucide-preact';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import type { Group } from './group/group-changes.ts';
 import { CreateGroupDialog } from './group/group-dialogs.tsx';
 import { ruleWords } from './group/rule-values.ts';
@@ -38,25 +38,16 @@ const columns: readonly Column<Group>[] = [
     sortBy: ({ name }) => name,
     cell: ({ id, name }) => <a href={path`/firewall/${id}`}>{name}</a>,
   },
-  {
-    header: 'Project',
-    sortBy: ({ project }) => project ?? '',
-    cell: ({ project }) => project ?? <span class="muted">None</span>,
-  },
+  fieldColumn('Project', 'project', (project) => project ?? <span class="muted">None</span>),
   { header: 'Rules', secondary: true, sortBy: ({ rules }) => rules.length, cell: FirstRule },
   { header: 'VMs', sortBy: ({ vms }) => vms.length, cell: Vms },
 ];
 
 export function FirewallPage() {
   const create = (
-    <DialogButton
-      variant="primary"
-      icon={Plus}
-      needs="POST /v1/firewall-groups"
-      dialog={<CreateGroupDialog />}
-    >
+    <CreateButton needs="POST /v1/firewall-groups" dialog={<CreateGroupDialog />}>
       Create group
-    </DialogButton>
+    </CreateButton>
   );
   return (
     <Page
@@ -68,7 +59,6 @@ export function FirewallPage() {
         label="Firewall groups"
         columns={columns}
         rows={useResource('GET /v1/firewall-groups', {})}
-        rowKey={({ id }) => id}
         empty={
           <EmptyState icon={BrickWall} title="No firewall groups">
             Create a group, add its rules, and give it to a card on the tab Hardware of a VM.

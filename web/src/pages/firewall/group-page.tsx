@@ -13,17 +13,13 @@ import { confirm } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { editRefusal, type Group, removeGroup, reportGroup } from './group/group-changes.ts';
 import { RenameGroupDialog } from './group/group-dialogs.tsx';
 import { RuleTable } from './group/rule-table.tsx';
 
 const vmColumns: readonly Column<Group['vms'][number]>[] = [
-  {
-    header: 'VM',
-    sortBy: ({ name }) => name,
-    cell: ({ name }) => <a href={path`/vms/${name}/hardware`}>{name}</a>,
-  },
+  fieldColumn('VM', 'name', (name) => <a href={path`/vms/${name}/hardware`}>{name}</a>),
   { header: 'Cards', cell: ({ cards }) => cards.join(', ') },
   {
     header: 'Rules',

@@ -134,13 +134,7 @@ function List() {
       {({ qualifications, missing }) => (
         <>
           {missing.length > 0 && <Notice tone="warning">{missingText(missing)}</Notice>}
-          <TableCard
-            label="Qualifications"
-            columns={columns}
-            rows={qualifications}
-            rowKey={({ id }) => id}
-            empty={empty}
-          />
+          <TableCard label="Qualifications" columns={columns} rows={qualifications} empty={empty} />
         </>
       )}
     </Loaded>

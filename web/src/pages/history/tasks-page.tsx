@@ -76,7 +76,6 @@ export function TasksPage() {
               label="Tasks"
               columns={columns}
               rows={tasks}
-              rowKey={({ id }) => id}
               empty={
                 <EmptyState
                   icon={ListChecks}

@@ -112,7 +112,7 @@ function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
     },
     { header: 'Version', secondary: true, cell: ({ version }) => version ?? '–' },
   ];
-  return <Table label="Hosts" columns={columns} rows={hosts} rowKey={({ name }) => name} />;
+  return <Table label="Hosts" columns={columns} rows={hosts} />;
 }
 
 export function HostsPage() {

@@ -4,7 +4,7 @@ import type { IoWorkerReply } from '../../../../src/schema/monitoring/io-workers
 import { useResource } from '../../api/resource.ts';
 import { Card } from '../../components/card.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { type Column, fieldColumn, Table } from '../../components/table.tsx';
 
 /** The host measures the load this often. */
 const pollMs = 5000;
@@ -12,8 +12,8 @@ const pollMs = 5000;
 const percent = (load: number): string => `${Math.round(load * 100)}%`;
 
 const columns: Column<IoWorkerReply>[] = [
-  { header: 'Worker', sortBy: ({ index }) => index, cell: ({ index }) => String(index) },
-  { header: 'Load', sortBy: ({ load }) => load, cell: ({ load }) => percent(load) },
+  fieldColumn('Worker', 'index', String),
+  fieldColumn('Load', 'load', percent),
   {
     header: 'Disks',
     width: '70%',

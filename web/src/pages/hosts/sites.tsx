@@ -184,18 +184,13 @@ export function Sites({ hosts }: { hosts: readonly HostReply[] }) {
         <>
           {all.length > 0 && (
             <Card flush>
-              <Table label="Sites" columns={siteColumns} rows={all} rowKey={({ name }) => name} />
+              <Table label="Sites" columns={siteColumns} rows={all} />
             </Card>
           )}
           {all.map((it) => it.maintenance && <MaintenanceCard key={it.name} site={it.name} />)}
           {without.length > 0 && (
             <Card flush title="Hosts without a site">
-              <Table
-                label="Hosts without a site"
-                columns={hostColumns}
-                rows={without}
-                rowKey={({ name }) => name}
-              />
+              <Table label="Hosts without a site" columns={hostColumns} rows={without} />
             </Card>
           )}
         </>

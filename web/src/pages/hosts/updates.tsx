@@ -175,12 +175,7 @@ export function Updates() {
             <Summary status={status} />
           </Card>
           <Conversion />
-          <TableCard
-            label="Software of the hosts"
-            columns={columnsOf(status)}
-            rows={software}
-            rowKey={({ name }) => name}
-          />
+          <TableCard label="Software of the hosts" columns={columnsOf(status)} rows={software} />
         </>
       )}
     </Loaded>

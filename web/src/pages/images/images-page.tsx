@@ -8,10 +8,10 @@ import { call } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { confirm, openDialog } from '../../components/dialog.tsx';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime } from '../../format.ts';
@@ -38,18 +38,13 @@ function askToRemove({ id, name }: ImageReply): void {
 }
 
 const columns: readonly Column<ImageReply>[] = [
-  { header: 'Name', cell: ({ name }) => <strong>{name}</strong>, sortBy: ({ name }) => name },
+  fieldColumn('Name', 'name', (name) => <strong>{name}</strong>),
+  { ...fieldColumn('Kind', 'kind', (kind) => kindNames[kind]), secondary: true },
   {
-    header: 'Kind',
+    ...fieldColumn('Size', 'sizeBytes', (sizeBytes) => (
+      <span class="nowrap">{roundSize(sizeBytes)}</span>
+    )),
     secondary: true,
-    cell: ({ kind }) => kindNames[kind],
-    sortBy: ({ kind }) => kind,
-  },
-  {
-    header: 'Size',
-    secondary: true,
-    cell: ({ sizeBytes }) => <span class="nowrap">{roundSize(sizeBytes)}</span>,
-    sortBy: ({ sizeBytes }) => sizeBytes,
   },
   {
     header: 'State',
@@ -69,12 +64,7 @@ const columns: readonly Column<ImageReply>[] = [
       </span>
     ),
   },
-  {
-    header: 'Added',
-    secondary: true,
-    cell: ({ addedAt }) => formatTime(addedAt),
-    sortBy: ({ addedAt }) => addedAt,
-  },
+  { ...fieldColumn('Added', 'addedAt', formatTime), secondary: true },
   {
     header: 'Actions',
     align: 'end',
@@ -104,14 +94,9 @@ export function ImagesPage() {
   const images = useImages();
 
   const add = (
-    <DialogButton
-      variant="primary"
-      icon={Plus}
-      needs="POST /v1/image-imports"
-      dialog={<AddImageDialog />}
-    >
+    <CreateButton needs="POST /v1/image-imports" dialog={<AddImageDialog />}>
       Add image
-    </DialogButton>
+    </CreateButton>
   );
   return (
     <Page title="Images" actions={add}>
@@ -120,7 +105,6 @@ export function ImagesPage() {
         label="Images"
         columns={columns}
         rows={images}
-        rowKey={({ id }) => id}
         empty={
           <EmptyState icon={Disc3} title="No images yet">
             Add a cloud image or an installer, and create VMs from it.

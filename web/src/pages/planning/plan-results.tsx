@@ -14,7 +14,7 @@ import { Badge } from '../../components/badge.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { SelectField, TextField } from '../../components/fields.tsx';
 import { EmptyCard, Notice, Paragraph } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
 
 type Cluster = MovePlan['clusters'][number];
@@ -50,21 +50,14 @@ const clusterColumns: readonly Column<Cluster>[] = [
 const oneLine = (text: string) => <span title={text}>{text}</span>;
 
 const vmColumns: readonly Column<VmRow>[] = [
-  { header: 'VM', width: '20%', cell: (vm) => oneLine(vm.name), sortBy: (vm) => vm.name },
-  {
-    header: 'Cluster',
-    secondary: true,
-    cell: (vm) => oneLine(vm.cluster),
-    sortBy: (vm) => vm.cluster,
-  },
-  { header: 'Power', secondary: true, cell: (vm) => vm.power, sortBy: (vm) => vm.power },
+  { ...fieldColumn('VM', 'name', oneLine), width: '20%' },
+  { ...fieldColumn('Cluster', 'cluster', oneLine), secondary: true },
+  { ...fieldColumn('Power', 'power'), secondary: true },
   { ...amount<VmRow>('Memory', (vm) => vm.memoryBytes, roundSize), secondary: true },
   { ...amount<VmRow>('Disks', (vm) => sum(vm.disksBytes), roundSize), secondary: true },
-  {
-    header: 'Verdict',
-    cell: ({ verdict }) => <Badge tone={tones[verdict]}>{capitalised(verdict)}</Badge>,
-    sortBy: (vm) => vm.verdict,
-  },
+  fieldColumn('Verdict', 'verdict', (verdict) => (
+    <Badge tone={tones[verdict]}>{capitalised(verdict)}</Badge>
+  )),
   {
     header: 'Findings',
     width: '28%',
@@ -91,12 +84,7 @@ export function Verdicts({ plan }: { plan: MovePlan }) {
   const rows = clusters.length > 1 ? [...clusters, { name: 'All clusters', ...totals }] : clusters;
   return (
     <>
-      <TableCard
-        title="vSphere clusters"
-        columns={clusterColumns}
-        rows={rows}
-        rowKey={({ name }) => name}
-      />
+      <TableCard title="vSphere clusters" columns={clusterColumns} rows={rows} />
       {plan.notes.map((note) => (
         <Notice key={note} tone="warning" title={note} />
       ))}

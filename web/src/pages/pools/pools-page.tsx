@@ -11,7 +11,7 @@ import { isMember } from '../../api/session.ts';
 import { badge, type Word } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton, DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
@@ -151,14 +151,9 @@ export function PoolsPage() {
   const { pool: only } = useRoute().params;
   const resource = useResource('GET /v1/device-pools', {});
   const create = (
-    <DialogButton
-      variant="primary"
-      icon={Plus}
-      needs="POST /v1/device-pools"
-      dialog={<PoolDialog />}
-    >
+    <CreateButton needs="POST /v1/device-pools" dialog={<PoolDialog />}>
       Create pool
-    </DialogButton>
+    </CreateButton>
   );
   const empty = (
     <EmptyState icon={Usb} title={only ? 'There is no such device pool.' : 'No device pools'}>

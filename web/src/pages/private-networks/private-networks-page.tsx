@@ -1,6 +1,6 @@
 // The private networks, or one of them with its state on each host.
 
-import { Plus, Trash2, Waypoints } from 'lucide-preact';
+import { Trash2, Waypoints } from 'lucide-preact';
 import { useLocation, useRoute } from 'preact-iso';
 import type {
   PrivateNetworkDetail,
@@ -12,10 +12,10 @@ import { isMember } from '../../api/session.ts';
 import { badge, type Word } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton, DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { askToRemove, CreateDialog } from './network-dialogs.tsx';
 
 type HostState = PrivateNetworkDetail['hosts'][number];
@@ -44,11 +44,7 @@ function Name({ name, bridge, kind }: PrivateNetworkReply) {
 const columns: readonly Column<PrivateNetworkReply>[] = [
   { header: 'Network', sortBy: ({ name }) => name, cell: Name },
   { header: 'Bridge', secondary: true, cell: ({ bridge }) => <span class="mono">{bridge}</span> },
-  {
-    header: 'Project',
-    sortBy: ({ project }) => project ?? '',
-    cell: ({ project }) => project ?? <span class="muted">None</span>,
-  },
+  fieldColumn('Project', 'project', (project) => project ?? <span class="muted">None</span>),
   { header: 'VMs', sortBy: ({ vms }) => vms.length, cell: ({ vms }) => vms.length },
 ];
 
@@ -66,14 +62,9 @@ const hostColumns: readonly Column<HostState>[] = [
 
 export function PrivateNetworksPage() {
   const create = (
-    <DialogButton
-      variant="primary"
-      icon={Plus}
-      needs="POST /v1/private-networks"
-      dialog={<CreateDialog />}
-    >
+    <CreateButton needs="POST /v1/private-networks" dialog={<CreateDialog />}>
       Create network
-    </DialogButton>
+    </CreateButton>
   );
   return (
     <Page

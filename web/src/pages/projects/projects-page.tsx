@@ -1,6 +1,6 @@
 // The projects: their usage, what they may use, and their members.
 
-import { FolderKanban, Pencil, Plus, Trash2, UserPlus, X } from 'lucide-preact';
+import { FolderKanban, Pencil, Trash2, UserPlus, X } from 'lucide-preact';
 import { allowanceKinds, quotaKinds, usageText } from '../../../../src/model/settings/projects.ts';
 import type { ProjectReply } from '../../../../src/schema/access/projects.ts';
 import { call, path } from '../../api/client.ts';
@@ -8,7 +8,7 @@ import { useResource } from '../../api/resource.ts';
 import { refusal } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton, DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { confirmChange } from '../../components/saved.ts';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
@@ -112,14 +112,9 @@ function ProjectCard({ project }: { project: ProjectReply }) {
 
 export function ProjectsPage() {
   const create = (
-    <DialogButton
-      variant="primary"
-      icon={Plus}
-      needs="POST /v1/projects"
-      dialog={<ProjectDialog />}
-    >
+    <CreateButton needs="POST /v1/projects" dialog={<ProjectDialog />}>
       Create project
-    </DialogButton>
+    </CreateButton>
   );
   return (
     <Page title="Projects" actions={create}>

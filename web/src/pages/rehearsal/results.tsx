@@ -13,7 +13,7 @@ import { path } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { EmptyState, FindingAdvice, Notice } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { formatDuration } from '../../format.ts';
 
 const time = (ms: number | null) => (ms === null ? '–' : formatDuration(ms));
@@ -50,12 +50,12 @@ export function CaseTable({
       cell: ({ id }) => <Button icon={Play} label={`Play ${id}`} onClick={() => onPlay(id)} />,
     },
   ];
-  return <TableCard label="Cases" columns={columns} rows={cases} rowKey={({ id }) => id} />;
+  return <TableCard label="Cases" columns={columns} rows={cases} />;
 }
 
 const vmColumns: readonly Column<RehearsedVm>[] = [
   { header: 'VM', cell: ({ name }) => <a href={path`/vms/${name}`}>{name}</a> },
-  { header: 'Outcome', cell: ({ outcome }) => outcome, sortBy: ({ outcome }) => outcome },
+  fieldColumn('Outcome', 'outcome'),
   { header: 'From', cell: ({ from }) => from },
   { header: 'To', cell: ({ to }) => to ?? '–' },
   {
@@ -72,7 +72,6 @@ export function VmTable({ result }: { result: RehearsedCase }) {
       title="Affected VMs"
       columns={vmColumns}
       rows={result.vms.filter(({ outcome }) => outcome !== 'unaffected')}
-      rowKey={({ name }) => name}
       empty={<EmptyState title="No VM is affected" />}
     />
   );

@@ -153,7 +153,6 @@ export function EmailNotifications() {
       }
       columns={columns}
       rows={notifications}
-      rowKey={({ name }) => name}
       empty={<EmptyState icon={Mail} title="No e-mail notifications" />}
     />
   );

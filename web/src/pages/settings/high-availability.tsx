@@ -14,16 +14,33 @@ import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { LoadedCard } from '../../components/states.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { Grace } from './grace.tsx';
+import { OnOff } from './on-off.tsx';
 import { hasSeveralSites, PreferredSite } from './preferred-site.tsx';
-import { SecondPath } from './second-path.tsx';
 import { Timing } from './timing.tsx';
-import { VoteRetreat } from './vote-retreat.tsx';
 
 const hourMs = 3_600_000;
 const expiries = [0.25, 1, 4, 12, 24, 168].map((hours) => ({
   value: `${hours}`,
   label: `After ${formatDuration(hours * hourMs)}`,
 }));
+
+const secondPath = {
+  name: 'the second path',
+  route: 'PUT /v1/ha/second-path',
+  effects: {
+    on: 'When the storage network fails, its traffic takes the HA network, and guests keep running.',
+    off: 'When the storage network fails, guests pause. Traffic that is on the HA network now stays there until its own path is back.',
+  },
+} as const;
+
+const voteRetreat = {
+  name: 'the retreat of votes',
+  route: 'PUT /v1/ha/vote-retreat',
+  effects: {
+    on: 'When a host is away, its votes move to the hosts that are left, so that VMs survive a second failure.',
+    off: 'Votes stay on an absent host until the repair delay is over. Those that have retreated return.',
+  },
+} as const;
 
 function DisarmDialog() {
   const [hours, setHours] = useState('1');
@@ -69,17 +86,7 @@ export function HighAvailability() {
   );
   return (
     <LoadedCard title="High availability" actions={ha.data && action} resource={ha}>
-      {({
-        armed,
-        disarmedSince,
-        disarmedUntil,
-        waiting,
-        timingProfile,
-        graceMs,
-        secondPath,
-        voteRetreat,
-        preferredSite,
-      }) => (
+      {({ armed, disarmedSince, disarmedUntil, waiting, preferredSite, ...status }) => (
         <Facts
           items={[
             [
@@ -89,10 +96,10 @@ export function HighAvailability() {
             disarmedSince !== null && ['Since', formatTime(disarmedSince)],
             !armed && ['Arms itself', disarmedUntil === null ? 'Never' : formatTime(disarmedUntil)],
             waiting.length > 0 && ['Waiting VMs', namesText(waiting.map(({ name }) => name))],
-            ['Timing profile', <Timing profile={timingProfile} />],
-            ['Grace for a silent daemon', <Grace graceMs={graceMs} />],
-            ['Second path for storage', <SecondPath isOn={secondPath} />],
-            ['Retreat of votes', <VoteRetreat isOn={voteRetreat} />],
+            ['Timing profile', <Timing profile={status.timingProfile} />],
+            ['Grace for a silent daemon', <Grace graceMs={status.graceMs} />],
+            ['Second path for storage', <OnOff {...secondPath} isOn={status.secondPath} />],
+            ['Retreat of votes', <OnOff {...voteRetreat} isOn={status.voteRetreat} />],
             (preferredSite !== null || hasSeveralSites()) && [
               'Preferred site',
               <PreferredSite site={preferredSite} />,

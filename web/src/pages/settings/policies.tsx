@@ -158,7 +158,6 @@ export function Policies() {
       label="Policies"
       columns={columns}
       rows={policies}
-      rowKey={({ name }) => name}
     />
   );
 }

@@ -5,13 +5,13 @@ import { repairSharesText, repairText } from '../../../../src/model/text/repair-
 import type { RepairReply } from '../../../../src/schema/storage/repair.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Button } from '../../components/button.tsx';
 import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField, useForm } from '../../components/fields.tsx';
-import { confirmChange, toastSaved } from '../../components/saved.ts';
+import { toastSaved } from '../../components/saved.ts';
 import { LoadedCard } from '../../components/states.tsx';
+import { OnOff } from './on-off.tsx';
 
 const route = 'PATCH /v1/cluster/repair';
 const options = repairPriorities.map((value) => ({
@@ -35,31 +35,15 @@ function PriorityDialog({ priority }: Pick<RepairReply, 'priority'>) {
   );
 }
 
-const effects = {
-  on: 'While a replica is away, new writes get a second copy on another host or device.',
-  off: 'While a replica is away, new writes may have a single copy until it returns or is rebuilt.',
-};
-
-function PartialReplicas({ isOn }: { isOn: boolean }) {
-  const other = isOn ? 'off' : 'on';
-  const ask = () =>
-    confirmChange({
-      title: `Turn partial replicas ${other}?`,
-      body: effects[other],
-      action: `Turn ${other}`,
-      isDestructive: isOn,
-      run: () => call('PUT /v1/cluster/repair/partial-replicas', { body: { enabled: !isOn } }),
-      done: `Partial replicas are ${other}`,
-    });
-  return (
-    <div class="row">
-      {isOn ? 'On' : 'Off'}
-      <Button needs="PUT /v1/cluster/repair/partial-replicas" onClick={ask}>
-        Turn {other}
-      </Button>
-    </div>
-  );
-}
+const partialReplicas = {
+  name: 'partial replicas',
+  isPlural: true,
+  route: 'PUT /v1/cluster/repair/partial-replicas',
+  effects: {
+    on: 'While a replica is away, new writes get a second copy on another host or device.',
+    off: 'While a replica is away, new writes may have a single copy until it returns or is rebuilt.',
+  },
+} as const;
 
 export function RepairPriority() {
   const resource = useResource('GET /v1/cluster/repair', { everyMs: 5000 });
@@ -71,11 +55,11 @@ export function RepairPriority() {
   );
   return (
     <LoadedCard title="Repair" actions={edit} resource={resource}>
-      {(status) => (
+      {({ partialReplicas: isOn, ...status }) => (
         <Facts
           items={[
             ['Priority', `${status.priority}: ${repairSharesText(status)}`],
-            ['Partial replicas', <PartialReplicas isOn={status.partialReplicas} />],
+            ['Partial replicas', <OnOff {...partialReplicas} isOn={isOn} isDestructive={isOn} />],
             ['State', repairText(status)],
           ]}
         />

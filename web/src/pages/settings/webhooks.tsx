@@ -70,13 +70,6 @@ export function Webhooks() {
     </EmptyState>
   );
   return (
-    <TableCard
-      title="Webhooks"
-      actions={add}
-      columns={columns}
-      rows={webhooks}
-      rowKey={({ name }) => name}
-      empty={empty}
-    />
+    <TableCard title="Webhooks" actions={add} columns={columns} rows={webhooks} empty={empty} />
   );
 }

@@ -1,6 +1,6 @@
 // The file shares, or one of them.
 
-import { FolderSymlink, Plus, Scaling, Trash2, UsersRound } from 'lucide-preact';
+import { FolderSymlink, Scaling, Trash2, UsersRound } from 'lucide-preact';
 import { useLocation, useRoute } from 'preact-iso';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { namesText } from '../../../../src/model/text/names-text.ts';
@@ -12,37 +12,29 @@ import { useResource } from '../../api/resource.ts';
 import { badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton, DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { askToRemove, ClientsDialog, CreateDialog, ResizeDialog } from './share-dialogs.tsx';
 
 const stateBadge = ({ state }: Share) => badge([capitalised(state), shareTones[state]]);
 const nobody = <span class="muted">Nobody</span>;
 
 const columns: readonly Column<Share>[] = [
-  {
-    header: 'Share',
-    sortBy: ({ name }) => name,
-    cell: ({ name }) => <a href={path`/shares/${name}`}>{name}</a>,
-  },
+  fieldColumn('Share', 'name', (name) => <a href={path`/shares/${name}`}>{name}</a>),
   { header: 'State', sortBy: ({ state }) => state, cell: stateBadge },
   { header: 'Address', cell: ({ address }) => <span class="mono">{address ?? '-'}</span> },
-  {
-    header: 'Size',
-    sortBy: ({ sizeBytes }) => sizeBytes,
-    cell: ({ sizeBytes }) => roundSize(sizeBytes),
-  },
+  fieldColumn('Size', 'sizeBytes', roundSize),
   { header: 'Clients', secondary: true, cell: ({ clients }) => namesText(clients, 3) || nobody },
   { header: 'Host', secondary: true, cell: ({ host }) => host ?? '-' },
 ];
 
 export function SharesPage() {
   const create = (
-    <DialogButton variant="primary" icon={Plus} needs="POST /v1/shares" dialog={<CreateDialog />}>
+    <CreateButton needs="POST /v1/shares" dialog={<CreateDialog />}>
       Create share
-    </DialogButton>
+    </CreateButton>
   );
   return (
     <Page title="Shares" subtitle="File systems that clients mount over NFS 4." actions={create}>
@@ -50,7 +42,6 @@ export function SharesPage() {
         label="Shares"
         columns={columns}
         rows={useResource('GET /v1/shares', {})}
-        rowKey={({ id }) => id}
         empty={
           <EmptyState icon={FolderSymlink} title="No shares">
             A small protected VM serves each share, and its files are in the cluster's storage.

@@ -1,6 +1,6 @@
 // The standby VMs, with the age of each against its recovery point objective.
 
-import { DatabaseBackup, Pencil, Plus, RefreshCw, Trash2 } from 'lucide-preact';
+import { DatabaseBackup, Pencil, RefreshCw, Trash2 } from 'lucide-preact';
 import { incompleteText } from '../../../../src/model/standby/recovery-points.ts';
 import type { StandbyReply, StandbyTagReply } from '../../../../src/schema/standby/standbys.ts';
 import { call } from '../../api/client.ts';
@@ -8,7 +8,7 @@ import { useResource } from '../../api/resource.ts';
 import { Badge, badge, type Word } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { openDialog } from '../../components/dialog.tsx';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
@@ -129,9 +129,9 @@ export function StandbyPage() {
   const standbys = useResource('GET /v1/standbys', { everyMs: 5000 });
   const tags = useResource('GET /v1/standby-tags', { everyMs: 5000 }).data ?? [];
   const add = (
-    <DialogButton variant="primary" icon={Plus} needs="POST /v1/standbys" dialog={<AddDialog />}>
+    <CreateButton needs="POST /v1/standbys" dialog={<AddDialog />}>
       Add standby VMs
-    </DialogButton>
+    </CreateButton>
   );
   const empty = (
     <EmptyState icon={DatabaseBackup} title="No standby VMs yet">

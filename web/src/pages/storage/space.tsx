@@ -26,6 +26,7 @@ import {
   type Totals,
 } from './space-picture.ts';
 import './space.css';
+import { fieldColumn } from '../../components/table.tsx';
 
 /** Space and progress change without events. */
 const polled = { everyMs: 3000, when: () => false };
@@ -113,14 +114,10 @@ function Site({ site, hosts, isNamed, ...totals }: SiteBars & { isNamed: boolean
   );
 }
 
-const siteColumn: Column<ClassTotals> = {
-  header: 'Site',
-  cell: ({ site }) => site ?? 'No site',
-  sortBy: ({ site }) => site ?? '',
-};
+const siteColumn: Column<ClassTotals> = fieldColumn('Site', 'site', (site) => site ?? 'No site');
 
 const classColumns: readonly Column<ClassTotals>[] = [
-  { header: 'Class', cell: (it) => it.deviceClass, sortBy: (it) => it.deviceClass },
+  fieldColumn('Class', 'deviceClass'),
   {
     header: 'Devices',
     secondary: true,

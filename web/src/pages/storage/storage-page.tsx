@@ -1,8 +1,7 @@
 // Storage: the objects of the built-in store, the space of its devices, and the named storages.
 
-import { Plus } from 'lucide-preact';
 import { useLocation } from 'preact-iso';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton } from '../../components/dialog-button.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
 import { FoundReplicas } from './found-replicas.tsx';
 import { Objects } from './objects.tsx';
@@ -23,14 +22,9 @@ export function StoragePage() {
     { label: 'Storages', href: '/storage/storages', isCurrent: isStorages },
   ];
   const add = (
-    <DialogButton
-      variant="primary"
-      icon={Plus}
-      needs="POST /v1/storages"
-      dialog={<AddStorageDialog />}
-    >
+    <CreateButton needs="POST /v1/storages" dialog={<AddStorageDialog />}>
       Add Ceph storage
-    </DialogButton>
+    </CreateButton>
   );
   return (
     <Page title="Storage" actions={isStorages && add}>

@@ -16,7 +16,7 @@ import { Dialog } from '../../components/dialog.tsx';
 import { SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { confirmChange } from '../../components/saved.ts';
 import { EmptyState, Notice, Paragraph } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { RoleField } from './user-dialogs.tsx';
@@ -133,19 +133,12 @@ const columns: readonly Column<ApiTokenReply>[] = [
     sortBy: ({ name }) => name,
   },
   {
-    header: 'Kind',
+    ...fieldColumn('Kind', 'kind', (kind) => (kind === 'api' ? 'API token' : 'Login')),
     secondary: true,
-    cell: ({ kind }) => (kind === 'api' ? 'API token' : 'Login'),
-    sortBy: ({ kind }) => kind,
   },
-  { header: 'User', cell: ({ user }) => user, sortBy: ({ user }) => user },
+  fieldColumn('User', 'user'),
   { header: 'Role', secondary: true, cell: ({ role }) => role },
-  {
-    header: 'Expires',
-    secondary: true,
-    cell: ({ expiresAt }) => formatTime(expiresAt),
-    sortBy: ({ expiresAt }) => expiresAt,
-  },
+  { ...fieldColumn('Expires', 'expiresAt', formatTime), secondary: true },
   {
     header: 'Actions',
     align: 'end',
@@ -169,7 +162,6 @@ export function Tokens({ users }: { users: readonly UserReply[] }) {
         }
         columns={columns}
         rows={tokens}
-        rowKey={({ id }) => id}
         empty={<EmptyState icon={KeyRound} title="No tokens" />}
       />
       {isCreating && (

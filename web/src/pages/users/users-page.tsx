@@ -12,7 +12,7 @@ import { openDialog } from '../../components/dialog.tsx';
 import { Page } from '../../components/page.tsx';
 import { confirmChange } from '../../components/saved.ts';
 import { Notice } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { formatTime } from '../../format.ts';
 import { OwnSecondFactor } from './own-second-factor.tsx';
 import { Tokens } from './tokens.tsx';
@@ -91,7 +91,7 @@ export function UsersPage() {
       ),
       sortBy: ({ name }) => name,
     },
-    { header: 'Role', cell: ({ role }) => role, sortBy: ({ role }) => role },
+    fieldColumn('Role', 'role'),
     { header: 'Login', secondary: true, cell: loginMethodText },
     { header: 'Created', secondary: true, cell: ({ createdAt }) => formatTime(createdAt) },
     {
@@ -119,7 +119,7 @@ export function UsersPage() {
   return (
     <Page title="Users" actions={actions}>
       {isAdmin ? (
-        <TableCard label="Users" columns={columns} rows={users} rowKey={({ id }) => id} />
+        <TableCard label="Users" columns={columns} rows={users} />
       ) : (
         <Notice>Only an admin can list and change users. These are your own tokens.</Notice>
       )}

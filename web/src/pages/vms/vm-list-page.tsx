@@ -1,14 +1,14 @@
 // The list of VMs.
 
 import './vms.css';
-import { Import, Monitor, Plus, SearchX } from 'lucide-preact';
+import { Import, Monitor, SearchX } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { ErrorBoundary, lazy, useLocation } from 'preact-iso';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { DialogButton } from '../../components/dialog-button.tsx';
+import { CreateButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
@@ -75,7 +75,7 @@ function VmList({ all }: { all: readonly VmReply[] }) {
       </div>
       <Card flush>
         {found.length > 0 ? (
-          <WindowedTable label="VMs" columns={columns} rows={found} rowKey={(vm) => vm.id} />
+          <WindowedTable label="VMs" columns={columns} rows={found} />
         ) : all.length > 0 ? (
           <EmptyState icon={SearchX} title="No VM matches the search" />
         ) : (
@@ -100,9 +100,7 @@ export function VmListPage() {
           <Button icon={Import} needs="POST /v1/imports" onClick={() => route('/import')}>
             Import VM
           </Button>
-          <DialogButton
-            variant="primary"
-            icon={Plus}
+          <CreateButton
             needs="POST /v1/vms"
             dialog={
               <ErrorBoundary>
@@ -111,7 +109,7 @@ export function VmListPage() {
             }
           >
             Create VM
-          </DialogButton>
+          </CreateButton>
         </>
       }
     >

@@ -158,7 +158,6 @@ export function Jobs({ jobs }: { jobs: readonly Job[] }) {
         actions={add}
         columns={columns}
         rows={jobs}
-        rowKey={({ name }) => name}
         empty={
           <EmptyState icon={CalendarClock} title="No jobs">
             A job backs up many VMs, also those that are created later.

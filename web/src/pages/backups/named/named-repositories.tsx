@@ -134,7 +134,6 @@ export function NamedRepositories(props: {
           { header: 'Actions', align: 'end', cell: actions },
         ]}
         rows={named}
-        rowKey={({ name }) => name}
         empty={
           <EmptyState icon={Archive} title="No named repositories">
             Add a share or an S3 bucket once, and then choose it by name.

@@ -9,19 +9,15 @@ import type { Resource } from '../../../api/resource.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Card } from '../../../components/card.tsx';
 import { EmptyState, Loaded, Notice, Paragraphs } from '../../../components/states.tsx';
-import { type Column, Table } from '../../../components/table.tsx';
+import { type Column, fieldColumn, Table } from '../../../components/table.tsx';
 import { type InterfaceRow, interfaceRows } from './rows.ts';
 
 const columns: Column<InterfaceRow>[] = [
-  {
-    header: 'Host',
-    cell: ({ host }) => (
-      <a class="nowrap" href={path`/hosts/${host}`}>
-        {host}
-      </a>
-    ),
-    sortBy: ({ host }) => host,
-  },
+  fieldColumn('Host', 'host', (host) => (
+    <a class="nowrap" href={path`/hosts/${host}`}>
+      {host}
+    </a>
+  )),
   {
     header: 'Name',
     cell: ({ name, mac }) => <span title={mac ?? undefined}>{name}</span>,
@@ -50,7 +46,7 @@ const columns: Column<InterfaceRow>[] = [
     },
     sortBy: ({ link, speedMbps }) => `${link} ${speedMbps ?? 0}`,
   },
-  { header: 'MTU', align: 'end', secondary: true, cell: (it) => it.mtu, sortBy: (it) => it.mtu },
+  { ...fieldColumn('MTU', 'mtu'), align: 'end', secondary: true },
   {
     header: 'Addresses',
     cell: ({ addresses }) =>
@@ -63,10 +59,10 @@ const columns: Column<InterfaceRow>[] = [
     sortBy: ({ neighbour }) => `${neighbour?.name ?? ''} ${neighbour?.port ?? ''}`,
   },
   {
-    header: 'Managed by',
+    ...fieldColumn('Managed by', 'managedBy', (managedBy) =>
+      managedBy === 'holdfast' ? 'Holdfast' : (managedBy ?? '–'),
+    ),
     secondary: true,
-    cell: ({ managedBy }) => (managedBy === 'holdfast' ? 'Holdfast' : (managedBy ?? '–')),
-    sortBy: ({ managedBy }) => managedBy ?? '',
   },
 ];
 

@@ -98,7 +98,7 @@ function Summary({ status }: { status: NetworkChangeReply }) {
       )}
       {hosts.length > 0 && state !== 'done' && (
         <Folded summary="The hosts' turns" isOpen={hosts.length <= fewHosts}>
-          <Table label="Turns" columns={columnsOf(status)} rows={hosts} rowKey={(it) => it.name} />
+          <Table label="Turns" columns={columnsOf(status)} rows={hosts} />
         </Folded>
       )}
     </div>

@@ -101,13 +101,5 @@ export function Disks({ vm }: { vm: VmReply }) {
     </div>
   );
   const rows = vm.spec.disks.filter(isDrive);
-  return (
-    <TableCard
-      title="Disks"
-      actions={add}
-      columns={columns}
-      rows={rows}
-      rowKey={({ name }) => name}
-    />
-  );
+  return <TableCard title="Disks" actions={add} columns={columns} rows={rows} />;
 }

@@ -189,7 +189,6 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
       actions={add}
       columns={columns}
       rows={vm.spec.nics ?? []}
-      rowKey={({ name }) => name}
       empty={<EmptyState title="No network cards" />}
     />
   );
