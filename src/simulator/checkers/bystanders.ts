@@ -5,20 +5,11 @@ import { specOf } from '../../model/vm/vm.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import { needsCephBackend } from '../../scenario/steps/steps.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import { Checker, isLossy } from './checker.ts';
 
-export class Bystanders {
-  readonly #ledger: Ledger;
-  readonly #report: Report;
-  #faults: 'none' | 'ceph' | 'others';
-
-  /** `isLossy`: the networks lose packets, which can pause a guest too. */
-  constructor(ledger: Ledger, isLossy: boolean, report: Report) {
-    this.#ledger = ledger;
-    this.#report = report;
-    this.#faults = isLossy ? 'others' : 'none';
-  }
+export class Bystanders extends Checker {
+  /** A network that loses packets can pause a guest too. */
+  #faults: 'none' | 'ceph' | 'others' = isLossy(this.world) ? 'others' : 'none';
 
   stepApplied(step: StepKind | null): void {
     if (this.#faults !== 'others')
@@ -27,10 +18,10 @@ export class Bystanders {
 
   guestChanged({ vm, name, state, hasImages }: VirtualGuest): void {
     if (this.#faults !== 'ceph' || state === 'running' || hasImages) return;
-    const record = this.#ledger.namespace(vm);
+    const record = this.ledger.namespace(vm);
     // Such a VM may be moved because of another.
     if (record === null || specOf(record).together !== undefined) return;
-    this.#report(
+    this.report(
       'ceph-spares-others',
       `${name} has no disk on Ceph, and is ${state} although only Ceph has failed`,
     );

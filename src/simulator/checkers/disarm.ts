@@ -4,7 +4,7 @@
 import type { Host } from '../../host/create-host.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Machine } from '../world/machine.ts';
-import type { Report } from './violation.ts';
+import { Checker } from './checker.ts';
 
 interface Period {
   /** Identifies the disarming. */
@@ -18,22 +18,15 @@ const sampleEachMs = 500;
 /** A host that has just stalled or lost a link may still report a VM as well, but not for this many samples. */
 const enoughSamples = 3;
 
-export class Disarm {
-  readonly #machines: readonly Machine[];
-  readonly #report: Report;
+export class Disarm extends Checker {
   readonly #periods = new WeakMap<Host, Period>();
   #sampledAtMs = Number.NEGATIVE_INFINITY;
-
-  constructor(machines: readonly Machine[], report: Report) {
-    this.#machines = machines;
-    this.#report = report;
-  }
 
   /** Call it often. */
   sample(nowMs: number): void {
     if (Math.abs(nowMs - this.#sampledAtMs) < sampleEachMs) return;
     this.#sampledAtMs = nowMs;
-    for (const machine of this.#machines) {
+    for (const machine of this.world.machines) {
       const period = machine.isFrozen ? null : this.#periodOf(machine);
       if (period === null) continue;
       for (const [vm, isWell] of this.#opinions(machine)) {
@@ -47,7 +40,7 @@ export class Disarm {
   restarting(master: Machine, vm: VmId, name: string): void {
     if (this.#periodOf(master)?.wereWell.has(vm) !== true) return;
     const text = `${master.name} restarts ${name}, which failed after HA was disarmed`;
-    this.#report('disarmed-starts-nothing', text);
+    this.report('disarmed-starts-nothing', text);
   }
 
   /** For each VM, whether it runs on a host of this one's partition, both truly and as this host sees it. */
@@ -55,7 +48,7 @@ export class Disarm {
     if (host === null) return [];
     const { hosts, waiting } = host.manager.status();
     return host.manager.vms().map(({ id, power }) => {
-      const on = this.#machines.find(({ guests }) => guests.get(id)?.state === 'running');
+      const on = this.world.machines.find(({ guests }) => guests.get(id)?.state === 'running');
       const state = hosts.find(({ name }) => name === on?.name)?.state;
       const isConnected = state === 'master' || state === 'connectedToMaster';
       return [id, isConnected && power === 'running' && !waiting.some(({ vm }) => vm === id)];

@@ -8,9 +8,8 @@ import type { Point } from '../../ports/probe.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine, Observer } from '../world/machine.ts';
 import type { VirtualNetwork } from '../world/network.ts';
-import type { World } from '../world/world.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import type { Watch } from './checker.ts';
+import { Checker } from './checker.ts';
 
 const sampleMs = 100;
 /** For the master's next query of a lock, and for the drift of clocks. */
@@ -37,36 +36,30 @@ interface Watched {
   pausedMs: number;
 }
 
-export class Grace implements Observer {
-  readonly #world: World;
-  readonly #ledger: Ledger;
-  readonly #report: Report;
-  readonly #leaseMs: number;
+export class Grace extends Checker implements Observer {
+  readonly #leaseMs = this.world.options.timings.leaseDurationMs;
   readonly #spells = new Spells();
   readonly #guests = new WeakMap<VirtualGuest, Watched>();
   readonly #pausedMsOn = new Map<Machine, number>();
   #graceMs = daemonGraceMs(undefined);
 
-  constructor(world: World, ledger: Ledger, report: Report) {
-    this.#world = world;
-    this.#ledger = ledger;
-    this.#report = report;
-    this.#leaseMs = world.options.timings.leaseDurationMs;
+  constructor(watch: Watch) {
+    super(watch);
     this.#sample();
   }
 
   reached(taker: Machine, point: Point): void {
     if (point.at !== 'lock.taken' || !point.byHa) return;
-    for (const machine of this.#world.machines) {
+    for (const machine of this.world.machines) {
       const guest = machine.guests.get(point.vm);
       if (guest?.state !== 'paused' || this.#guests.get(guest)?.isExcused !== false) continue;
       const text = `${taker.name} takes ${guest.name}, although only the daemon of ${machine.name} has failed`;
-      this.#report('daemon-fault-spares-guests', text);
+      this.report('daemon-fault-spares-guests', text);
     }
   }
 
   #sample(): void {
-    const world = this.#world;
+    const world = this.world;
     const nowMs = world.time.now();
     const settings = world.answering()?.host?.settings;
     const graceMs = settings === undefined ? this.#graceMs : daemonGraceMs(settings);
@@ -74,7 +67,7 @@ export class Grace implements Observer {
     this.#spells.note('usual', isWhole && graceMs === this.#graceMs, nowMs);
     this.#graceMs = graceMs;
     for (const machine of world.machines) this.#sampleMachine(machine, nowMs);
-    for (const { vm, name, lock } of this.#ledger.namespaces()) {
+    for (const { vm, name, lock } of this.ledger.namespaces()) {
       if (lock.holder !== null) this.#checkWait(vm, name, world.machine(lock.holder), nowMs);
     }
     world.time.after(sampleMs, () => this.#sample());
@@ -82,7 +75,7 @@ export class Grace implements Observer {
 
   #sampleMachine(machine: Machine, nowMs: number): void {
     const { name, host, keeper } = machine;
-    const { machines, storageNetwork, haNetwork } = this.#world;
+    const { machines, storageNetwork, haNetwork } = this.world;
     const others = machines.filter((one) => one !== machine);
     const isCut = (network: VirtualNetwork) => others.every((it) => network.isCut(name, it.name));
     const isLinked = others.some((it) => !storageNetwork.isCut(name, it.name));
@@ -135,12 +128,12 @@ export class Grace implements Observer {
     });
     const [why] = dueAtMs.find(([, atMs]) => nowMs > atMs + slackMs) ?? [];
     if (why === undefined || !this.#waitsForLock(vm, holder, nowMs)) return;
-    this.#report('grace-is-bounded', `HA waits for the lock of ${name}, but ${holder.name} ${why}`);
+    this.report('grace-is-bounded', `HA waits for the lock of ${name}, but ${holder.name} ${why}`);
   }
 
   /** Only if the other hosts have been calm for a while: a voter that restarts or was cut off waits for a lease, too. */
   #waitsForLock(vm: VmId, holder: Machine, nowMs: number): boolean {
-    const others = this.#world.machines.filter((one) => one !== holder);
+    const others = this.world.machines.filter((one) => one !== holder);
     const calmAtMs = Math.max(
       ...others.flatMap(({ name }) =>
         ['answers', 'linked'].map((key) => this.#spells.since(`${key} ${name}`)),

@@ -7,7 +7,10 @@ import { Ledger } from './ledger.ts';
 class Stage {
   readonly said: string[] = [];
   readonly #ledger = new Ledger();
-  readonly guests = new Guests(this.#ledger, (name, text) => this.said.push(`${name}: ${text}`));
+  readonly guests = new Guests({
+    ledger: this.#ledger,
+    report: (name, text) => this.said.push(`${name}: ${text}`),
+  });
   #revision = 0;
 
   locked(holder: HostId | null, at: Epoch): this {

@@ -4,8 +4,7 @@
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import { Checker } from './checker.ts';
 
 /** The part of a guest that the checker reads. */
 export interface SeenGuest {
@@ -30,15 +29,8 @@ interface Instances {
   readEpoch: number;
 }
 
-export class Guests {
-  readonly #ledger: Ledger;
-  readonly #report: Report;
+export class Guests extends Checker {
   readonly #vms = new Map<VmId, Instances>();
-
-  constructor(ledger: Ledger, report: Report) {
-    this.#ledger = ledger;
-    this.#report = report;
-  }
 
   changed(host: HostId, guest: SeenGuest): void {
     const instances = this.#instances(guest.vm);
@@ -78,7 +70,7 @@ export class Guests {
   takenForHung(vm: VmId, epoch: Epoch): void {
     for (const [guest, host] of this.#instances(vm).alive) {
       if (guest.epoch !== epoch || guest.doesNothing || this.#missesOptional(guest)) continue;
-      this.#report(
+      this.report(
         'ends-only-hung',
         `${guest.name} was killed on ${host} (epoch ${epoch}) although it was working`,
       );
@@ -86,7 +78,7 @@ export class Guests {
   }
 
   #missesOptional(guest: SeenGuest): boolean {
-    const record = this.#ledger.namespace(guest.vm);
+    const record = this.ledger.namespace(guest.vm);
     const optional = record?.optional?.map((object) => diskName(record, object)) ?? [];
     return guest.missedDisks(leastMissedMs).some((name) => optional.includes(name));
   }
@@ -96,7 +88,7 @@ export class Guests {
   lockCommitted(vm: VmId, epoch: Epoch): void {
     for (const [guest, host] of this.#instances(vm).alive) {
       if (guest.state !== 'running' || guest.epoch >= epoch) continue;
-      this.#report(
+      this.report(
         'stopped-before-next-lock',
         `${guest.name} still runs on ${host} (epoch ${guest.epoch}), and its lock has epoch ${epoch}`,
       );
@@ -114,7 +106,7 @@ export class Guests {
     if (alive.size === 1) return;
     for (const [other, otherHost] of alive) {
       if (other === guest || other.state !== 'running') continue;
-      this.#report(
+      this.report(
         'single-instance',
         `${guest.name} runs on ${host} (epoch ${guest.epoch}) and on ${otherHost} (epoch ${other.epoch})`,
       );
@@ -122,13 +114,13 @@ export class Guests {
   }
 
   #checkLock(host: HostId, guest: SeenGuest): void {
-    const lock = this.#ledger.namespace(guest.vm)?.lock;
+    const lock = this.ledger.namespace(guest.vm)?.lock;
     if (lock?.holder === host && lock.epoch === guest.epoch) return;
     const named =
       lock === undefined
         ? 'no record of it is committed'
         : `its lock is held by ${lock.holder ?? 'nobody'} (epoch ${lock.epoch})`;
-    this.#report(
+    this.report(
       'started-with-lock',
       `${guest.name} was started on ${host} at epoch ${guest.epoch}, and ${named}`,
     );

@@ -5,25 +5,15 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import { separateLabels, specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
-import type { Ledger } from './ledger.ts';
+import { Checker } from './checker.ts';
 import { freeBytesOf, hasRoomFor, startedWith } from './memory.ts';
-import type { Report } from './violation.ts';
 
 type Ruled = Partial<VmSpec> & { readonly vm: VmId };
 
-export class HardRules {
-  readonly #ledger: Ledger;
-  readonly #machines: readonly Machine[];
-  readonly #report: Report;
+export class HardRules extends Checker {
   readonly #seen = new WeakSet<VirtualGuest>();
   /** The VMs whose latest lock HA has taken. */
   readonly #takenByHa = new Set<VmId>();
-
-  constructor(ledger: Ledger, machines: readonly Machine[], report: Report) {
-    this.#ledger = ledger;
-    this.#machines = machines;
-    this.#report = report;
-  }
 
   lockTaken(vm: VmId, byHa: boolean): void {
     if (byHa) this.#takenByHa.add(vm);
@@ -40,7 +30,7 @@ export class HardRules {
     const problem = this.#exclusion(all, guest.vm, host);
     if (problem === null) return;
     const how = guest.hasMigratedIn ? 'migrated to' : 'restarted on';
-    this.#report('hard-rules-kept', `${guest.name} was ${how} ${host}, although ${problem}`);
+    this.report('hard-rules-kept', `${guest.name} was ${how} ${host}, although ${problem}`);
   }
 
   /** Whether the rules and the free memory and devices let the VM start on this host now. */
@@ -50,8 +40,9 @@ export class HardRules {
       one.vm === vm ? [] : this.#hostsOf(one.vm),
     );
     if (partnersOn.length > 0 && !partnersOn.includes(host)) return false;
-    const specs = startedWith(vm, this.#ledger, this.#machines);
-    if (!this.#machines.some((one) => one.name === host && hasRoomFor(one, specs))) return false;
+    const specs = startedWith(vm, this.ledger, this.world.machines);
+    if (!this.world.machines.some((one) => one.name === host && hasRoomFor(one, specs)))
+      return false;
     return this.#exclusion(all, vm, host) === null;
   }
 
@@ -60,7 +51,7 @@ export class HardRules {
     const all = this.#all();
     const members = new Set([vm, ...groupOf(all, vm).map((one) => one.vm)]);
     if (this.#isTied([...members], host)) return false;
-    const bytes = this.#machines
+    const bytes = this.world.machines
       .flatMap(({ guests }) => [...members].flatMap((one) => guests.get(one) ?? []))
       .reduce((sum, guest) => sum + (guest.state === 'running' ? guest.memoryBytes : 0), 0);
     return this.#hasFree(host, bytes) && this.#exclusion(all, vm, host) === null;
@@ -73,7 +64,7 @@ export class HardRules {
       const running = groupOf(all, vm).filter((one) => this.#hostsOf(one.vm).length > 0);
       const hosts = [...new Set(running.flatMap((one) => this.#hostsOf(one.vm)))];
       const awayBytes = (host: HostId) =>
-        this.#machines
+        this.world.machines
           .filter(({ name }) => name !== host)
           .flatMap(({ guests }) => running.flatMap((one) => guests.get(one.vm) ?? []))
           .reduce((sum, guest) => sum + (guest.state === 'running' ? guest.memoryBytes : 0), 0);
@@ -120,18 +111,18 @@ export class HardRules {
 
   /** Whether one of these VMs has a guest on another host that cannot migrate because of its devices. */
   #isTied(vms: readonly VmId[], host: HostId): boolean {
-    return this.#machines
+    return this.world.machines
       .filter(({ name }) => name !== host)
       .flatMap(({ guests }) => vms.flatMap((vm) => guests.get(vm) ?? []))
       .some(({ state, passed }) => state === 'running' && passed.slots.length > 0);
   }
 
   #hasFree(host: HostId, bytes: number): boolean {
-    return this.#machines.some((one) => one.name === host && freeBytesOf(one) >= bytes);
+    return this.world.machines.some((one) => one.name === host && freeBytesOf(one) >= bytes);
   }
 
   #all(): Ruled[] {
-    return this.#ledger.namespaces().flatMap((record) => {
+    return this.ledger.namespaces().flatMap((record) => {
       const spec = specOf(record);
       const hasRules = (spec.affinity ?? spec.separate ?? spec.together) !== undefined;
       return hasRules ? [{ ...spec, vm: record.vm }] : [];
@@ -139,27 +130,27 @@ export class HardRules {
   }
 
   #hostsOf(vm: VmId): HostId[] {
-    return this.#machines.flatMap(({ name, guests }) =>
+    return this.world.machines.flatMap(({ name, guests }) =>
       guests.get(vm)?.state === 'running' ? [name] : [],
     );
   }
 
   #siteOf(host: string): string | null {
-    const settings = this.#machines.find((one) => one.host !== null)?.host?.settings;
-    const member = this.#machines.find(({ name }) => name === host)?.member;
+    const settings = this.world.machines.find((one) => one.host !== null)?.host?.settings;
+    const member = this.world.machines.find(({ name }) => name === host)?.member;
     return (settings?.get('hostSite', host) ?? member)?.site ?? null;
   }
 
   #hostsIn(site: string | null): HostId[] {
-    const full = this.#machines.filter(({ member }) => member.kind === 'full');
+    const full = this.world.machines.filter(({ member }) => member.kind === 'full');
     return full.flatMap(({ name }) => (site !== null && this.#siteOf(name) === site ? name : []));
   }
 
   #isMember(host: string): boolean {
-    const machine = this.#machines.find(({ name }) => name === host);
+    const machine = this.world.machines.find(({ name }) => name === host);
     return (
       machine !== undefined &&
-      !this.#machines.some(({ config }) => config.removed.has(machine.name))
+      !this.world.machines.some(({ config }) => config.removed.has(machine.name))
     );
   }
 }

@@ -15,6 +15,8 @@ import type { DiskWriter } from '../world/guest/program.ts';
 import { type Machine, type Observer } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { Bystanders } from './bystanders.ts';
+import type { Watch } from './checker.ts';
+import { isLossy } from './checker.ts';
 import { Disarm } from './disarm.ts';
 import { Grace } from './grace.ts';
 import { Guests } from './guests.ts';
@@ -58,7 +60,7 @@ export class Invariants implements Observer {
   readonly #quotas: Quotas;
   readonly #bystanders: Bystanders;
   readonly #disarm: Disarm;
-  readonly #world: Pick<World, 'nowMs' | 'machines'>;
+  readonly #watch: Watch;
   readonly #counts = new Map<InvariantName, number>();
   readonly #registers: Registers;
   readonly #votes: Votes;
@@ -72,28 +74,28 @@ export class Invariants implements Observer {
   readonly #lastAcknowledgedMs = new WeakMap<DiskWriter, number>();
   readonly #removedVms = new Set<VmId>();
 
-  constructor(world: Pick<World, 'nowMs' | 'machines' | 'observe' | 'ceph' | 'options'>) {
-    this.#world = world;
+  constructor(world: World) {
     const report = (name: InvariantName, text: string) => this.#violated(name, text);
     const { ledger } = this;
+    const watch = { world, ledger, report };
+    this.#watch = watch;
     const machines = new Map(world.machines.map((machine) => [machine.name, machine]));
     const copies = new Replicas((host, file) => machines.get(host)?.diskThatHad(file) ?? null);
     this.#registers = new Registers(report);
     this.#votes = new Votes(report);
-    this.#guests = new Guests(ledger, report);
-    this.#kills = new Kills(world, ledger, report);
+    this.#guests = new Guests(watch);
+    this.#kills = new Kills(watch);
     this.#disks = new Disks(ledger, copies, (vm) => this.#guests.readEpoch(vm), report);
-    this.rules = new HardRules(ledger, world.machines, report);
-    this.images = new Images(world.ceph, ledger, report);
-    this.services = new Services(world, ledger, report);
-    this.portRules = new PortRules(world.machines, ledger, report);
-    this.#passthrough = new Passthrough(world.machines, ledger, report);
-    this.#quotas = new Quotas(ledger, report);
-    const { loss } = world.options;
-    this.#bystanders = new Bystanders(ledger, loss.storage + loss.ha > 0, report);
-    this.#disarm = new Disarm(world.machines, report);
+    this.rules = new HardRules(watch);
+    this.images = new Images(watch);
+    this.services = new Services(watch);
+    this.portRules = new PortRules(watch);
+    this.#passthrough = new Passthrough(watch);
+    this.#quotas = new Quotas(watch);
+    this.#bystanders = new Bystanders(watch);
+    this.#disarm = new Disarm(watch);
     this.#removals = new Removals(report);
-    this.#bin = new RecycleBin(ledger, report);
+    this.#bin = new RecycleBin(watch);
     this.#protection = new Protection(
       report,
       (vm) => ledger.namespace(vm),
@@ -106,21 +108,17 @@ export class Invariants implements Observer {
   watchLastCopies(world: World): void {
     this.spoiled = new SpoiledCopies(world, this.ledger);
     world.observe(this.spoiled);
-    world.observe(
-      new LastCopies(world, this.ledger, this.spoiled, (name, text) => this.#violated(name, text)),
-    );
+    world.observe(new LastCopies(this.#watch, this.spoiled));
   }
 
   /** Adds `undo-kept`, which needs a world in which each request is a step. */
   watchUndo(): void {
-    this.#undo = new Undo(this.#world, this.ledger, (name, text) => this.#violated(name, text));
+    this.#undo = new Undo(this.#watch);
   }
 
   /** Adds the two invariants of keepers, unless lost packets can delay anything. */
   watchKeepers(world: World): void {
-    const { loss } = world.options;
-    if (loss.storage + loss.ha > 0) return;
-    world.observe(new Grace(world, this.ledger, (name, text) => this.#violated(name, text)));
+    if (!isLossy(world)) world.observe(new Grace(this.#watch));
   }
 
   results(): { readonly name: InvariantName; readonly violations: number }[] {
@@ -166,7 +164,8 @@ export class Invariants implements Observer {
       case 'disk.opened':
         return this.#disks.opened(point.object, point.epoch);
       case 'resync.unmarked':
-        if (this.#world.machines.some(({ disks }) => disks.some((disk) => disk.wasDamaged))) return;
+        if (this.#watch.world.machines.some(({ disks }) => disks.some((disk) => disk.wasDamaged)))
+          return;
         if (this.spoiled?.mayLookTorn(point.object).length) return;
         return this.#violated('marks-cover-differences', `${point.component} lacked a write`);
       case 'disk.inSyncChanged':
@@ -239,8 +238,8 @@ export class Invariants implements Observer {
   acknowledged(_machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void {
     // A host that was stalled may only now learn of a write that completed before the removal.
     if (this.#removedVms.has(writer.vm)) return;
-    this.#lastAcknowledgedMs.set(writer, this.#world.nowMs());
-    this.#disarm.sample(this.#world.nowMs());
+    this.#lastAcknowledgedMs.set(writer, this.#watch.world.nowMs());
+    this.#disarm.sample(this.#watch.world.nowMs());
     this.#removals.used(writer.vm);
     this.#bin.ran(writer.vm, writer.epoch);
     this.#guests.hasRead(writer.vm, writer.epoch);
@@ -306,7 +305,7 @@ export class Invariants implements Observer {
   }
 
   #usersOf(vm: VmId, disk: string): string[] {
-    return this.#world.machines.flatMap(({ name, guests }) => {
+    return this.#watch.world.machines.flatMap(({ name, guests }) => {
       const guest = guests.get(vm);
       return guest?.state === 'running' && guest.diskNames.includes(disk) ? [name] : [];
     });
@@ -314,7 +313,7 @@ export class Invariants implements Observer {
 
   #violated(invariant: InvariantName, text: string): void {
     this.#counts.set(invariant, (this.#counts.get(invariant) ?? 0) + 1);
-    const violation = { atMs: this.#world.nowMs(), invariant, text };
+    const violation = { atMs: this.#watch.world.nowMs(), invariant, text };
     if (this.violations.length < keptViolations) this.violations.push(violation);
     this.onViolation?.(violation);
   }

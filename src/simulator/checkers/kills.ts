@@ -7,25 +7,16 @@ import type { VmId } from '../../model/ids.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
-import { Handovers, type Surroundings } from './handovers.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import { Checker } from './checker.ts';
+import { Handovers } from './handovers.ts';
 
-export class Kills {
-  readonly #ledger: Ledger;
-  readonly #report: Report;
+export class Kills extends Checker {
   /** What the guest's host has announced about its kill. */
   readonly #details = new WeakMap<VirtualGuest, ClusterEvent['details']>();
   readonly #judged = new WeakSet<VirtualGuest>();
-  readonly #handovers: Handovers;
+  readonly #handovers = new Handovers(this);
   /** Guests that are paused for a handover, with what kept all other hosts from running them. */
   readonly #futile = new WeakMap<VirtualGuest, string>();
-
-  constructor(world: Surroundings, ledger: Ledger, report: Report) {
-    this.#handovers = new Handovers(world, ledger);
-    this.#ledger = ledger;
-    this.#report = report;
-  }
 
   emitted({ name, guests }: Machine, { type, vm, details }: ClusterEvent): void {
     this.#handovers.noteHosts();
@@ -44,13 +35,13 @@ export class Kills {
     const which = `${guest.name} was killed on ${machine.name} (epoch ${guest.epoch})`;
     const obstacle = this.#futile.get(guest);
     if (obstacle !== undefined)
-      this.#report('handover-has-a-target', `${which} for a handover, although ${obstacle}`);
+      this.report('handover-has-a-target', `${which} for a handover, although ${obstacle}`);
     const problem = this.#isFenced(machine, guest) ? null : this.#problemOf(guest);
-    if (problem !== null) this.#report('spares-healthy-guests', `${which} ${problem}`);
+    if (problem !== null) this.report('spares-healthy-guests', `${which} ${problem}`);
   }
 
   #isFenced({ name, config }: Machine, guest: VirtualGuest): boolean {
-    const record = this.#ledger.namespace(guest.vm);
+    const record = this.ledger.namespace(guest.vm);
     if (record?.lifecycle !== 'ready' || config.removed.has(name)) return true;
     if (record.lock.holder !== name || record.lock.epoch !== guest.epoch) return true;
     return guest.killedWhile === 'paused' && specOf(record).isolationResponse === 'kill';
@@ -58,7 +49,7 @@ export class Kills {
 
   #problemOf(guest: VirtualGuest): string | null {
     const details = this.#details.get(guest);
-    const spec = specOf(this.#ledger.namespace(guest.vm) ?? { files: {} });
+    const spec = specOf(this.ledger.namespace(guest.vm) ?? { files: {} });
     if (details?.['drill'] === true) return null;
     switch (details?.['cause']) {
       case 'revert':

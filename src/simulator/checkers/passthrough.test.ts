@@ -7,9 +7,11 @@ function watched(pci: string[] = []) {
   const machines = ['h1', 'h2'].map((name) => ({ name, guests: new Map() }));
   const record = { files: { 'vm.json': JSON.stringify({ pci }) } };
   const reports: string[] = [];
-  const checker = new Passthrough(machines, { namespace: () => record }, (_, text) =>
-    reports.push(text),
-  );
+  const checker = new Passthrough({
+    world: { machines },
+    ledger: { namespace: () => record },
+    report: (_, text) => reports.push(text),
+  });
   const show = (host: number, guest) => {
     machines[host].guests.set(guest.vm, guest);
     checker.guestChanged(machines[host], guest);

@@ -9,23 +9,13 @@ import { portRulesOf } from '../../model/vm/port-rules.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import { Checker } from './checker.ts';
 
 const cardsOf = (record: NamespaceRecord) => (specOf(record).nics ?? []).filter(isBridged);
 
-export class PortRules {
-  readonly #machines: readonly Machine[];
-  readonly #ledger: Ledger;
-  readonly #report: Report;
+export class PortRules extends Checker {
   /** For each card that needs rules, the epoch of its VM's lock when it came to need them. */
   readonly #neededSince = new Map<VmId, ReadonlyMap<string, number>>();
-
-  constructor(machines: readonly Machine[], ledger: Ledger, report: Report) {
-    this.#machines = machines;
-    this.#ledger = ledger;
-    this.#report = report;
-  }
 
   committed(before: NamespaceRecord | null, record: NamespaceRecord): void {
     if (before !== null && before.files['vm.json'] === record.files['vm.json']) return;
@@ -42,9 +32,9 @@ export class PortRules {
       const wasMissing =
         before && !former && cardsOf(before).some(({ firewall }) => firewall?.groups.includes(id));
       if (wasMissing) continue;
-      if (!copy) this.#report('rules-kept', `${record.name} has no copy of its group ${id}`);
+      if (!copy) this.report('rules-kept', `${record.name} has no copy of its group ${id}`);
       else if (former && former.version[0] > copy.version[0])
-        this.#report('rules-kept', `${record.name} got an older copy of ${copy.name}`);
+        this.report('rules-kept', `${record.name} got an older copy of ${copy.name}`);
     }
   }
 
@@ -53,17 +43,17 @@ export class PortRules {
     if (guest.state !== 'running') return;
     for (const [card, epoch] of this.#neededSince.get(guest.vm) ?? []) {
       if (guest.epoch > epoch && guest.devices.hasCard(card) && !guest.devices.portRules[card])
-        this.#report('rules-kept', `${guest.name} runs on ${host} without rules for ${card}`);
+        this.report('rules-kept', `${guest.name} runs on ${host} without rules for ${card}`);
     }
   }
 
   /** When all is well, each definition has the newest groups, and each guest the rules of its definition. A VM in the
    * recycle bin gets the newest groups when it comes back. */
   problems(): string[] {
-    return this.#ledger.namespaces().flatMap((record) => {
+    return this.ledger.namespaces().flatMap((record) => {
       if (isBinned(record)) return [];
       const spec = specOf(record);
-      return this.#machines.flatMap(({ name: host, host: daemon, guests }) => {
+      return this.world.machines.flatMap(({ name: host, host: daemon, guests }) => {
         const stale = Object.entries(spec.firewallGroups ?? {}).filter(([id, { rules }]) => {
           const group = daemon?.settings.get('firewallGroup', id);
           return group != null && JSON.stringify(group.rules) !== JSON.stringify(rules);

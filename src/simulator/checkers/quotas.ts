@@ -8,19 +8,11 @@ import { isBinned } from '../../model/storage/recycle-bin.ts';
 import { specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import { keepsHostsInTouch } from '../../scenario/steps/steps.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import { Checker } from './checker.ts';
 
-export class Quotas {
-  readonly #ledger: Ledger;
-  readonly #report: Report;
+export class Quotas extends Checker {
   /** By project; null since the first such fault. */
   #quotas: Map<string, Record<QuotaKind, number | null>> | null = new Map();
-
-  constructor(ledger: Ledger, report: Report) {
-    this.#ledger = ledger;
-    this.#report = report;
-  }
 
   stepApplied(step: StepKind | null): void {
     if (step === null || !keepsHostsInTouch(step)) this.#quotas = null;
@@ -37,11 +29,11 @@ export class Quotas {
         );
       };
       const [had, has] = [usedBy(before === null ? [] : [before]), usedBy([record])];
-      const total = usedBy(this.#ledger.namespaces());
+      const total = usedBy(this.ledger.namespaces());
       for (const kind of quotaKinds) {
         if (has[kind] <= had[kind] || total[kind] <= (quota[kind] ?? Infinity)) continue;
         const text = `${record.name} takes ${kind} of ${project} to ${total[kind]}, beyond ${quota[kind]}`;
-        this.#report('quota-kept', text);
+        this.report('quota-kept', text);
       }
     }
   }

@@ -9,23 +9,14 @@ import { isInBin } from '../../model/storage/kept-spares.ts';
 import { isBinned } from '../../model/storage/recycle-bin.ts';
 import { diskName, isRbdDisk, isScratch, specOf } from '../../model/vm/vm.ts';
 import { returnedItem } from '../world/disk/binned-disks.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import { Checker } from './checker.ts';
 
-export class RecycleBin {
-  readonly #ledger: Ledger;
-  readonly #report: Report;
-
-  constructor(ledger: Ledger, report: Report) {
-    this.#ledger = ledger;
-    this.#report = report;
-  }
-
+export class RecycleBin extends Checker {
   /** A guest whose lock was taken from it may not have been killed yet, so only those of later locks count. */
   ran(vm: VmId, epoch: number): void {
-    const record = this.#ledger.namespace(vm);
+    const record = this.ledger.namespace(vm);
     if (isBinned(record) && epoch >= record.binned.epoch)
-      this.#report('bin-never-runs', `a guest of ${record.name} runs at epoch ${epoch}`);
+      this.report('bin-never-runs', `a guest of ${record.name} runs at epoch ${epoch}`);
   }
 
   committed(before: NamespaceRecord, record: NamespaceRecord): void {
@@ -33,24 +24,24 @@ export class RecycleBin {
     if (!isBinned(before)) return;
     const { holder, epoch, use } = record.lock;
     if (record.lifecycle === 'binned' && holder !== null && use !== 'repair')
-      this.#report('bin-never-runs', `${holder} has locked ${record.name} at epoch ${epoch}`);
+      this.report('bin-never-runs', `${holder} has locked ${record.name} at epoch ${epoch}`);
     if (record.lifecycle === 'removing') return;
     if (before.lifecycle === 'removing')
-      this.#report('bin-whole-or-gone', `${record.name} is back, although its purge had begun`);
+      this.report('bin-whole-or-gone', `${record.name} is back, although its purge had begun`);
     if (record.disks.join() !== before.disks.join())
-      this.#report('bin-whole-or-gone', `${record.name} has other disks than at its removal`);
+      this.report('bin-whole-or-gone', `${record.name} has other disks than at its removal`);
   }
 
   deleted(disk: DiskRecord): void {
-    const vm = this.#ledger.namespace(disk.vm);
+    const vm = this.ledger.namespace(disk.vm);
     const isOwn = vm?.lifecycle === 'binned' && vm.disks.includes(disk.id);
     const isKept = vm?.lifecycle === 'ready' && isInBin(vm, disk.id);
     if (isOwn || isKept)
-      this.#report('bin-whole-or-gone', `${disk.name} of ${vm.name} was deleted without a purge`);
+      this.report('bin-whole-or-gone', `${disk.name} of ${vm.name} was deleted without a purge`);
   }
 
   #checkDiskItems(before: NamespaceRecord, record: NamespaceRecord): void {
-    const report = (text: string) => this.#report('bin-whole-or-gone', `${record.name}: ${text}`);
+    const report = (text: string) => this.report('bin-whole-or-gone', `${record.name}: ${text}`);
     const [was, is] = [moveStateOf(before), moveStateOf(record)];
     const returned = returnedItem(before, record);
     for (const item of diskItemsOf(before)) {

@@ -4,36 +4,25 @@ import { haLimits } from '../../ha/limits.ts';
 import type { VmId } from '../../model/ids.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type { Machine } from '../world/machine.ts';
-import type { World } from '../world/world.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import { Checker } from './checker.ts';
 
-export class Services {
-  readonly #world: Pick<World, 'nowMs' | 'machines'>;
-  readonly #ledger: Ledger;
-  readonly #report: Report;
+export class Services extends Checker {
   /** The guests that were killed for a hang or for their service. */
   readonly #kills: { readonly vm: VmId; readonly atMs: number }[] = [];
   #countedFromMs = 0;
 
-  constructor(world: Pick<World, 'nowMs' | 'machines'>, ledger: Ledger, report: Report) {
-    this.#world = world;
-    this.#ledger = ledger;
-    this.#report = report;
-  }
-
   /** The master counts its kills in memory, so an election or a lost answer may allow more. */
   countAnew(): void {
-    this.#countedFromMs = this.#world.nowMs();
+    this.#countedFromMs = this.world.nowMs();
   }
 
   killed({ name: host, guests }: Machine, vm: VmId, isForService: boolean): void {
-    const atMs = this.#world.nowMs();
+    const atMs = this.world.nowMs();
     this.#kills.push({ vm, atMs });
     if (!isForService) return;
-    const { name, whenFailing } = specOf(this.#ledger.namespace(vm) ?? { files: {} });
+    const { name, whenFailing } = specOf(this.ledger.namespace(vm) ?? { files: {} });
     const report = (why: string) =>
-      this.#report('ends-only-failing', `${name} was killed on ${host} for its service, ${why}`);
+      this.report('ends-only-failing', `${name} was killed on ${host} for its service, ${why}`);
     if (guests.get(vm)?.isServiceDown === false) report('which was up');
     if (whenFailing !== 'restart') report('although it has not opted in');
     // Half of the window, because the master's clock may be fast.
@@ -43,7 +32,7 @@ export class Services {
 
   /** When all is well, each host knows the state of its guests' services, and HA has restarted those that it may. */
   problems(): string[] {
-    return this.#world.machines.flatMap(({ host, guests }) =>
+    return this.world.machines.flatMap(({ host, guests }) =>
       (host?.manager.vms() ?? []).flatMap(({ id, name, spec, service, protection }) => {
         const guest = guests.get(id);
         if (guest?.state !== 'running' || spec.checks === undefined) return [];

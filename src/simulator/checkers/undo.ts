@@ -12,9 +12,7 @@ import type { StepKind } from '../../scenario/scenario.ts';
 import { dataPath } from '../../storage/component/layout.ts';
 import { isBackOnItsSnapshots, returnedItem } from '../world/disk/binned-disks.ts';
 import type { Machine } from '../world/machine.ts';
-import type { World } from '../world/world.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import { Checker } from './checker.ts';
 
 /** A request may wait for this long, and so meet an item that is younger than itself. */
 const waitMs = 30_000;
@@ -27,22 +25,13 @@ const noticedAfterMs = 20_000;
 
 type Yielding = Extract<Point, { at: 'bin.yielding' }>;
 
-export class Undo {
-  readonly #world: Pick<World, 'nowMs' | 'machines'>;
-  readonly #ledger: Ledger;
-  readonly #report: Report;
+export class Undo extends Checker {
   /** When each item was made, by `keyOf` or its id. */
   readonly #sinceMs = new Map<string, number>();
   /** By the name of a VM: the items that were made until then may be purged. */
   readonly #purgeableUntilMs = new Map<string, number>();
   readonly #endedAtMs = new Map<Machine, number>();
   #wasPoolFull = false;
-
-  constructor(world: Pick<World, 'nowMs' | 'machines'>, ledger: Ledger, report: Report) {
-    this.#world = world;
-    this.#ledger = ledger;
-    this.#report = report;
-  }
 
   stepApplied(step: StepKind | null): void {
     this.#wasPoolFull ||= step?.kind === 'fillPool';
@@ -52,21 +41,19 @@ export class Undo {
   }
 
   daemonEnded(machine: Machine): void {
-    this.#endedAtMs.set(machine, this.#world.nowMs());
+    this.#endedAtMs.set(machine, this.world.nowMs());
   }
 
   yielding(machine: Machine, { vm, to }: Yielding): void {
     const name = this.#nameOf(vm);
     const doubt = 'file' in to ? doubtAboutSpace(machine, to) : this.#doubtAboutPlace(machine, to);
-    if (doubt !== null)
-      this.#report('undo-kept', `an item of ${name} gives way, although ${doubt}`);
+    if (doubt !== null) this.report('undo-kept', `an item of ${name} gives way, although ${doubt}`);
     this.#allow(name, 0);
   }
 
   committed(before: NamespaceRecord, record: NamespaceRecord): void {
     const made = [...diskItemsOf(record).map(({ mark }) => mark.id), keyOf(record)];
-    for (const key of made)
-      if (!this.#sinceMs.has(key)) this.#sinceMs.set(key, this.#world.nowMs());
+    for (const key of made) if (!this.#sinceMs.has(key)) this.#sinceMs.set(key, this.world.nowMs());
     if (before.binned && before.lifecycle === 'binned' && record.lifecycle === 'removing')
       this.#judge(record, keyOf(before), before.binned.keepMs, 'the removed VM');
     for (const item of diskItemsOf(before)) {
@@ -87,7 +74,7 @@ export class Undo {
       !now.keeps &&
       !made.includes(base.keeps.mark.id)
     )
-      this.#report(
+      this.report(
         'undo-kept',
         `${record.name}: a revert without a purge goes on, and has kept nothing`,
       );
@@ -96,26 +83,26 @@ export class Undo {
   #judge(record: NamespaceRecord, key: string, keepMs: number, what: string): void {
     const name = this.#nameOf(record.vm);
     const sinceMs = this.#sinceMs.get(key) ?? Number.NEGATIVE_INFINITY;
-    if (this.#world.nowMs() - sinceMs >= leastShareOfTime * keepMs) return;
+    if (this.world.nowMs() - sinceMs >= leastShareOfTime * keepMs) return;
     if (sinceMs <= (this.#purgeableUntilMs.get(name) ?? Number.NEGATIVE_INFINITY)) return;
     if (this.#wasPoolFull && record.needs?.includes(rbdNeed)) return;
-    this.#report('undo-kept', `${name}: ${what} has left the recycle bin without a purge`);
+    this.report('undo-kept', `${name}: ${what} has left the recycle bin without a purge`);
   }
 
   #allow(name: string, forMs: number): void {
-    const untilMs = Math.max(this.#purgeableUntilMs.get(name) ?? 0, this.#world.nowMs() + forMs);
+    const untilMs = Math.max(this.#purgeableUntilMs.get(name) ?? 0, this.world.nowMs() + forMs);
     this.#purgeableUntilMs.set(name, untilMs);
   }
 
   #nameOf(vm: VmId): string {
-    return specOf(this.#ledger.namespace(vm) ?? { files: {} }).name ?? vm;
+    return specOf(this.ledger.namespace(vm) ?? { files: {} }).name ?? vm;
   }
 
   #doubtAboutPlace(
     { name }: Machine,
     { leaving, lacks }: Extract<Yielding['to'], { lacks: string }>,
   ) {
-    const record = this.#ledger.record(leaving);
+    const record = this.ledger.record(leaving);
     if (record === null || record.kind === 'tombstone') return null;
     if (lacks === 'hosts' || record.kind !== 'disk') {
       const hasVote = [...votersOf(record), ...homeVoters(record)].some(
@@ -125,8 +112,8 @@ export class Undo {
     }
     if (record.blueprint.mirrors.length > replicaCount(record.policy)) return 'it is moving';
     if (components(record.blueprint).every(({ host }) => host !== name)) return 'it has moved';
-    const { machines } = this.#world;
-    const nowMs = this.#world.nowMs();
+    const { machines } = this.world;
+    const nowMs = this.world.nowMs();
     const away = machines.find(
       (one) =>
         !one.hasDaemon &&

@@ -6,24 +6,19 @@ import type { NamespaceRecord } from '../../../model/record.ts';
 import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts';
 import { isKept } from '../../../model/storage/recycle-bin.ts';
 import { type DiskSpec, isRbdDisk, runnerService, specOf } from '../../../model/vm/vm.ts';
-import type { CephObserver, VirtualCeph } from '../../world/ceph/ceph.ts';
+import type { CephObserver } from '../../world/ceph/ceph.ts';
 import type { CephClient, Image } from '../../world/ceph/image.ts';
-import type { Ledger } from '../ledger.ts';
-import type { Report } from '../violation.ts';
+import type { Watch } from '../checker.ts';
+import { Checker } from '../checker.ts';
 
-export class Images implements CephObserver {
-  readonly #ceph: VirtualCeph;
-  readonly #ledger: Ledger;
-  readonly #report: Report;
+export class Images extends Checker implements CephObserver {
   /** The newest instance that has begun to use each image. */
   readonly #users = new Map<Image, CephClient>();
   readonly #usedSinceMs = new Map<Image, number>();
 
-  constructor(ceph: VirtualCeph, ledger: Ledger, report: Report) {
-    this.#ceph = ceph;
-    this.#ledger = ledger;
-    this.#report = report;
-    ceph.observers.push(this);
+  constructor(watch: Watch) {
+    super(watch);
+    watch.world.ceph.observers.push(this);
   }
 
   imageUsed(image: Image, client: CephClient, sinceMs: number): void {
@@ -36,13 +31,13 @@ export class Images implements CephObserver {
       this.#users.set(image, client);
       this.#usedSinceMs.set(image, sinceMs);
     }
-    if (this.#ceph.rados.isBlocklisted(client.address)) this.blocklisted(client);
+    if (this.world.ceph.rados.isBlocklisted(client.address)) this.blocklisted(client);
   }
 
   imageWritten(image: Image, client: CephClient): void {
     const user = this.#users.get(image) ?? client;
     if (user === client) return;
-    this.#report(
+    this.report(
       'no-stale-write',
       `a write of ${describe(client)} reached image ${image.name} after ${describe(user)} had begun to use it`,
     );
@@ -55,33 +50,30 @@ export class Images implements CephObserver {
     // The disk has moved away from that image.
     if (used !== undefined && !this.#imagesOf(guest.vm).includes(used.name)) return;
     if (used !== undefined && !guest.opensImage(used.name)) return; // it has released the disk
-    const lock = this.#ledger.namespace(guest.vm)?.lock;
+    const lock = this.ledger.namespace(guest.vm)?.lock;
     if (lock?.holder !== host || lock.epoch !== guest.epoch) return;
-    this.#report(
+    this.report(
       'owner-never-fenced',
       `${describe(client)} holds its VM's lock, and is blocklisted`,
     );
   }
 
   imageRemoved(image: Image): void {
-    const record = this.#ledger.namespaces().find((one) => keptImages(one).includes(image.name));
+    const record = this.ledger.namespaces().find((one) => keptImages(one).includes(image.name));
     if (record === undefined || !isKept(record)) return;
-    this.#report(
-      'removed-by-user',
-      `image ${image.name} was removed, but VM ${record.name} has it`,
-    );
+    this.report('removed-by-user', `image ${image.name} was removed, but VM ${record.name} has it`);
   }
 
   /** The images that Holdfast has created and that no VM has. */
   orphans(): string[] {
-    const named = new Set(this.#ledger.namespaces().flatMap(keptImages));
-    return [...this.#ceph.images.keys()].filter(
+    const named = new Set(this.ledger.namespaces().flatMap(keptImages));
+    return [...this.world.ceph.images.keys()].filter(
       (name) => name.startsWith(ownPrefix) && !named.has(name),
     );
   }
 
   #imagesOf(vm: VmId): string[] {
-    const record = this.#ledger.namespace(vm);
+    const record = this.ledger.namespace(vm);
     return record === null ? [] : imagesOf(specOf(record).disks ?? []);
   }
 }

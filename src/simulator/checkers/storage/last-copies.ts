@@ -7,36 +7,30 @@ import type { Erasure } from '../../world/disk/disk.ts';
 import type { Pages } from '../../world/disk/pages.ts';
 import { blockBytes, type DiskTruth } from '../../world/guest/disk-truth.ts';
 import type { Machine, Observer } from '../../world/machine.ts';
-import type { World } from '../../world/world.ts';
-import type { Ledger } from '../ledger.ts';
-import type { Report } from '../violation.ts';
+import type { Watch } from '../checker.ts';
+import { Checker } from '../checker.ts';
 import { type BlockCopy, currentCopies, hasSettledContent } from './current-copies.ts';
 import { ReleasedReplicas } from './released-replicas.ts';
 import { Replicas } from './replicas.ts';
 import type { SpoiledCopies } from './spoiled-copies.ts';
 
-export class LastCopies implements Observer {
-  readonly #world: World;
-  readonly #ledger: Ledger;
+export class LastCopies extends Checker implements Observer {
   readonly #spoiled: SpoiledCopies;
   readonly #released: ReleasedReplicas;
-  readonly #report: Report;
 
-  constructor(world: World, ledger: Ledger, spoiled: SpoiledCopies, report: Report) {
+  constructor(watch: Watch, spoiled: SpoiledCopies) {
+    super(watch);
     this.#spoiled = spoiled;
-    this.#world = world;
-    this.#ledger = ledger;
-    this.#released = new ReleasedReplicas(world, spoiled);
-    this.#report = report;
+    this.#released = new ReleasedReplicas(watch.world, spoiled);
   }
 
   stepApplied(step: StepKind): void {
     if (step.kind === 'pullDisk')
-      this.#released.pulled(this.#world.machine(step.host).device(step.device).disk);
+      this.#released.pulled(this.world.machine(step.host).device(step.device).disk);
   }
 
   reached(_machine: Machine, point: Point): void {
-    const record = point.at === 'register.committed' ? this.#ledger.disk(point.object) : null;
+    const record = point.at === 'register.committed' ? this.ledger.disk(point.object) : null;
     if (record !== null) this.#released.committed(record);
   }
 
@@ -53,9 +47,9 @@ export class LastCopies implements Observer {
       isOverruled(copy.block) ||
       this.#released.mayTake(copy) ||
       this.#spoiled.isTakenForTorn(record, copy.block);
-    const erased = erasedBlocks(this.#world.truthOf(record.vm), erasure);
+    const erased = erasedBlocks(this.world.truthOf(record.vm), erasure);
     if (erased.length === 0) return;
-    const all = currentCopies(this.#world, record);
+    const all = currentCopies(this.world, record);
     const lost = erased.filter((block) => {
       const copies = all.filter((copy) => copy.block === block);
       const own = copies.find((copy) => copy.file === file);
@@ -65,16 +59,16 @@ export class LastCopies implements Observer {
       return isLast && !this.#spoiled.isOutdated(own) && !isException(own);
     });
     if (lost.length === 0) return;
-    const disk = `${this.#ledger.namespace(record.vm)?.name} ${record.name}`;
+    const disk = `${this.ledger.namespace(record.vm)?.name} ${record.name}`;
     const text = `${machine.name} ${how} the last copy of block ${lost.join(', ')} in ${file}`;
-    this.#report('last-copy-kept', `${disk}: ${text}`);
+    this.report('last-copy-kept', `${disk}: ${text}`);
   }
 
   /** Null also for a disk that is being removed or replaced. */
   #wantedDiskOf(file: string): DiskRecord | null {
     const component = Replicas.componentOf(file);
-    const record = component && this.#ledger.diskOf(component);
-    const vm = record && this.#ledger.namespace(record.vm);
+    const record = component && this.ledger.diskOf(component);
+    const vm = record && this.ledger.namespace(record.vm);
     return record && vm?.disks.includes(record.id) && hasSettledContent(vm) ? record : null;
   }
 }

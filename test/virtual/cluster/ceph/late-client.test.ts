@@ -7,7 +7,7 @@ import { Cluster } from '../../../support/cluster.ts';
 it('reports the first write of a client that was opened before the present user', () => {
   const { ceph } = new Cluster({ hosts: 3, ceph: true }).world;
   const said: string[] = [];
-  const checker = new Images(ceph, null, (invariant) => said.push(invariant));
+  const checker = new Images({ world: { ceph }, report: (invariant) => said.push(invariant) });
   const image = { name: 'one' };
   const [former, present] = ['host-1', 'host-2'].map((host) => ({ host, guest: null }));
   checker.imageUsed(image, present, 200);
