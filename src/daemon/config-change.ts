@@ -18,17 +18,13 @@ export async function whileConfigLocked<Result>(
   change: () => Promise<Result>,
 ): Promise<Result> {
   const folder = dirname(resolve(configFile));
-  const handle = await open(folder).catch((error: unknown) => {
+  await using handle = await open(folder).catch((error: unknown) => {
     throw new HoldfastError('bad-request', `${folder} cannot be read: ${String(error)}`);
   });
-  try {
-    // One at a time: otherwise two calls could read the same configuration, and one would overwrite what the other
-    // changes.
-    while (!flock(handle.fd, folder)) await pause(lockRetryMs);
-    return await change();
-  } finally {
-    await handle.close();
-  }
+  // One at a time: otherwise two calls could read the same configuration, and one would overwrite what the other
+  // changes.
+  while (!flock(handle.fd, folder)) await pause(lockRetryMs);
+  return await change();
 }
 
 const blockBytes = 4096;
@@ -49,13 +45,9 @@ export async function writeConfig(path: string, text: string): Promise<void> {
     const bytes = Buffer.from(text);
     const allocatedBytes = Math.ceil(size / blockBytes) * blockBytes;
     if (!isError(error, 'disk-full') || bytes.length > allocatedBytes) throw error;
-    const handle = await open(file, 'r+');
-    try {
-      await handle.write(bytes, 0, bytes.length, 0);
-      await handle.truncate(bytes.length);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await using handle = await open(file, 'r+');
+    await handle.write(bytes, 0, bytes.length, 0);
+    await handle.truncate(bytes.length);
+    await handle.sync();
   }
 }

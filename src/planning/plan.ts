@@ -1,6 +1,5 @@
 // The plan of a move from vSphere: a verdict for each chosen VM, and the cluster that those VMs need.
 
-import { append } from '../model/primitives/multimap.ts';
 import { sum } from '../model/primitives/totals.ts';
 import { namesText } from '../model/text/names-text.ts';
 import { printable } from '../model/text/printable.ts';
@@ -69,9 +68,7 @@ export function planMove(inventory: Inventory, options: PlanOptions): Planned {
       : verdict !== 'skipped',
   );
   const sized = design && moved.length > 0 ? sizeCluster(moved, design) : null;
-  const byCluster = new Map<string, AssessedVm[]>();
-  const nameOf = clusterNamer(inventory);
-  for (const vm of vms) append(byCluster, nameOf(vm), vm);
+  const byCluster = Map.groupBy(vms, clusterNamer(inventory));
   const found = new Set(vms.flatMap(({ findings }) => findings.map(({ code }) => code)));
   const plan: MovePlan = {
     totals: totalsOf(vms),

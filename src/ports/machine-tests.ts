@@ -15,8 +15,10 @@ export interface Hardware {
 
 export interface DoctorFinding {
   readonly check: string;
+  /** `failed`: the host cannot do its work. `warning`: it can, with a drawback. */
   readonly status: 'ok' | 'warning' | 'failed' | 'skipped';
   readonly text: string;
+  /** What to do, with the command in backticks; null if there is nothing to do. */
   readonly fix: string | null;
   readonly cause?: string;
 }

@@ -82,14 +82,9 @@ export function createVmNames(
     const group = groups.get(name);
     const guess =
       group === undefined
-        ? hint(name, candidates(known))
+        ? hint(name, [...groups.keys(), ...known])
         : `; ${name} stands for ${group.length} VMs, ${group[0]} to ${group.at(-1)}`;
     return `there is no VM ${JSON.stringify(name)}${guess}`;
-  }
-
-  function* candidates(all: Iterable<string>): Iterable<string> {
-    yield* groups.keys();
-    yield* all;
   }
 
   const vm: Field<string> = (place) => {
@@ -106,18 +101,12 @@ export function createVmNames(
     return one === undefined ? undefined : [one];
   };
 
-  function vmsOf(pattern: string): readonly string[] {
-    const vms = matches.get(pattern) ?? matching(pattern, names ?? []);
-    matches.set(pattern, vms);
-    return vms;
-  }
-
   const pattern: VmNames['pattern'] = (place) => {
     const text = place.text();
     if (typeof text !== 'string' || !/^[\w.*-]+$/.test(text)) {
       return place.expected('a VM, or a pattern of VMs such as web-*');
     }
-    const vms = vmsOf(text);
+    const vms = matches.getOrInsertComputed(text, () => matching(text, names ?? []));
     if (vms.length > 0 || known === null) return { pattern: text, vms };
     return place.report(
       text.includes('*') ? `no VM matches ${text}` : (problemOf(text) ?? 'there is no such VM'),

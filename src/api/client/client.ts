@@ -89,9 +89,8 @@ export class ApiClient {
     return this.call('GET /v1/hosts');
   }
 
-  /** With `tags`, only the VMs that have them all. */
-  vms(tags?: readonly string[]): Promise<readonly VmReply[]> {
-    return this.call('GET /v1/vms', { query: { tags } });
+  vms(): Promise<readonly VmReply[]> {
+    return this.call('GET /v1/vms');
   }
 
   vm(nameOrId: string): Promise<VmDetailReply> {

@@ -6,7 +6,7 @@ import type { ErrorReply } from '../../schema/common.ts';
 import { errorTrailer } from '../../schema/protocol.ts';
 import { type InputOf, requestOf } from '../routes/call.ts';
 import { ApiError } from './errors.ts';
-import { admittedResponse, begin, parseReply } from './exchange.ts';
+import { admittedResponse, begin, parseReply, responseTo } from './exchange.ts';
 
 const route = 'GET /v1/backups/:backup/files/content';
 export type DownloadRequest = InputOf<typeof route>;
@@ -38,12 +38,7 @@ function ask(
   const call = begin(socket, requestOf(route, request)).setHeader('te', 'trailers');
   call.setTimeout(silenceMs, () => call.destroy(new Error('the host is silent')));
   signal.addEventListener('abort', () => call.destroy());
-  return new Promise((resolve, reject) => {
-    call
-      .on('error', (error) => reject(brokenOff(error)))
-      .once('response', resolve)
-      .end();
-  });
+  return responseTo(call).catch((error: unknown) => Promise.reject(brokenOff(error)));
 }
 
 async function* contentOf(response: IncomingMessage): AsyncGenerator<Buffer> {

@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
 import type { EventReply } from '../../schema/cluster/cluster.ts';
 import { type ApiRequest, requestOf } from '../routes/call.ts';
-import { linesOf, noteRemoval, type OnRemoved } from './exchange.ts';
+import { linesOf, noteRemoval, type OnRemoved, responseTo } from './exchange.ts';
 import { request } from './remote/transport.ts';
 
 const retryMs = 200;
@@ -64,32 +64,16 @@ export async function* followLines(
   }
 }
 
-function openStream(
+async function openStream(
   socketPath: string,
   path: string,
   signal: AbortSignal | undefined,
 ): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    const call = request({
-      socketPath,
-      path,
-      agent: false,
-      ...(signal === undefined ? {} : { signal }),
-    });
-    const timer = setTimeout(() => call.destroy(new Error('no answer')), silenceMs);
-    call.once('response', (response) => {
-      clearTimeout(timer);
-      if (response.statusCode === 200) return resolve(response);
-      response.destroy();
-      if (response.statusCode === 401) {
-        return reject(new HoldfastError('unauthenticated', 'The token has expired or was revoked'));
-      }
-      reject(new Error(`the host answered ${response.statusCode}`));
-    });
-    call.on('error', (error) => {
-      clearTimeout(timer);
-      reject(error);
-    });
-    call.end();
-  });
+  const call = request({ socketPath, path, agent: false, signal });
+  const response = await responseTo(call, undefined, silenceMs);
+  if (response.statusCode === 200) return response;
+  response.destroy();
+  if (response.statusCode === 401)
+    throw new HoldfastError('unauthenticated', 'The token has expired or was revoked');
+  throw new Error(`the host answered ${response.statusCode}`);
 }

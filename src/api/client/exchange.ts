@@ -1,5 +1,6 @@
 // One request to one host, with a reply in JSON or in lines.
 
+import { once } from 'node:events';
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
@@ -27,6 +28,19 @@ export function begin(socketPath: string, sent: ApiRequest): ClientRequest {
     ...(body !== undefined && { 'content-type': 'application/json' }),
   };
   return request({ socketPath, method, path, headers, agent: false });
+}
+
+/** Ends the request with this body, and resolves when the reply begins. */
+export async function responseTo(
+  call: ClientRequest,
+  body?: unknown,
+  timeoutMs?: number,
+): Promise<IncomingMessage> {
+  const giveUp = () => call.destroy(new Error('no answer'));
+  using _timer = timeoutMs === undefined ? null : setTimeout(giveUp, timeoutMs);
+  call.on('error', () => {}); // a later error ends the reply, too
+  const [response] = await once(call.end(JSON.stringify(body)), 'response');
+  return response as IncomingMessage;
 }
 
 /** The host did not answer at all. */

@@ -1,5 +1,6 @@
 // The client's side of an import (see `server/vm/open-imports.ts`). The open connection keeps the import alive.
 
+import { addAbortListener } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ErrorReply } from '../../schema/common.ts';
@@ -10,7 +11,7 @@ import type { ImportBegun, ImportEnded } from '../../schema/vm/vm-change.ts';
 import type { ImportRequestBody, VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { type ApiRequest, requestOf } from '../routes/call.ts';
 import { ApiError, createClient } from './client.ts';
-import { admittedResponse, begin, linesOf } from './exchange.ts';
+import { admittedResponse, begin, linesOf, responseTo } from './exchange.ts';
 import { withTunnels } from './remote/import-tunnel.ts';
 import { isRemote } from './remote/transport.ts';
 
@@ -269,31 +270,18 @@ async function* valuesOf(response: IncomingMessage, gone: ApiError): AsyncGenera
   throw gone;
 }
 
-function post(
+async function post(
   socketPath: string,
   request: ApiRequest,
   gone: ApiError,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    signal.throwIfAborted();
-    const call = begin(socketPath, request);
-    const leave = (): void => void call.destroy();
-    const silence = setTimeout(leave, silenceMs);
-    const settle = (): void => {
-      clearTimeout(silence);
-      signal.removeEventListener('abort', leave);
-    };
-    signal.addEventListener('abort', leave, { once: true });
-    call.on('information', () => silence.refresh());
-    call.once('response', (response) => {
-      settle();
-      resolve(response);
-    });
-    call.on('error', () => {
-      settle();
-      reject(signal.aborted ? (signal.reason as Error) : gone);
-    });
-    call.end(JSON.stringify(request.body));
+  signal.throwIfAborted();
+  const call = begin(socketPath, request);
+  using silence = setTimeout(() => call.destroy(), silenceMs);
+  using _listener = addAbortListener(signal, () => call.destroy());
+  call.on('information', () => silence.refresh());
+  return await responseTo(call, request.body).catch(() => {
+    throw signal.aborted ? signal.reason : gone;
   });
 }

@@ -1,12 +1,13 @@
 // The client side of a served disk. The open connection holds the export, and closing it ends the export at once. To
 // keep its writes, the client asks the host to finish instead, and reads on until the host has done so.
 
+import { addAbortListener } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { errorCatalogue } from '../../model/errors.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import type { ServeEndReply, ServeReply, ServeRequestBody } from '../../schema/storage/disk.ts';
 import { type ApiRequest, type ParamsOf, requestOf } from '../routes/call.ts';
-import { admittedResponse, begin, linesOf } from './exchange.ts';
+import { admittedResponse, begin, linesOf, responseTo } from './exchange.ts';
 
 /** A live host sends a keep-alive every 5 s. */
 const silenceMs = 15_000;
@@ -71,28 +72,13 @@ export async function followService(
 const notBegun = new Error('not begun');
 
 /** Without a signal it waits for the answer without a limit. */
-function post(
+async function post(
   socketPath: string,
   sent: ApiRequest,
   signal: AbortSignal | null,
 ): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    const call = begin(socketPath, sent);
-    const timer = signal
-      ? setTimeout(() => call.destroy(new Error('no answer')), beginMs)
-      : undefined;
-    const leave = () => call.destroy(notBegun);
-    if (signal?.aborted) leave();
-    signal?.addEventListener('abort', leave, { once: true });
-    call.once('response', (response) => {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', leave);
-      resolve(response);
-    });
-    call.on('error', (error) => {
-      clearTimeout(timer);
-      reject(error);
-    });
-    call.end(JSON.stringify(sent.body));
-  });
+  const call = begin(socketPath, sent);
+  using _listener = signal && addAbortListener(signal, () => call.destroy(notBegun));
+  if (signal?.aborted) call.destroy(notBegun);
+  return await responseTo(call, sent.body, signal ? beginMs : undefined);
 }

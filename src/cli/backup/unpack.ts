@@ -98,7 +98,7 @@ export class Unpacker {
   }
 
   async #write(path: Buffer, header: Header, content: AsyncIterable<Buffer>): Promise<void> {
-    const file = await open(path, 'wx', modeOf(header));
+    await using file = await open(path, 'wx', modeOf(header));
     try {
       let offset = 0;
       for await (const chunk of content) {
@@ -114,8 +114,6 @@ export class Unpacker {
     } catch (error) {
       await unlink(path);
       throw error;
-    } finally {
-      await file.close();
     }
   }
 

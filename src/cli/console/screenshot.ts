@@ -31,7 +31,7 @@ export async function replaceFile(file: string, bytes: Buffer): Promise<void> {
   }
   const target = await realpath(file).catch(() => file);
   const temporary = join(dirname(target), `.screenshot-${randomBytes(6).toString('hex')}`);
-  const signals = interruption('The screenshot'); // postponed, so that no temporary file stays
+  using _signals = interruption('The screenshot'); // postponed, so that no temporary file stays
   try {
     await writeFile(temporary, bytes, { flag: 'wx' });
     await rename(temporary, target);
@@ -40,7 +40,5 @@ export async function replaceFile(file: string, bytes: Buffer): Promise<void> {
     if (error instanceof Error)
       error.message = `Cannot write ${file}: ${error.message.split(',')[0]}`;
     throw error;
-  } finally {
-    signals.release();
   }
 }

@@ -43,15 +43,13 @@ function namesOtherFiles(header: Buffer): boolean {
 async function headerOf(path: string): Promise<Buffer | null> {
   const header = Buffer.alloc(signatureBytes);
   // Opening a FIFO would wait for its writer.
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => null);
+  await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(() => null);
   if (file === null) return null;
   try {
     await file.read(header, 0, signatureBytes, 0);
     return header;
   } catch {
     return null;
-  } finally {
-    await file.close();
   }
 }
 

@@ -65,11 +65,7 @@ async function inspect(file: string): Promise<{ image: Image; head: Buffer }> {
 
 async function readHead(path: string): Promise<Buffer> {
   const head = Buffer.alloc(headBytes);
-  const file = await open(path);
-  try {
-    await file.read(head, 0, headBytes, 0);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path);
+  await file.read(head, 0, headBytes, 0);
   return head;
 }

@@ -40,12 +40,8 @@ export async function writeImageFile<Result>(
 }
 
 export async function syncPath(path: string): Promise<void> {
-  const handle = await open(path);
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(path);
+  await handle.sync();
 }
 
 async function assertWritable({ file, overwrite }: ImageFile): Promise<void> {

@@ -67,6 +67,10 @@ export class ScratchFolder {
     await rm(this.#made.path, { recursive: true, force: true });
     await this.#made.reaper.dismiss();
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.remove();
+  }
 }
 
 /** The drives of a workstation are not the cluster's. A dry run may have no cluster. */

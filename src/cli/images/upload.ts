@@ -21,22 +21,17 @@ export async function uploadImage(
   const socket = await (await session.client()).answeringSocket();
   const [path, source] = [resolve(file), basename(file)];
   const outcome = 'The image was not added';
-  const scratch = defaultScratchFolder(session);
-  const { signal, release } = interruption('The upload', `${outcome}.`);
-  try {
-    const expected =
-      checksum === undefined ? undefined : await expectedChecksum(checksum, source, signal);
-    const folder = () => scratch.path();
-    const inspecting = inspectLibraryFile({ path, name: path, maxBytes, expected, folder, signal });
-    const { image, facts } = await session.during(`checking ${source}`, inspecting);
-    if (facts.kind !== (only ?? facts.kind))
-      throw new UsageError(`${path} is not an ISO image.`, '');
-    const fill: WriteDisks = async (disks, stop) => {
-      for (const disk of disks) await imageWriter(session, outcome)(image, disk, source, stop);
-    };
-    return await importImage(socket, { ...wanted, ...facts, source }, fill, signal);
-  } finally {
-    await scratch.remove();
-    release();
-  }
+  using stop = interruption('The upload', `${outcome}.`);
+  await using scratch = defaultScratchFolder(session);
+  const { signal } = stop;
+  const expected =
+    checksum === undefined ? undefined : await expectedChecksum(checksum, source, signal);
+  const folder = () => scratch.path();
+  const inspecting = inspectLibraryFile({ path, name: path, maxBytes, expected, folder, signal });
+  const { image, facts } = await session.during(`checking ${source}`, inspecting);
+  if (facts.kind !== (only ?? facts.kind)) throw new UsageError(`${path} is not an ISO image.`, '');
+  const fill: WriteDisks = async (disks, ended) => {
+    for (const disk of disks) await imageWriter(session, outcome)(image, disk, source, ended);
+  };
+  return await importImage(socket, { ...wanted, ...facts, source }, fill, signal);
 }

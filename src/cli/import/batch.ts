@@ -7,13 +7,9 @@ import { AlreadyReported, printVmFailure, UsageError } from '../shell/failure.ts
 import { complete, type Examined, examine, type ImportContext, type Imported } from './importer.ts';
 
 export async function importOne(file: string, context: ImportContext): Promise<void> {
-  const scratch = new ScratchFolder(context.tempDir, context);
-  try {
-    const { record, text } = await complete(await examine(file, scratch, context), context);
-    context.session.print(record, () => text);
-  } finally {
-    await scratch.remove();
-  }
+  await using scratch = new ScratchFolder(context.tempDir, context);
+  const { record, text } = await complete(await examine(file, scratch, context), context);
+  context.session.print(record, () => text);
 }
 
 /** One after the other, but warm imports side by side, so that their VMs can be shut down together. */

@@ -83,26 +83,22 @@ async function migrateAndWait(
   name: string,
   request: MigrationRequestBody,
 ): Promise<void> {
-  const interrupt = interruption('The migration');
-  try {
-    const begun = queue(session, name, request);
-    interrupt.promise
-      .catch(async () => {
-        interrupt.release();
-        const [own] = await begun;
-        await session.call('POST /v1/vms/:vm/migrate/cancel', { vm: own?.vm ?? name });
-      })
-      .catch(() => undefined); // the outcome shows whether it was cancelled
-    const ended = await followMigrations(session, await begun);
-    const moved = ended.filter(({ phase }) => phase === 'completed');
-    const failure =
-      ended.find(({ phase }) => phase === 'lost' || phase === 'failed') ??
-      ended.find(({ phase }) => phase === 'cancelled');
-    session.print(ended, () => moved.map((one) => movedText(one, request)).join(''));
-    if (failure !== undefined) throw failureOf(failure, interrupt.signal.aborted);
-  } finally {
-    interrupt.release();
-  }
+  using interrupt = interruption('The migration');
+  const begun = queue(session, name, request);
+  interrupt.promise
+    .catch(async () => {
+      interrupt.release();
+      const [own] = await begun;
+      await session.call('POST /v1/vms/:vm/migrate/cancel', { vm: own?.vm ?? name });
+    })
+    .catch(() => undefined); // the outcome shows whether it was cancelled
+  const ended = await followMigrations(session, await begun);
+  const moved = ended.filter(({ phase }) => phase === 'completed');
+  const failure =
+    ended.find(({ phase }) => phase === 'lost' || phase === 'failed') ??
+    ended.find(({ phase }) => phase === 'cancelled');
+  session.print(ended, () => moved.map((one) => movedText(one, request)).join(''));
+  if (failure !== undefined) throw failureOf(failure, interrupt.signal.aborted);
 }
 
 function movedText(migration: MigrationReply, { moveReplicas }: MigrationRequestBody): string {

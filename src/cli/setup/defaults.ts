@@ -128,18 +128,12 @@ async function askForAddress(io: Io, choices: readonly OwnAddress[]): Promise<st
   const list = choices.map((one, index) => `  ${index + 1}  ${addressText(one)}\n`).join('');
   const prompt = `Choose 1 to ${choices.length}: `;
   io.err(`At which address do the other hosts reach this machine?\n${list}${prompt}`);
-  const lines = createInterface({ input: process.stdin, terminal: false });
-  try {
-    for await (const line of lines) {
-      const answer = line.trim();
-      const chosen = choices.find(({ address }, index) =>
-        [address, `${index + 1}`].includes(answer),
-      );
-      if (chosen !== undefined) return chosen.address;
-      io.err(prompt);
-    }
-  } finally {
-    lines.close();
+  using lines = createInterface({ input: process.stdin, terminal: false });
+  for await (const line of lines) {
+    const answer = line.trim();
+    const chosen = choices.find(({ address }, index) => [address, `${index + 1}`].includes(answer));
+    if (chosen !== undefined) return chosen.address;
+    io.err(prompt);
   }
   io.err('\n');
   throw new Interrupted('No address was chosen.');

@@ -81,22 +81,18 @@ export function addCreate(group: Command, session: Session): void {
 }
 
 async function untilReady(session: Session, vm: string): Promise<Share> {
-  const line = progressLine(session);
+  using line = progressLine(session);
   const untilMs = performance.now() + patienceMs;
-  try {
-    for (;;) {
-      const share = await session.call('GET /v1/shares/:vm', { vm });
-      const { name, state, problem } = share;
-      if (state === 'ready') return share;
-      if ((state !== 'starting' && state !== 'down') || performance.now() > untilMs) {
-        const text = `Share ${name} was created, but is not ready: ${problem ?? `it is ${state}`}`;
-        const hint = `Its guest keeps trying. \`holdfast vm logs ${name}\` shows whether it can install its packages, and \`holdfast share remove ${name}\` gives up.`;
-        throw new HoldfastError('timeout', text, { hint });
-      }
-      line.show(`Waiting until NFS answers on ${name} ...`);
-      await sleep(pollMs);
+  for (;;) {
+    const share = await session.call('GET /v1/shares/:vm', { vm });
+    const { name, state, problem } = share;
+    if (state === 'ready') return share;
+    if ((state !== 'starting' && state !== 'down') || performance.now() > untilMs) {
+      const text = `Share ${name} was created, but is not ready: ${problem ?? `it is ${state}`}`;
+      const hint = `Its guest keeps trying. \`holdfast vm logs ${name}\` shows whether it can install its packages, and \`holdfast share remove ${name}\` gives up.`;
+      throw new HoldfastError('timeout', text, { hint });
     }
-  } finally {
-    line.end();
+    line.show(`Waiting until NFS answers on ${name} ...`);
+    await sleep(pollMs);
   }
 }

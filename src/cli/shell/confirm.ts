@@ -14,13 +14,9 @@ export function isInteractive(io: Io): boolean {
 /** Anything but yes is no, and so is the end of the input. */
 export async function confirm(io: Io, question: string): Promise<boolean> {
   io.err(`${question} [y/N] `);
-  const lines = createInterface({ input: process.stdin, terminal: false });
-  try {
-    for await (const line of lines) return /^y(es)?$/i.test(line.trim());
-    return false;
-  } finally {
-    lines.close();
-  }
+  using lines = createInterface({ input: process.stdin, terminal: false });
+  for await (const line of lines) return /^y(es)?$/i.test(line.trim());
+  return false;
 }
 
 /** Asks at a terminal, and throws unless the answer is yes. `what` begins the message, such as "The removal". */

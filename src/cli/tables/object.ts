@@ -2,7 +2,6 @@
 
 import { limitsText } from '../../model/disk-limits.ts';
 import { replicaCount } from '../../model/policy.ts';
-import { append } from '../../model/primitives/multimap.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { isWholeReplica } from '../../model/storage/whole-replica.ts';
 import { placesText } from '../../model/text/unreadable-text.ts';
@@ -146,9 +145,7 @@ function treeText({ text, branches = [] }: Branch, indent = ''): string {
 type Part = ObjectReply['components'][number];
 
 function mirrorsOf(components: readonly Part[]): [number, Part[]][] {
-  const mirrors = new Map<number, Part[]>();
-  for (const part of components) append(mirrors, part.mirror, part);
-  return [...mirrors];
+  return [...Map.groupBy(components, ({ mirror }) => mirror)];
 }
 
 export function replicas(

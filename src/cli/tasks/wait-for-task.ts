@@ -46,7 +46,7 @@ export async function resultOrCancel<Result>(
 }
 
 /** One line on standard error, which is redrawn at a terminal. With JSON output there is none. */
-export function progressLine(session: Session): { show(text: string): void; end(): void } {
+export function progressLine(session: Session): Disposable & { show(text: string): void } {
   let shown = { line: '', atMs: Number.NEGATIVE_INFINITY };
   return {
     show(text) {
@@ -56,7 +56,7 @@ export function progressLine(session: Session): { show(text: string): void; end(
       shown = { line, atMs: performance.now() };
       session.tell(line);
     },
-    end: () => eraseLine(session),
+    [Symbol.dispose]: () => eraseLine(session),
   };
 }
 
@@ -91,7 +91,7 @@ export async function waitForTask<Result>(
     }
     return task;
   } finally {
-    line.end();
+    eraseLine(session);
     if (!session.json && task.warning !== undefined) onWarning(task.warning);
   }
 }

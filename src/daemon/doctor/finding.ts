@@ -2,6 +2,7 @@
 
 import { installCommand } from '../../model/debian-packages.ts';
 import type { DoctorCause } from '../../model/qualification/doctor-causes.ts';
+import type { DoctorFinding } from '../../ports/machine-tests.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import type { HostDeviceReply } from '../../schema/cluster/device-pools.ts';
 import type { ListedStorage } from '../../schema/storage/ceph.ts';
@@ -28,13 +29,8 @@ export type CheckName =
   | 'raid'
   | 'ceph';
 
-export interface Finding {
+export interface Finding extends DoctorFinding {
   readonly check: CheckName;
-  /** `failed`: the host cannot do its work. `warning`: it can, with a drawback. */
-  readonly status: 'ok' | 'warning' | 'failed' | 'skipped';
-  readonly text: string;
-  /** What to do, with the command in backticks; null if there is nothing to do. */
-  readonly fix: string | null;
   /** Which problem it is, for scripts and for the report of a qualification. */
   readonly cause?: DoctorCause;
 }

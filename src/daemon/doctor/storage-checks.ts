@@ -148,21 +148,17 @@ export function cannotWrite(
 /** Overwrites one block of a file that has no name, so nothing is left behind. */
 async function timeSyncs(folder: string): Promise<number[]> {
   const path = join(folder, `.holdfast-doctor.${randomBytes(6).toString('hex')}`);
-  const file = await open(path, 'wx', 0o600);
-  try {
-    await unlink(path);
-    const durationsMs: number[] = [];
-    const endMs = performance.now() + sampleForMs;
-    do {
-      const beganMs = performance.now();
-      await file.write(randomBytes(limits.blockBytes), 0, limits.blockBytes, 0);
-      await file.datasync();
-      durationsMs.push(performance.now() - beganMs);
-    } while (durationsMs.length < samples && performance.now() < endMs);
-    return durationsMs;
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, 'wx', 0o600);
+  await unlink(path);
+  const durationsMs: number[] = [];
+  const endMs = performance.now() + sampleForMs;
+  do {
+    const beganMs = performance.now();
+    await file.write(randomBytes(limits.blockBytes), 0, limits.blockBytes, 0);
+    await file.datasync();
+    durationsMs.push(performance.now() - beganMs);
+  } while (durationsMs.length < samples && performance.now() < endMs);
+  return durationsMs;
 }
 
 async function nearestExisting(path: string): Promise<string> {

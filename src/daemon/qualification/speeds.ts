@@ -42,15 +42,11 @@ export async function measureFolder(folder: string): Promise<DeviceSpeed> {
   const path = join(folder, `.holdfast-speed.${randomBytes(6).toString('hex')}`);
   const flags = constants.O_RDWR | constants.O_CREAT;
   // Not every file system has O_DIRECT.
-  const file = await open(path, flags | constants.O_DIRECT, 0o600).catch(() =>
+  await using file = await open(path, flags | constants.O_DIRECT, 0o600).catch(() =>
     open(path, flags, 0o600),
   );
-  try {
-    await unlink(path);
-    return await measure(file);
-  } finally {
-    await file.close();
-  }
+  await unlink(path);
+  return await measure(file);
 }
 
 async function measure(file: FileHandle): Promise<DeviceSpeed> {

@@ -33,50 +33,38 @@ export class UpdateScript {
   /** `command` is called only if the script is to start. */
   async run(name: string, command: () => Promise<readonly string[]>): Promise<ScriptState> {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });
-    const lock = await open(this.#path('lock'), 'a');
-    try {
-      if (!flock(lock.fd, this.#path('lock'))) return 'running';
-      if ((await this.#read('run')) !== name)
-        return await this.#start(name, await command(), lock.fd);
-      const status = await this.#read('status');
-      return /^\d+\n$/.test(status) ? { status: Number(status) } : 'lost';
-    } finally {
-      await lock.close();
-    }
+    await using lock = await open(this.#path('lock'), 'a');
+    if (!flock(lock.fd, this.#path('lock'))) return 'running';
+    if ((await this.#read('run')) !== name)
+      return await this.#start(name, await command(), lock.fd);
+    const status = await this.#read('status');
+    return /^\d+\n$/.test(status) ? { status: Number(status) } : 'lost';
   }
 
   async output(): Promise<string> {
-    const log = await open(this.#path('log')).catch(() => null);
+    await using log = await open(this.#path('log')).catch(() => null);
     if (log === null) return '';
-    try {
-      const position = Math.max(0, (await log.stat()).size - maxOutputBytes);
-      const { buffer, bytesRead } = await log.read({
-        buffer: Buffer.alloc(maxOutputBytes),
-        position,
-      });
-      return buffer.toString('utf8', 0, bytesRead);
-    } finally {
-      await log.close();
-    }
+    const position = Math.max(0, (await log.stat()).size - maxOutputBytes);
+    const { buffer, bytesRead } = await log.read({
+      buffer: Buffer.alloc(maxOutputBytes),
+      position,
+    });
+    return buffer.toString('utf8', 0, bytesRead);
   }
 
   async #start(name: string, command: readonly string[], lock: number): Promise<ScriptState> {
     await rm(this.#path('status'), { force: true });
     await writeFile(this.#path('run'), name);
-    const log = await open(this.#path('log'), 'w', 0o600);
-    try {
-      const child = spawn('/bin/sh', ['-c', wrapper, this.#path('status'), ...command], {
-        cwd: '/',
-        env: environment,
-        detached: true,
-        stdio: ['ignore', log.fd, log.fd, lock],
-      });
-      child.unref();
-      await once(child, 'spawn');
-      return 'running';
-    } finally {
-      await log.close();
-    }
+    await using log = await open(this.#path('log'), 'w', 0o600);
+    const child = spawn('/bin/sh', ['-c', wrapper, this.#path('status'), ...command], {
+      cwd: '/',
+      env: environment,
+      detached: true,
+      stdio: ['ignore', log.fd, log.fd, lock],
+    });
+    child.unref();
+    await once(child, 'spawn');
+    return 'running';
   }
 
   #path(name: string): string {

@@ -112,15 +112,11 @@ async function parsed(path: string, parser: (text: string) => unknown): Promise<
 
 /** The last whole lines of a file. */
 async function tail(path: string, maxBytes: number): Promise<string> {
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  try {
-    const start = Math.max(0, (await file.stat()).size - maxBytes);
-    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(maxBytes), 0, maxBytes, start);
-    const text = buffer.toString('utf8', 0, bytesRead);
-    return start === 0 ? text : text.replace(/^[^\n]*\n?/, '');
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const start = Math.max(0, (await file.stat()).size - maxBytes);
+  const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(maxBytes), 0, maxBytes, start);
+  const text = buffer.toString('utf8', 0, bytesRead);
+  return start === 0 ? text : text.replace(/^[^\n]*\n?/, '');
 }
 
 function output(command: string, ...args: string[]): Promise<string> {

@@ -97,22 +97,18 @@ async function trim(path: string): Promise<void> {
   const kept = keptBytes[await placeOf(path)];
   const { size, blocks } = await stat(path);
   if (blocks * 512 <= 2 * kept) return;
-  const file = await open(path, 'r+');
-  try {
-    await new Promise<void>((resolve, reject) => {
-      punchHole(file.fd, 0, size - kept, (outcome) => {
-        if (outcome === 'punched') resolve();
-        else
-          reject(
-            outcome === 'unsupported'
-              ? new Error(`the file system of ${path} does not support holes`)
-              : outcome,
-          );
-      });
+  await using file = await open(path, 'r+');
+  await new Promise<void>((resolve, reject) => {
+    punchHole(file.fd, 0, size - kept, (outcome) => {
+      if (outcome === 'punched') resolve();
+      else
+        reject(
+          outcome === 'unsupported'
+            ? new Error(`the file system of ${path} does not support holes`)
+            : outcome,
+        );
     });
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Bounds the logs and reserves space for starting guests, until stopped. A failure is harmless and is logged once. */

@@ -17,21 +17,19 @@ export const localDatastore: Datastore = {
   realPath: async (path) => (await realpath(path).catch(nullIfAbsent)) ?? path,
   async read(path, offset, length) {
     // Opening a FIFO would wait for a writer.
-    const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(nullIfAbsent);
+    await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(
+      nullIfAbsent,
+    );
     if (file === null) throw new SourceError(`There is no file ${path}`);
-    try {
-      if (!(await file.stat()).isFile()) throw new SourceError(`${path} is not a regular file`);
-      const bytes = Buffer.allocUnsafe(length);
-      let filled = 0;
-      while (filled < length) {
-        const { bytesRead } = await file.read(bytes, filled, length - filled, offset + filled);
-        if (bytesRead === 0) break;
-        filled += bytesRead;
-      }
-      return bytes.subarray(0, filled);
-    } finally {
-      await file.close();
+    if (!(await file.stat()).isFile()) throw new SourceError(`${path} is not a regular file`);
+    const bytes = Buffer.allocUnsafe(length);
+    let filled = 0;
+    while (filled < length) {
+      const { bytesRead } = await file.read(bytes, filled, length - filled, offset + filled);
+      if (bytesRead === 0) break;
+      filled += bytesRead;
     }
+    return bytes.subarray(0, filled);
   },
   async list(folder) {
     const isFolder = (await stat(folder).catch(nullIfAbsent))?.isDirectory() === true;
@@ -40,14 +38,12 @@ export const localDatastore: Datastore = {
   async holeEnd(path, offset) {
     if (process.platform !== 'linux') return offset;
     const { nextData } = await import('../../platform/linux/seek-data.ts');
-    const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(nullIfAbsent);
+    await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(
+      nullIfAbsent,
+    );
     if (file === null) return offset;
-    try {
-      const next = await new Promise<number>((resolve) => nextData(file.fd, offset, resolve));
-      return Math.min(next, (await file.stat()).size);
-    } finally {
-      await file.close();
-    }
+    const next = await new Promise<number>((resolve) => nextData(file.fd, offset, resolve));
+    return Math.min(next, (await file.stat()).size);
   },
   close() {},
 };

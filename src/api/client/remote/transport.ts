@@ -48,24 +48,20 @@ export function request(
     readonly socketPath: string;
     readonly headers?: http.OutgoingHttpHeaders | undefined;
   },
-  onResponse?: (response: http.IncomingMessage) => void,
 ): http.ClientRequest {
   const { socketPath, headers, ...rest } = options;
   const remote = remotes.get(socketPath);
   // Otherwise Node derives a server name, for which it compiles a large pattern of IPv6 addresses.
   const local = { ...options, servername: '' };
-  if (remote === undefined) return plainRequest(local, onResponse);
+  if (remote === undefined) return plainRequest(local);
   const authorization = remote.token === null ? {} : { authorization: `Bearer ${remote.token}` };
   // Loading TLS would take a tenth of the time of a local command.
-  return process.getBuiltinModule('node:https').request(
-    {
-      ...rest,
-      ...hostAndPort(socketPath),
-      ...trustOptions(remote.ca),
-      headers: { ...headers, ...authorization },
-    },
-    onResponse,
-  );
+  return process.getBuiltinModule('node:https').request({
+    ...rest,
+    ...hostAndPort(socketPath),
+    ...trustOptions(remote.ca),
+    headers: { ...headers, ...authorization },
+  });
 }
 
 /** A cluster CA certifies only that cluster's hosts as servers, and by their names rather than their addresses. Any of

@@ -121,38 +121,34 @@ function printRestored(session: Session, { id, name }: VmReply): void {
 
 /** `vm` is an id. Shows the progress. Rejects when only damage is left, unless a user has accepted that. */
 export async function untilRestored(session: Session, vm: string): Promise<VmReply> {
-  const line = progressLine(session);
-  try {
-    for (let filled: string | undefined; ; await sleep(pollMs)) {
-      const found = await session.call('GET /v1/vms/:vm', { vm }).catch((cause: unknown) => {
-        if (!(cause instanceof ApiError) || cause.code !== 'unknown-vm') throw cause;
-        const text = 'The restore was cancelled, or its VM was removed';
-        throw new HoldfastError('unknown-vm', text, { hint: '', cause });
-      });
-      const { name, spec, objects, liveRestore: restore } = found;
-      const stores = [
-        ...objects.map((one) => ({ name: one.name, id: one.object })),
-        ...spec.disks.flatMap((one) => ('image' in one ? { name: one.name, id: one.image } : [])),
-      ];
-      if (restore === undefined) {
-        // The end of a restore leaves the VM the objects and images that were filled.
-        if (filled === undefined || stores.some(({ id }) => id === filled)) return found;
-        const text = `The restore was cancelled, and VM ${name} has its former disks`;
-        throw new HoldfastError('stopped', text, { hint: '' });
-      }
-      const { disks = {}, acceptedBytes: accepted = 0 } = spec.snapshots?.[0]?.restore ?? {};
-      if (restore.keepsFormerDisks) filled = stores.find((one) => one.name in disks)?.id;
-      if (restore.state === 'damaged' && accepted < restore.missingBytes) {
-        const text = `VM ${name} is restored except for ${roundSize(restore.missingBytes)}, for which it gets I/O errors. The backup is damaged in ${restore.damage}`;
-        const back = restore.keepsFormerDisks
-          ? ` Or go back to its former disks: \`holdfast backup live cancel ${name}\`.`
-          : '';
-        const hint = advise`Put an intact copy of that file into the repository, and the restore ends within a minute. Or take zeros instead: ${action('POST /v1/vms/:vm/live-restore/accept', { vm: name })}.${back}`;
-        throw new HoldfastError('backup-damaged', text, { hint });
-      }
-      line.show(`Restore VM ${name} ... ${liveRestoreText(restore)}`);
+  using line = progressLine(session);
+  for (let filled: string | undefined; ; await sleep(pollMs)) {
+    const found = await session.call('GET /v1/vms/:vm', { vm }).catch((cause: unknown) => {
+      if (!(cause instanceof ApiError) || cause.code !== 'unknown-vm') throw cause;
+      const text = 'The restore was cancelled, or its VM was removed';
+      throw new HoldfastError('unknown-vm', text, { hint: '', cause });
+    });
+    const { name, spec, objects, liveRestore: restore } = found;
+    const stores = [
+      ...objects.map((one) => ({ name: one.name, id: one.object })),
+      ...spec.disks.flatMap((one) => ('image' in one ? { name: one.name, id: one.image } : [])),
+    ];
+    if (restore === undefined) {
+      // The end of a restore leaves the VM the objects and images that were filled.
+      if (filled === undefined || stores.some(({ id }) => id === filled)) return found;
+      const text = `The restore was cancelled, and VM ${name} has its former disks`;
+      throw new HoldfastError('stopped', text, { hint: '' });
     }
-  } finally {
-    line.end();
+    const { disks = {}, acceptedBytes: accepted = 0 } = spec.snapshots?.[0]?.restore ?? {};
+    if (restore.keepsFormerDisks) filled = stores.find((one) => one.name in disks)?.id;
+    if (restore.state === 'damaged' && accepted < restore.missingBytes) {
+      const text = `VM ${name} is restored except for ${roundSize(restore.missingBytes)}, for which it gets I/O errors. The backup is damaged in ${restore.damage}`;
+      const back = restore.keepsFormerDisks
+        ? ` Or go back to its former disks: \`holdfast backup live cancel ${name}\`.`
+        : '';
+      const hint = advise`Put an intact copy of that file into the repository, and the restore ends within a minute. Or take zeros instead: ${action('POST /v1/vms/:vm/live-restore/accept', { vm: name })}.${back}`;
+      throw new HoldfastError('backup-damaged', text, { hint });
+    }
+    line.show(`Restore VM ${name} ... ${liveRestoreText(restore)}`);
   }
 }

@@ -326,19 +326,14 @@ export class VmMove {
     context: ImportContext,
     use: (examined: Examined) => Promise<Result>,
   ): Promise<Result> {
-    const scratch = new ScratchFolder(context.tempDir, context);
-    let examined: Examined | undefined;
-    try {
-      examined = await examine(this.#entry.source, scratch, context);
-      const { name, disks } = examined.plan.body;
-      this.name = name;
-      this.mappings = mappingUseOf(examined.source, context.options.networks);
-      this.share.expectedBytes = sum(disks.map(({ sizeBytes = 0 }) => sizeBytes));
-      return await use(examined);
-    } finally {
-      await examined?.plan.scratch?.remove();
-      await scratch.remove();
-    }
+    await using scratch = new ScratchFolder(context.tempDir, context);
+    const examined = await examine(this.#entry.source, scratch, context);
+    await using _downloads = examined.plan.scratch;
+    const { name, disks } = examined.plan.body;
+    this.name = name;
+    this.mappings = mappingUseOf(examined.source, context.options.networks);
+    this.share.expectedBytes = sum(disks.map(({ sizeBytes = 0 }) => sizeBytes));
+    return await use(examined);
   }
 
   /** They are stored with the VM, because the command that imports it may never reach its table. */

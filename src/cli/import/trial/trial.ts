@@ -39,15 +39,10 @@ export async function tryOne(
   order: TrialOrder,
   context: ImportContext,
 ): Promise<Trial> {
-  const scratch = new ScratchFolder(context.tempDir, context);
-  let examined: Examined | undefined;
-  try {
-    examined = await examine(file, scratch, context);
-    return await run(examined, order, context);
-  } finally {
-    await examined?.plan.scratch?.remove();
-    await scratch.remove();
-  }
+  await using scratch = new ScratchFolder(context.tempDir, context);
+  const examined = await examine(file, scratch, context);
+  await using _downloads = examined.plan.scratch;
+  return await run(examined, order, context);
 }
 
 async function run(

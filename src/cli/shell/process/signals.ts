@@ -3,7 +3,7 @@
 import { Interrupted } from '../failure.ts';
 import { watchHangup } from './hangup.ts';
 
-export interface Interruption {
+export interface Interruption extends Disposable {
   readonly signal: AbortSignal;
   /** Rejects when interrupted. */
   readonly promise: Promise<never>;
@@ -12,7 +12,7 @@ export interface Interruption {
   release(): void;
 }
 
-/** Handles signals until `release`. `what` names in the message what was interrupted; `hint` follows it. */
+/** Handles signals until it is released or disposed of. `what` names in the message what was interrupted; `hint` follows it. */
 export function interruption(what: string, hint?: string): Interruption {
   const controller = new AbortController();
   const { signal } = controller;
@@ -25,14 +25,11 @@ export function interruption(what: string, hint?: string): Interruption {
     controller.abort(new Interrupted(`${what} was interrupted by ${name}.`, hint));
   const exitIfHungUp = watchHangup();
   for (const name of names) process.on(name, interrupt);
-  return {
-    signal,
-    promise,
-    abort: (reason) => controller.abort(reason),
-    release() {
-      for (const name of names) process.off(name, interrupt);
-      // At the exit, because the caller may have more to clean up.
-      if (exitIfHungUp !== null) process.once('exit', exitIfHungUp);
-    },
-  };
+  function release(): void {
+    for (const name of names) process.off(name, interrupt);
+    // At the exit, because the caller may have more to clean up.
+    if (exitIfHungUp !== null) process.once('exit', exitIfHungUp);
+  }
+  const abort = (reason: Error): void => controller.abort(reason);
+  return { signal, promise, abort, release, [Symbol.dispose]: release };
 }
