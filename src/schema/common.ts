@@ -129,6 +129,11 @@ export const Flag = Type.Boolean({ description: 'true or false' });
 /** A flag in a query string. */
 export const QueryFlag = Type.Enum(['true', 'false'], { description: 'true or false' });
 
+/** A switch of a request. */
+export const flag = (meaning: string, defaultText = '`false`') =>
+  optional(Flag, meaning, defaultText);
+export const queryFlag = (meaning: string) => optional(QueryFlag, meaning, '`false`');
+
 const nameOf = ({ pattern, syntax }: NameRule) => Type.String({ pattern, description: syntax });
 
 export const Name = nameOf(labelRule);

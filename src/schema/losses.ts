@@ -1,11 +1,9 @@
 // Schemas of the parts that a copy of a disk lacks, and of the request to go on without them.
 
-import { closed, Flag, integer, objects, optional, text } from './common.ts';
+import { closed, flag, integer, objects, optional, text } from './common.ts';
 
-export const skipUnreadable = optional(
-  Flag,
+export const skipUnreadable = flag(
   'Copy around blocks that no replica can read, instead of failing. The copy has zeros there, and lists them.',
-  '`false`',
 );
 
 export const lacksWith = (maxRanges: number) =>

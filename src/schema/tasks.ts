@@ -15,7 +15,7 @@ import {
   numberOrNull,
   objects,
   optional,
-  QueryFlag,
+  queryFlag,
   subjects,
   text,
   textOrNull,
@@ -30,7 +30,7 @@ export const TaskParamsSchema = closed({
 });
 
 export const TaskQuerySchema = closed({
-  active: optional(QueryFlag, '`true`: only tasks that are queued or running.', '`false`'),
+  active: queryFlag('`true`: only tasks that are queued or running.'),
   failedSince: optional(
     Time,
     'With `active`: also the tasks that have failed at or after this time, in milliseconds since 1970, unless the same work has succeeded since.',

@@ -9,8 +9,8 @@ import {
   between,
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   forCluster,
   type Infer,
   integer,
@@ -68,10 +68,8 @@ export const repositoryKeys = {
   ),
 };
 
-export const newRepository = optional(
-  Flag,
+export const newRepository = flag(
   'Create the repository even where the cluster misses one, and so takes the share for unmounted.',
-  '`false`',
 );
 
 const Count = between(1, 10_000);
@@ -182,18 +180,12 @@ export const PruneRequestSchema = closed({
     'The zone of the days that `keep` counts.',
     "that of the VM's schedules, or UTC",
   ),
-  inherited: optional(
-    Flag,
+  inherited: flag(
     'For `keep`, count the backups from before a restore as those of the restored VM. This declares that its original is gone for good.',
-    '`false`',
   ),
   backups: optional(BackupIds, 'Remove these backups. It excludes `keep` and `vm`.'),
-  interrupted: optional(
-    Flag,
-    'Also remove the data that interrupted backups keep for their next attempt.',
-    '`false`',
-  ),
-  dryRun: optional(Flag, 'Only say what would be removed.', '`false`'),
+  interrupted: flag('Also remove the data that interrupted backups keep for their next attempt.'),
+  dryRun: flag('Only say what would be removed.'),
 });
 
 const StorageName = textUpTo(128, 'a name');
@@ -227,16 +219,12 @@ export const RestoreRequestSchema = closed({
     'the pools of the same names',
   ),
   addresses: CopyAddresses,
-  allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),
-  salvage: optional(
-    Flag,
+  allowDegraded: flag('Create the VM even if too few hosts are up.'),
+  salvage: flag(
     'Write zeros for what the backup lacks, and unless the restore is live for what is damaged, instead of failing.',
-    '`false`',
   ),
-  live: optional(
-    Flag,
+  live: flag(
     'Start the VM at once, and fill its disks meanwhile. The task ends with the start, and `liveRestore` of the VM shows the rest.',
-    '`false`',
   ),
 });
 

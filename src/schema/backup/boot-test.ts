@@ -5,7 +5,7 @@ import {
   between,
   boolean,
   closed,
-  Flag,
+  flag,
   type Infer,
   integer,
   optional,
@@ -16,10 +16,8 @@ import { BackupId, RestoreRequestSchema, repositoryKeys } from './backups.ts';
 
 const { storage, policy } = RestoreRequestSchema.properties;
 
-export const salvage = optional(
-  Flag,
+export const salvage = flag(
   'Accept zeros in the place of blocks that the original could not read.',
-  '`false`',
 );
 
 export const TestRequestSchema = closed({

@@ -1,6 +1,6 @@
 // Schemas of the request to copy backups to another repository, and of its task's result.
 
-import { closed, Flag, field, type Infer, integer, objects, optional, text } from '../common.ts';
+import { closed, field, flag, type Infer, integer, objects, optional, text } from '../common.ts';
 import { newRepository, repositoryKeys, VerifyRequestSchema } from './backups.ts';
 import { reusedBytes } from './create.ts';
 
@@ -15,10 +15,8 @@ export const CopyRequestSchema = closed({
     'The file with the key of that directory.',
     'the key of `repository`',
   ),
-  unencrypted: optional(
-    Flag,
+  unencrypted: flag(
     'Allow copies of encrypted backups to be plain. A new directory then gets no key, unless `toKeyFile` names one.',
-    '`false`',
   ),
   newRepository,
 });

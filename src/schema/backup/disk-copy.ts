@@ -2,8 +2,8 @@
 
 import {
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   marked,
   optional,
@@ -33,10 +33,8 @@ const DiskCopySourceSchema = closed({
     'With `backup`: the name of the repository, or its directory on the hosts.',
   ),
   keyFile: repositoryKeys.keyFile,
-  salvage: optional(
-    Flag,
+  salvage: flag(
     'With `backup`: write zeros for what it lacks or what is damaged, instead of failing.',
-    '`false`',
   ),
   binItem: optional(
     marked('binItem', textUpTo(128, 'the name or the id of an item')),

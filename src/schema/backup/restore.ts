@@ -4,8 +4,8 @@ import { Type } from 'typebox';
 import { restoresPerHost } from '../../model/backup/backup.ts';
 import {
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   number,
   objects,
@@ -33,12 +33,8 @@ export const ReplaceRequestSchema = closed({
     'With `salvage`: the most that may be lost. Beyond that, the VM keeps its disks.',
     'what the backup is known to lack',
   ),
-  removeSnapshots: optional(Flag, 'Accept that the VM loses its snapshots.', '`false`'),
-  purge: optional(
-    Flag,
-    'Delete the replaced disks, instead of keeping them in the recycle bin.',
-    '`false`',
-  ),
+  removeSnapshots: flag('Accept that the VM loses its snapshots.'),
+  purge: flag('Delete the replaced disks, instead of keeping them in the recycle bin.'),
 });
 export type ReplaceRequestBody = Infer<typeof ReplaceRequestSchema>;
 
@@ -79,7 +75,7 @@ export const RestoreAllRequestSchema = closed({
     'How many VMs each host restores at a time.',
     String(restoresPerHost.default),
   ),
-  dryRun: optional(Flag, 'Only say what would be restored.', '`false`'),
+  dryRun: flag('Only say what would be restored.'),
 });
 export type RestoreAllRequestBody = Infer<typeof RestoreAllRequestSchema>;
 

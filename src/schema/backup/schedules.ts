@@ -5,8 +5,8 @@ import { scheduleStates } from '../../model/backup/schedule.ts';
 import { calendarSyntax, maxCalendarLength } from '../../model/calendar/calendar.ts';
 import {
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   marked,
   Name,
@@ -41,7 +41,7 @@ export const scheduleSettings = {
     'no copies',
   ),
   copyKeep: optional(RetentionSchema, 'Which of the copies it keeps.', 'like `keep`'),
-  copyUnencrypted: optional(Flag, 'Allow the copies of encrypted backups to be plain.', '`false`'),
+  copyUnencrypted: flag('Allow the copies of encrypted backups to be plain.'),
   verify: optional(
     Calendar,
     "The first run after each of these times also verifies the VM's backups.",
@@ -59,11 +59,7 @@ const run = {
   startedAt: number('Milliseconds since 1970.'),
 };
 
-export const unencrypted = optional(
-  Flag,
-  'Allow a move from an encrypted repository to a plain one.',
-  '`false`',
-);
+export const unencrypted = flag('Allow a move from an encrypted repository to a plain one.');
 
 export const BackupScheduleRequestSchema = closed({
   ...scheduleSettings,

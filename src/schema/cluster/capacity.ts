@@ -8,6 +8,7 @@ import {
   closed,
   Flag,
   field,
+  flag,
   HostIdText,
   HostName,
   type Infer,
@@ -33,7 +34,7 @@ const names = (what: string) =>
 export const WhatIfRequestSchema = closed({
   hosts: optional(names('host'), 'Hosts that fail at once.'),
   sites: optional(names('site'), 'Sites whose hosts fail with them.'),
-  pairs: optional(Flag, 'Check each pair of hosts. Excludes `hosts` and `sites`.', '`false`'),
+  pairs: flag('Check each pair of hosts. Excludes `hosts` and `sites`.'),
 });
 
 const LostVm = closed({
@@ -85,11 +86,7 @@ export const AdmissionRequestSchema = closed({
     'Number of host failures to keep memory for; 0 turns admission control off.',
     'unchanged, or 1',
   ),
-  siteFailure: optional(
-    Flag,
-    'Also keep memory for the loss of any one site.',
-    'unchanged, or `false`',
-  ),
+  siteFailure: flag('Also keep memory for the loss of any one site.', 'unchanged, or `false`'),
   action: optional(action, 'What becomes of a start that would use it.', 'unchanged, or `warn`'),
 });
 

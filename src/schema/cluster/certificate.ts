@@ -5,8 +5,8 @@ import { caPhases } from '../../model/ca-rotation.ts';
 import {
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   HostName,
   type Infer,
   objectOrNull,
@@ -87,9 +87,7 @@ export const CaFinishRequestSchema = closed({
     'Hosts that need not confirm the new CA. Those that do not are cut off.',
     'none',
   ),
-  force: optional(
-    Flag,
+  force: flag(
     'Go on although such a host is connected, no host has the new key, or another operation on the whole cluster is under way.',
-    '`false`',
   ),
 });

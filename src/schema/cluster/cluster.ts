@@ -19,7 +19,7 @@ import {
   numberOrNull,
   objects,
   optional,
-  QueryFlag,
+  queryFlag,
   SubjectSchema,
   subjects,
   text,
@@ -50,12 +50,12 @@ export const HostParamsSchema = closed({
 });
 
 export const HostQuerySchema = Type.Object({
-  load: optional(QueryFlag, 'Ask the hosts for their load.', '`false`'),
-  repair: optional(QueryFlag, 'Add the repair of each device.', '`false`'),
+  load: queryFlag('Ask the hosts for their load.'),
+  repair: queryFlag('Add the repair of each device.'),
 });
 
 export const HostRemovalSchema = closed({
-  force: optional(QueryFlag, 'Remove the host even if data may be lost with it.', '`false`'),
+  force: queryFlag('Remove the host even if data may be lost with it.'),
 });
 
 const Fullness = Type.Enum(['ok', 'nearFull', 'full']);

@@ -5,8 +5,8 @@ import { memberStates, poolLimits } from '../../model/passthrough/pool.ts';
 import {
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   forCluster,
   HostName,
   type Infer,
@@ -127,8 +127,7 @@ export const DevicePoolChangeSchema = closed({
 export const PoolDeviceRequestSchema = closed({
   host,
   address: field(textUpTo(64), 'Its PCI address or USB port.'),
-  force: optional(
-    Flag,
+  force: flag(
     'Add it despite an obstacle that can be cured. No guest gets it until then.',
     'false',
   ),

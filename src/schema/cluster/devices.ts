@@ -5,15 +5,14 @@ import { encryptions } from '../../model/device.ts';
 import {
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   integer,
   number,
   numberOrNull,
   objects,
-  optional,
-  QueryFlag,
+  queryFlag,
   text,
   textOrNull,
   textUpTo,
@@ -28,14 +27,12 @@ export const DeviceParamsSchema = closed({
 });
 
 export const DeviceDrainRequestSchema = closed({
-  force: optional(Flag, 'Begin even if some replicas cannot move now.', '`false`'),
+  force: flag('Begin even if some replicas cannot move now.'),
 });
 
 export const DeviceRemovalSchema = closed({
-  force: optional(
-    QueryFlag,
+  force: queryFlag(
     'Also remove a failed device that has replicas, or one with files that no disk uses.',
-    '`false`',
   ),
 });
 
@@ -71,7 +68,7 @@ const required = boolean('Whether replicas and votes are kept off devices that a
 
 export const EncryptionRequestSchema = closed({
   required,
-  force: optional(Flag, 'Require it even if some replicas or votes cannot move now.', '`false`'),
+  force: flag('Require it even if some replicas or votes cannot move now.'),
 });
 
 const encryptionStatus = {

@@ -7,6 +7,7 @@ import {
   closed,
   Flag,
   field,
+  flag,
   type Infer,
   integer,
   integerOrNull,
@@ -52,10 +53,9 @@ export type PlannedRestart = Infer<typeof PlannedRestarts>[number];
 
 export const MaintenanceRequestSchema = closed({
   on: field(Flag, 'Begin or end the maintenance.'),
-  evacuateData: optional(Flag, 'Also move its replicas and votes to other hosts.', 'unchanged'),
-  force: optional(Flag, 'Begin it even if objects depend on the host.', '`false`'),
-  allowRestart: optional(
-    Flag,
+  evacuateData: flag('Also move its replicas and votes to other hosts.', 'unchanged'),
+  force: flag('Begin it even if objects depend on the host.'),
+  allowRestart: flag(
     'Shut down the VMs with PCI or USB devices, so that HA starts them elsewhere or afterwards. Otherwise they stay, as `blocked`.',
     'unchanged',
   ),

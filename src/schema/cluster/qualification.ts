@@ -6,8 +6,8 @@ import { qualificationLimits, stepNames } from '../../model/qualification/steps.
 import {
   between,
   closed,
-  Flag,
   field,
+  flag,
   HostName,
   type Infer,
   integer,
@@ -35,7 +35,7 @@ const Network = closed({
 });
 
 export const QualificationRequestSchema = closed({
-  disruptive: optional(Flag, 'Also the load and the drills. All VMs must be off.', '`false`'),
+  disruptive: flag('Also the load and the drills. All VMs must be off.'),
   loadMs: optional(between(loadMs.min, loadMs.max), 'How long the load lasts.', '10 minutes'),
   pullPower: optional(
     HostName,

@@ -7,6 +7,7 @@ import {
   closed,
   Flag,
   field,
+  flag,
   type Infer,
   integer,
   Name,
@@ -37,10 +38,8 @@ export const HostSiteRequestSchema = closed({
     'More hosts that get this site. If the change is refused, no host changes.',
     'none',
   ),
-  force: optional(
-    Flag,
+  force: flag(
     "Also take the last host out of the preferred site or of one that a VM requires, or make the VMs' required rules contradict each other.",
-    '`false`',
   ),
 });
 export type HostSiteBody = Infer<typeof HostSiteRequestSchema>;
@@ -57,9 +56,8 @@ export type HostSiteReply = Infer<typeof HostSiteSchema>;
 
 export const SiteMaintenanceRequestSchema = closed({
   on: field(Flag, 'Begin or end the maintenance.'),
-  force: optional(Flag, 'Begin it even if objects or running VMs depend on the site.', '`false`'),
-  allowRestart: optional(
-    Flag,
+  force: flag('Begin it even if objects or running VMs depend on the site.'),
+  allowRestart: flag(
     'Shut down the VMs with PCI or USB devices, so that HA starts them in another site.',
     'unchanged',
   ),

@@ -5,8 +5,8 @@ import { rebootChoices, updateStates, updateSteps } from '../../model/ha/update.
 import {
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   HostName,
   type Infer,
   integer,
@@ -34,13 +34,10 @@ export const UpdateRequestSchema = closed({
     'all; the master and the host that is asked come last',
   ),
   reboot: optional(Reboot, 'Whether a host reboots after its script. `auto`: if needed.', '`auto`'),
-  allowDowntime: optional(
-    Flag,
+  allowDowntime: flag(
     'Go on although VMs cannot migrate, or objects are inaccessible without a host. A reboot shuts such guests down or pauses them.',
-    '`false`',
   ),
-  allowRestart: optional(
-    Flag,
+  allowRestart: flag(
     'Shut down each VM with a PCI or USB device in the turn of its host, so that HA starts it elsewhere or afterwards.',
     '`allowDowntime`',
   ),
@@ -49,8 +46,8 @@ export type UpdateRequest = Infer<typeof UpdateRequestSchema>;
 
 export const UpdateResumeSchema = closed({
   skip: optional(HostNames, 'Hosts to leave out. One that is in maintenance stays so.'),
-  allowDowntime: optional(Flag, 'As for the start.', 'unchanged'),
-  allowRestart: optional(Flag, 'As for the start.', 'unchanged'),
+  allowDowntime: flag('As for the start.', 'unchanged'),
+  allowRestart: flag('As for the start.', 'unchanged'),
 });
 export type UpdateResume = Infer<typeof UpdateResumeSchema>;
 

@@ -1,7 +1,7 @@
 // Schemas of the trial of an import: a boot test of a temporary copy.
 
 import { holdMs, TestRequestSchema } from '../backup/boot-test.ts';
-import { closed, type ErrorReply, Flag, type Infer, optional, VmNameOrId } from '../common.ts';
+import { closed, type ErrorReply, flag, type Infer, optional, VmNameOrId } from '../common.ts';
 import type { Outcome } from '../standby/promotion.ts';
 import { GuestConversionRequestSchema } from '../vm/guest-conversion.ts';
 import { VmRequestSchema } from '../vm/vm-request.ts';
@@ -9,7 +9,7 @@ import { VmRequestSchema } from '../vm/vm-request.ts';
 const TrialOptionsSchema = closed({
   timeoutMs: TestRequestSchema.properties.timeoutMs,
   holdMs,
-  convert: optional(Flag, 'Convert the guest of the copy to virtio before it boots.', '`false`'),
+  convert: flag('Convert the guest of the copy to virtio before it boots.'),
   ...GuestConversionRequestSchema.properties,
   beside: optional(
     VmNameOrId,

@@ -7,8 +7,8 @@ import {
   between,
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   integer,
   marked,
@@ -158,7 +158,7 @@ export const AdoptionParamsSchema = closed({
 
 export const AdoptionRequestSchema = closed({
   group: optional(Name, "Name or id of the cluster's group.", "the orphan's name"),
-  replace: optional(Flag, "Accepts that the cluster's group has other rules.", 'false'),
+  replace: flag("Accepts that the cluster's group has other rules.", 'false'),
 });
 
 export const AdoptionSchema = closed({ ...FirewallGroupSchema.properties, behind });

@@ -16,8 +16,8 @@ import {
   between,
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   HostName,
   type Infer,
   integer,
@@ -119,7 +119,7 @@ export const InterfaceEntrySchema = closed({
     ),
     'Fixed IPv4 and IPv6 addresses, each with its prefix length.',
   ),
-  dhcp: optional(Flag, 'Take an IPv4 address, a gateway and name servers from DHCP.', '`false`'),
+  dhcp: flag('Take an IPv4 address, a gateway and name servers from DHCP.'),
   gateways: optional(listOf(Ip, 2, 'IP addresses'), 'The default gateway, for each IP version.'),
   routes: optional(
     listOf(
@@ -167,15 +167,9 @@ export const NetworkRequestSchema = closed({
     'Change only these hosts, in this order.',
     'all; the master and the host that is asked come last',
   ),
-  takeOver: optional(
-    Flag,
-    'Take over interfaces that another program manages, or that were set up by hand.',
-    '`false`',
-  ),
-  allowDowntime: optional(
-    Flag,
+  takeOver: flag('Take over interfaces that another program manages, or that were set up by hand.'),
+  allowDowntime: flag(
     'Go on although a host cannot be emptied, or the cluster needs it. Its guests may pause, or be restarted elsewhere.',
-    '`false`',
   ),
   plan: optional(
     textUpTo(16),

@@ -9,6 +9,7 @@ import {
   ErrorSchema,
   Flag,
   field,
+  flag,
   type Infer,
   integer,
   nullable,
@@ -76,8 +77,7 @@ export const PromoteRequestSchema = closed({
         vm: field(VmNameOrId, 'Name or id.'),
         backup: point.backup,
         salvage,
-        force: optional(
-          Flag,
+        force: flag(
           'Promote it even if no other cluster has released it. The VM may then run in two clusters.',
           'false',
         ),
@@ -86,7 +86,7 @@ export const PromoteRequestSchema = closed({
     ),
     'The VMs.',
   ),
-  start: optional(Flag, 'Start them.', 'true'),
+  start: flag('Start them.', 'true'),
 });
 
 export const DemoteRequestSchema = closed({
@@ -102,8 +102,7 @@ export const StandbyTestRequestSchema = closed({
     'An isolated bridge on which the copies reach each other.',
     'they have no network',
   ),
-  privateNetwork: optional(
-    Flag,
+  privateNetwork: flag(
     'Instead of `bridge`: the copies keep their MAC and IP addresses, and reach each other on temporary private networks.',
     'false',
   ),

@@ -4,8 +4,8 @@ import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   integer,
   Name,
@@ -13,7 +13,7 @@ import {
   numberOrNull,
   objects,
   optional,
-  QueryFlag,
+  queryFlag,
   text,
   textOrNull,
   texts,
@@ -32,11 +32,7 @@ const conf = field(
 );
 const key = field(Unchecked, 'The cephx key, in base64. It is never shown again.');
 const user = field(Unchecked, 'The Ceph user, with or without `client.`.');
-const force = optional(
-  Flag,
-  'Accept hosts that are down or fail the check, if at least one host passes it.',
-  '`false`',
-);
+const force = flag('Accept hosts that are down or fail the check, if at least one host passes it.');
 
 export const StorageRequestSchema = closed({
   name: field(Name, 'The name of the storage.'),
@@ -125,13 +121,9 @@ export const StorageRecoveryRequestSchema = closed({
     'Recover only the VMs with these names or ids.',
     'all',
   ),
-  dryRun: optional(Flag, 'Only report what would be done.', '`false`'),
-  acceptDataLoss: optional(
-    Flag,
-    'Also recover VMs that had disks outside Ceph. Those disks are left out.',
-    '`false`',
-  ),
-  start: optional(Flag, 'Start the VMs that were protected.', '`false`'),
+  dryRun: flag('Only report what would be done.'),
+  acceptDataLoss: flag('Also recover VMs that had disks outside Ceph. Those disks are left out.'),
+  start: flag('Start the VMs that were protected.'),
 });
 
 const FoundVm = closed({
@@ -173,9 +165,5 @@ export type FoundVm = Infer<typeof FoundVm>;
 export type ListedStorage = Infer<typeof ListedStorageSchema>;
 
 export const RemoveStorageQuerySchema = closed({
-  purge: optional(
-    QueryFlag,
-    'Also purge the items of the recycle bin that have images there.',
-    '`false`',
-  ),
+  purge: queryFlag('Also purge the items of the recycle bin that have images there.'),
 });

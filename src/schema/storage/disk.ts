@@ -7,14 +7,14 @@ import {
   boolean,
   closed,
   type ErrorReply,
-  Flag,
   field,
+  flag,
   HostName,
   type Infer,
   integer,
   marked,
   optional,
-  QueryFlag,
+  queryFlag,
   text,
   textUpTo,
   VmNameOrId,
@@ -31,7 +31,7 @@ export const ServeRequestSchema = closed({
     textUpTo(107, 'an absolute path of at most 107 bytes'),
     'Unix socket to create on the answering host.',
   ),
-  readOnly: optional(Flag, 'Refuse writes.', '`false`'),
+  readOnly: flag('Refuse writes.'),
   snapshot: optional(
     textUpTo(64, 'the name of a snapshot'),
     'Serve the disk as this snapshot has it, read-only. The VM may run on the answering host.',
@@ -77,10 +77,8 @@ export const RemovedDiskSchema = closed({ disk: text('Name of the disk.'), ...re
 export type RemovedDisk = Infer<typeof RemovedDiskSchema>;
 
 export const RemoveDiskQuerySchema = closed({
-  purge: optional(
-    QueryFlag,
+  purge: queryFlag(
     'Delete it at once, instead of keeping it in the recycle bin. A disk that only snapshots have is deleted from them.',
-    '`false`',
   ),
 });
 

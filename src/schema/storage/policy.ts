@@ -2,7 +2,7 @@
 
 import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
-import { between, closed, DeviceClass, Flag, field, marked, optional } from '../common.ts';
+import { between, closed, DeviceClass, field, flag, marked, optional } from '../common.ts';
 import { Bandwidth, Iops, limitsSchema } from './disk-limits.ts';
 
 export const policyKeys = {
@@ -19,7 +19,7 @@ export const policyKeys = {
     between(1, limits.maxStripes),
     'Components that each replica is striped over at least, all on one host. A disk that is larger than a device gets more.',
   ),
-  thick: optional(Flag, 'Allocate all space when the object is created.', '`false`'),
+  thick: flag('Allocate all space when the object is created.'),
   deviceClass: optional(
     DeviceClass,
     'Use only devices of this class.',

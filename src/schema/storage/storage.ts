@@ -16,7 +16,7 @@ import {
   nullable,
   objects,
   optional,
-  QueryFlag,
+  queryFlag,
   text,
   textOrNull,
   texts,
@@ -60,11 +60,7 @@ export const ObjectParamsSchema = closed({
 
 export const ObjectQuerySchema = closed({
   vm: optional(VmNameOrId, 'List only the objects of this VM.'),
-  problems: optional(
-    QueryFlag,
-    'List only objects that do not comply with their policy.',
-    '`false`',
-  ),
+  problems: queryFlag('List only objects that do not comply with their policy.'),
 });
 
 const service = field(

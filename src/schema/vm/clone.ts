@@ -3,8 +3,8 @@
 import { Type } from 'typebox';
 import {
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   marked,
   Name,
@@ -35,8 +35,7 @@ export const CloneRequestSchema = closed({
     'that of each disk; `builtin` with `policy`',
   ),
   policy: optional(Policy, "Storage policy of the clone's disks.", 'that of each disk'),
-  full: optional(
-    Flag,
+  full: flag(
     'Copy all data.',
     '`false`: a disk that stays in its Ceph storage is linked to its source',
   ),
@@ -49,15 +48,14 @@ export const CloneRequestSchema = closed({
     'cloud-init settings. The clone gets a new instance id, and its name as host name.',
   ),
   addresses: CopyAddresses,
-  keepTpm: optional(
-    Flag,
+  keepTpm: flag(
     'Copy the state of the TPM, with its keys. A guest whose disks are sealed to the TPM needs that.',
     '`false`: the clone gets a new TPM',
   ),
   tags: optional(settingSchemas.tags, 'Replaces the tags.', "the source's"),
   description: optional(settingSchemas.description, 'Replaces the description.', "the source's"),
-  template: optional(Flag, 'Mark the clone as a template.', '`false`'),
-  start: optional(Flag, 'Start the clone when it is complete.', '`false`'),
+  template: flag('Mark the clone as a template.'),
+  start: flag('Start the clone when it is complete.'),
   skipUnreadable,
 });
 

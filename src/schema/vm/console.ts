@@ -8,7 +8,7 @@ import {
   type Infer,
   integer,
   optional,
-  QueryFlag,
+  queryFlag,
   text,
   textOrNull,
   texts,
@@ -34,10 +34,8 @@ export const LogQuerySchema = closed({
     Type.String({ maxLength: 65_536, description: 'the cursor of the previous reply' }),
     'Where to continue. A cursor is valid on every host.',
   ),
-  follow: optional(
-    QueryFlag,
+  follow: queryFlag(
     'Wait up to 1 s for output, and report a host that cannot be read in `problem` instead of failing.',
-    '`false`',
   ),
   host: optional(HostName, 'Read the log on this host.', 'where the VM ran last'),
 });

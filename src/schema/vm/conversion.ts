@@ -4,8 +4,8 @@ import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   nullable,
   numberOrNull,
@@ -46,7 +46,7 @@ export const ConversionRequestSchema = closed({
     Mapping,
     'From the label, address, mapping name or `VENDOR:PRODUCT` of a PCI or USB device, to `POOL[:optional]` or `none`.',
   ),
-  adopt: optional(Flag, 'Use the files of the disks in place.', '`false`'),
+  adopt: flag('Use the files of the disks in place.'),
   diskBus: optional(
     diskSettings.bus,
     'Bus for all disks.',

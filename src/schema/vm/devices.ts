@@ -11,6 +11,7 @@ import {
   closed,
   Flag,
   field,
+  flag,
   type Infer,
   integer,
   marked,
@@ -93,10 +94,8 @@ const nic = {
     Type.Array(Forward, { maxItems: 32, description: 'a list of at most 32 forwarded ports' }),
     'With `user`: ports of the host that lead to the guest.',
   ),
-  restrict: optional(
-    Flag,
+  restrict: flag(
     'With `user`: the guest can only answer forwarded connections. Otherwise it reaches all that its host does, loopback included.',
-    '`false`',
   ),
   ...cardSecurity,
 };

@@ -3,8 +3,8 @@
 import { Type } from 'typebox';
 import {
   closed,
-  Flag,
   field,
+  flag,
   type Infer,
   integer,
   optional,
@@ -40,7 +40,7 @@ export const LiveRestoreSchema = closed({
 export type LiveRestoreReply = Infer<typeof LiveRestoreSchema>;
 
 export const CancelLiveRestoreSchema = closed({
-  discardWrites: optional(Flag, 'Accept the loss of all that the guest has written.', '`false`'),
+  discardWrites: flag('Accept the loss of all that the guest has written.'),
 });
 
 export const AcceptLiveRestoreSchema = closed({

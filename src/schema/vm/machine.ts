@@ -3,7 +3,7 @@
 import { Type } from 'typebox';
 import { deviceLabelRule } from '../../model/vm/device-labels/labels.ts';
 import { diskBuses, serialPattern } from '../../model/vm/disk-settings.ts';
-import { Name, optional, QueryFlag } from '../common.ts';
+import { Name, optional, queryFlag } from '../common.ts';
 import { Bandwidth, Iops, limitsSchema } from '../storage/disk-limits.ts';
 
 /** Not closed: this route has always ignored unknown parameters. */
@@ -18,10 +18,8 @@ export const VmListQuerySchema = Type.Object({
     Type.String({ minLength: 1, maxLength: 200, description: 'a text of 1 to 200 characters' }),
     'Return only VMs that have each word of this text in their name, id, tags, IP or MAC addresses.',
   ),
-  catchUp: optional(
-    QueryFlag,
+  catchUp: queryFlag(
     'First wait until this host has learned the VMs of the hosts that it has just connected to.',
-    '`false`',
   ),
 });
 

@@ -11,8 +11,8 @@ import {
 import {
   between,
   closed,
-  Flag,
   field,
+  flag,
   HostName,
   type Infer,
   nullable,
@@ -58,8 +58,7 @@ const limits = {
     "the cluster's limit",
   ),
   maxDowntimeMs: optional(Downtime, downtimeMeaning, "the cluster's limit"),
-  autoConverge: optional(
-    Flag,
+  autoConverge: flag(
     'Slow the guest down if it changes its memory faster than that is sent.',
     'true',
   ),
@@ -68,7 +67,7 @@ const limits = {
 export const MigrationRequestSchema = closed({
   to: optional(HostName, 'The target.', 'the best other host'),
   ...limits,
-  moveReplicas: optional(Flag, 'Afterwards, move a replica of each disk to the target.', 'false'),
+  moveReplicas: flag('Afterwards, move a replica of each disk to the target.', 'false'),
 });
 
 export const MigrationParamsSchema = closed({

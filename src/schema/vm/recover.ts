@@ -6,6 +6,7 @@ import {
   closed,
   Flag,
   field,
+  flag,
   type Infer,
   integer,
   number,
@@ -69,8 +70,7 @@ export const RecoveryRequestSchema = closed({
     Flag,
     'Must be true: the new VM may lack writes that the original had flushed.',
   ),
-  merge: optional(
-    Flag,
+  merge: flag(
     'Take each sector from the newest surviving replica that has it. The disks may then be of no single moment.',
     'false',
   ),
@@ -93,7 +93,7 @@ export const RecoveredVmSchema = closed({
 });
 
 export const RecoverAllRequestSchema = closed({
-  dryRun: optional(Flag, 'Only examine the VMs.', '`false`'),
+  dryRun: flag('Only examine the VMs.'),
   acceptDataLoss: optional(
     Flag,
     'Must be true without `dryRun`: the new VMs may lack writes that the originals had flushed.',

@@ -15,7 +15,7 @@ import {
   settingOf,
   storedKeys,
 } from '../../model/vm/settings/values.ts';
-import { between, closed, Flag, marked, Name, optional, orNull } from '../common.ts';
+import { between, closed, Flag, flag, marked, Name, optional, orNull } from '../common.ts';
 
 export const MemoryBytes = Type.Integer({
   minimum: limits.minMemoryBytes,
@@ -34,17 +34,13 @@ const Affinity = closed({
     Type.Array(Name, { maxItems: 64, description: 'a list of at most 64 sites' }),
     'Sites whose hosts the VM prefers. They have rank 0.',
   ),
-  required: optional(Flag, 'Run the VM on no other host.', '`false`'),
+  required: flag('Run the VM on no other host.'),
   ranks: optional(
     Type.Record(Type.String(), between(0, limits.maxAffinityRank)),
     'Ranks of some of these hosts, by name. A higher rank is preferred.',
     '0 for each host',
   ),
-  failback: optional(
-    Flag,
-    'Migrate the running VM to a host that it prefers, once that host is stable.',
-    '`false`',
-  ),
+  failback: flag('Migrate the running VM to a host that it prefers, once that host is stable.'),
 });
 
 function schemaOf(type: SettingType): TSchema {

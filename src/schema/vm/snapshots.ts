@@ -12,7 +12,7 @@ import {
   marked,
   number,
   optional,
-  QueryFlag,
+  queryFlag,
   text,
 } from '../common.ts';
 import { recoveryPoint } from './standby-mark.ts';
@@ -83,11 +83,7 @@ export const RevertRequestSchema = closed({
 });
 
 export const RemoveSnapshotQuerySchema = closed({
-  purge: optional(
-    QueryFlag,
-    'Also purge the items of the recycle bin that build on it.',
-    '`false`',
-  ),
+  purge: queryFlag('Also purge the items of the recycle bin that build on it.'),
 });
 
 export type SnapshotReply = Infer<typeof SnapshotSchema>;

@@ -12,7 +12,7 @@ import {
   objects,
   optional,
   orNull,
-  QueryFlag,
+  queryFlag,
   text,
 } from '../common.ts';
 import { Bandwidth, Iops, limitsSchema } from '../storage/disk-limits.ts';
@@ -99,16 +99,10 @@ export const VmChangeSchema = closed({
 export type VmChangeBody = Infer<typeof VmChangeSchema>;
 
 export const VmRemovalSchema = closed({
-  lost: optional(
-    QueryFlag,
+  lost: queryFlag(
     'Ignore the lock against removal if nobody can turn it off any more, because most hosts or devices of the VM were removed.',
-    '`false`',
   ),
-  purge: optional(
-    QueryFlag,
-    'Delete its data at once, instead of keeping it in the recycle bin.',
-    '`false`',
-  ),
+  purge: queryFlag('Delete its data at once, instead of keeping it in the recycle bin.'),
 });
 
 export const CdromRequestSchema = closed({

@@ -8,6 +8,7 @@ import {
   closed,
   Flag,
   field,
+  flag,
   type Infer,
   marked,
   Name,
@@ -59,21 +60,17 @@ const from = optional(
 export const diskKeys = {
   sizeBytes: optional(DiskBytes, 'Size of a new disk. Give this, `from`, `path` or `image`.'),
   from,
-  full: optional(
-    Flag,
+  full: flag(
     'Copy all data of the library image in `from`.',
     '`false`: a disk on Ceph is linked to the image',
   ),
   policy: optional(Policy, 'Storage policy of this disk.', "the VM's `policy`"),
-  required: optional(
-    Flag,
+  required: flag(
     'If false, the VM starts while the disk is inaccessible, and the disk is hot-plugged later. The boot disk must be required.',
     '`true`',
   ),
-  scratch: optional(
-    Flag,
+  scratch: flag(
     'For temporary data. The disk has one replica, is not required, and is recreated empty on the host where the VM starts. A live migration keeps its content.',
-    '`false`',
   ),
   path: optional(
     DiskPath,
@@ -140,10 +137,8 @@ export const VmRequestSchema = closed({
     'With `cpuModel`, to copy the processor of another VM: its `hardware.baseCpuFlags`.',
   ),
   efivars: efivarsKey,
-  skipRuleCheck: optional(
-    Flag,
+  skipRuleCheck: flag(
     'Accept placement rules that contradict those of other VMs. A plan sets it where its later steps resolve that.',
-    '`false`',
   ),
   hosts: optional(
     HostNames,
@@ -154,10 +149,8 @@ export const VmRequestSchema = closed({
     Type.Record(Type.String(), HostNames, { description: 'a list of hosts for each object' }),
     'Hosts for single objects: `namespace`, `disk0` and so on.',
   ),
-  allowDegraded: optional(
-    Flag,
+  allowDegraded: flag(
     'If too few hosts are online for the policy, create the VM with fewer replicas and voters. Repair adds the others when hosts return. Hosts that are named must be online.',
-    '`false`',
   ),
 });
 export type VmRequestBody = Infer<typeof VmRequestSchema>;
@@ -177,15 +170,11 @@ export const StartRequestSchema = closed({
     'Host to start the VM on.',
     'chosen by placement',
   ),
-  force: optional(
-    Flag,
-    'Start the VM even if another Ceph client has one of its RBD images open.',
-    '`false`',
-  ),
+  force: flag('Start the VM even if another Ceph client has one of its RBD images open.'),
 });
 
 export const StopRequestSchema = closed({
-  force: optional(Flag, 'Kill the guest at once instead of shutting it down.', '`false`'),
+  force: flag('Kill the guest at once instead of shutting it down.'),
 });
 
 export const RequiredRequestSchema = closed({
