@@ -20,6 +20,9 @@ declare module 'fastify' {
 /** A handler for each route of a feature's table. */
 export type Handlers<Table> = { readonly [Key in keyof Table & RouteKey]: Handler<Key> };
 
+/** For handlers of several features. `bindRoutes` checks that no route is left without one. */
+export type SomeHandlers = Partial<Handlers<Routes>>;
+
 export type AnyHandler = (request: FastifyRequest, reply: FastifyReply) => unknown;
 
 type Handler<Key extends RouteKey> = (

@@ -11,42 +11,34 @@ import { generalRoutes } from '../routes/table.ts';
 import { addRemoteAccess, type RemoteOptions } from './access/remote-access.ts';
 import { type App, createApp } from './app.ts';
 import { bindRoutes } from './bind.ts';
-import { addressHandlers } from './cluster/address-handlers.ts';
 import { capacityHandlers } from './cluster/capacity-handlers.ts';
 import { clusterHandlers } from './cluster/cluster-handlers.ts';
 import { deviceHandlers } from './cluster/device-handlers.ts';
 import { devicePoolHandlers } from './cluster/device-pool-handlers.ts';
-import { drillHandlers } from './cluster/drill-handlers.ts';
 import { fenceAgentHandlers } from './cluster/fence-agent-handlers.ts';
-import { haHandlers } from './cluster/ha-handlers.ts';
 import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
 import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
 import { hostNetworkHandlers } from './cluster/network-handlers.ts';
+import { plainClusterHandlers } from './cluster/plain-handlers.ts';
 import { qualificationHandlers } from './cluster/qualification-handlers.ts';
-import { siteHandlers } from './cluster/site-handlers.ts';
 import { updateHandlers } from './cluster/update-handlers.ts';
 import { routeUpgrades } from './console-upgrade.ts';
 import { markWhenRemoved } from './conventions/removed-host.ts';
 import { holdWhileStarting } from './conventions/starting-host.ts';
 import { listenPrivately } from './listen.ts';
-import { emailHandlers } from './monitoring/email-handlers.ts';
 import { createEventStreams } from './monitoring/event-stream.ts';
 import { historyHandlers } from './monitoring/history-handlers.ts';
 import { monitoringHandlers } from './monitoring/monitoring-handlers.ts';
+import { plainMonitoringHandlers } from './monitoring/plain-handlers.ts';
 import { taskHandlers } from './monitoring/task-handlers.ts';
 import { webhookHandlers } from './monitoring/webhook-handlers.ts';
-import { whyHandlers } from './monitoring/why-handlers.ts';
 import { firewallHandlers } from './network/firewall-handlers.ts';
 import { privateNetworkHandlers } from './network/private-network-handlers.ts';
-import { promotionHandlers } from './standby/promotion-handlers.ts';
-import { standbyHandlers } from './standby/standby-handlers.ts';
+import { plainStandbyHandlers } from './standby/plain-handlers.ts';
 import { backupFileHandlers } from './storage/backup-file-handlers.ts';
-import { backupHandlers } from './storage/backup-handlers.ts';
-import { backupJobHandlers } from './storage/backup-job-handlers.ts';
-import { cephHandlers } from './storage/ceph-handlers.ts';
 import { diskHandlers } from './storage/disk-handlers.ts';
 import { imageHandlers } from './storage/image-handlers.ts';
-import { repositoryHandlers } from './storage/repository-handlers.ts';
+import { plainStorageHandlers } from './storage/plain-handlers.ts';
 import { restoreHandlers } from './storage/restore-handlers.ts';
 import { ServedDisks } from './storage/served-disks.ts';
 import { storageHandlers } from './storage/storage-handlers.ts';
@@ -54,13 +46,12 @@ import { binHandlers } from './vm/bin-handlers.ts';
 import { consoleHandlers } from './vm/console-handlers.ts';
 import { definitionHandlers } from './vm/definition-handlers.ts';
 import { guestAgentHandlers } from './vm/guest-agent-handlers.ts';
-import { guestConversionHandlers } from './vm/guest-conversion-handlers.ts';
 import { importHandlers } from './vm/import-handlers.ts';
 import { migrationHandlers } from './vm/migration-handlers.ts';
 import { OpenConsoles } from './vm/open-consoles.ts';
 import { OpenImports } from './vm/open-imports.ts';
+import { plainVmHandlers } from './vm/plain-handlers.ts';
 import { powerHandlers } from './vm/power-handlers.ts';
-import { recoverHandlers } from './vm/recover-handlers.ts';
 import { shareHandlers } from './vm/share-handlers.ts';
 import { snapshotHandlers } from './vm/snapshot-handlers.ts';
 import { parseUploads } from './vm/upload.ts';
@@ -146,45 +137,36 @@ export function addRoutes(
     ...hostHandlers(manager, hostCommands),
     ...deviceHandlers(manager),
     ...maintenanceHandlers(manager),
-    ...siteHandlers(manager),
     ...fenceAgentHandlers(manager),
-    ...haHandlers(manager),
-    ...whyHandlers(manager),
     ...vmHandlers(manager),
     ...powerHandlers(manager),
     ...definitionHandlers(manager),
-    ...recoverHandlers(manager),
     ...guestAgentHandlers(manager),
     ...shareHandlers(manager),
     ...migrationHandlers(manager),
     ...snapshotHandlers(manager),
-    ...guestConversionHandlers(manager),
+    ...plainVmHandlers(manager),
     ...binHandlers(manager),
     ...imageHandlers(manager, imports),
     ...importHandlers(manager, imports),
     ...consoleHandlers(manager, consoles),
     ...diskHandlers(manager, disks),
     ...storageHandlers(manager),
-    ...cephHandlers(manager),
-    ...repositoryHandlers(manager),
     ...backupFileHandlers(manager),
-    ...backupHandlers(manager),
-    ...backupJobHandlers(manager),
+    ...plainStorageHandlers(manager),
     ...restoreHandlers(manager),
-    ...standbyHandlers(manager),
-    ...promotionHandlers(manager),
+    ...plainStandbyHandlers(manager),
     ...taskHandlers(manager),
-    ...addressHandlers(manager),
+    ...plainClusterHandlers(manager),
     ...updateHandlers(manager),
     ...hostNetworkHandlers(manager),
-    ...drillHandlers(manager),
     ...qualificationHandlers(manager),
     ...historyHandlers(manager, streams),
     ...firewallHandlers(manager),
     ...privateNetworkHandlers(manager),
     ...devicePoolHandlers(manager),
     ...webhookHandlers(manager),
-    ...emailHandlers(manager),
+    ...plainMonitoringHandlers(manager),
     ...monitoringHandlers(manager, app),
   });
   return {

@@ -1,10 +1,9 @@
-// Handlers for e-mail notifications.
+// The handlers of this folder's routes that only pass a request on to the manager.
 
 import type { Manager } from '../../../manager/api.ts';
-import type { emailRoutes } from '../../routes/monitoring/email.ts';
-import type { Handlers } from '../handlers.ts';
+import type { SomeHandlers } from '../handlers.ts';
 
-export function emailHandlers(manager: Manager): Handlers<typeof emailRoutes> {
+export function plainMonitoringHandlers(manager: Manager) {
   return {
     'GET /v1/email-notifications': () => manager.email.list(),
     'POST /v1/email-notifications': ({ body }) => manager.email.create(body),
@@ -12,5 +11,9 @@ export function emailHandlers(manager: Manager): Handlers<typeof emailRoutes> {
       manager.email.test(params.notification),
     'DELETE /v1/email-notifications/:notification': ({ params }) =>
       manager.email.remove(params.notification),
-  };
+
+    'GET /v1/vms/:vm/why': ({ params }) => manager.why.vm(params.vm),
+    'GET /v1/hosts/:host/why': ({ params }) => manager.why.host(params.host),
+    'GET /v1/cluster/networks': () => manager.why.networks(),
+  } satisfies SomeHandlers;
 }
