@@ -10,7 +10,7 @@ import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
-import { CheckField } from '../../components/fields.tsx';
+import { CheckField, useForm } from '../../components/fields.tsx';
 import { SkipUnreadableField } from '../../components/skip-unreadable-field.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
@@ -92,9 +92,11 @@ function askToRemoveInterrupted(at: RepositoryForm): void {
 
 /** It removes exactly the backups that a dry run has found, and that the user has then agreed to. */
 export function PruneDialog({ vm, at }: { at: RepositoryForm; vm: VmReply | undefined }) {
-  const [keep, setKeep] = useState(keepFormOf(undefined));
-  const [inherited, setInherited] = useState(false);
-  const [interrupted, setInterrupted] = useState(false);
+  const [{ keep, inherited, interrupted }, bind] = useForm({
+    keep: keepFormOf(undefined),
+    inherited: false,
+    interrupted: false,
+  });
   const rules = { ...keepKeys(keep), ...(inherited && { inherited }) };
   async function plan(): Promise<void> {
     if (!rules.keep) return askToRemoveInterrupted(at);
@@ -119,18 +121,16 @@ export function PruneDialog({ vm, at }: { at: RepositoryForm; vm: VmReply | unde
       disabledReason={rules.keep || interrupted ? null : 'Give at least one count.'}
       onSubmit={plan}
     >
-      <KeepFields value={keep} onChange={setKeep} />
+      <KeepFields {...bind('keep')} />
       <CheckField
         label="Count backups from before a restore as the restored VM's"
         hint="Only if the original VM is gone for good."
-        value={inherited}
-        onChange={setInherited}
+        {...bind('inherited')}
       />
       <CheckField
         label="Remove the data of all interrupted backups"
         hint="Otherwise it stays for 36 hours, for their next attempt."
-        value={interrupted}
-        onChange={setInterrupted}
+        {...bind('interrupted')}
       />
       <p class="muted">
         A backup stays if any count keeps it. The next step says how many would be removed.

@@ -2,11 +2,11 @@
 
 import { useState } from 'preact/hooks';
 import { asApiError } from '../../api/client.ts';
-import { CheckField } from '../../components/fields.tsx';
+import { CheckField, useForm } from '../../components/fields.tsx';
 
 export function useNewRepository() {
   const [isOffered, setOffered] = useState(false);
-  const [newRepository, setNewRepository] = useState(false);
+  const [{ newRepository }, bind] = useForm({ newRepository: false });
   return {
     keys: newRepository ? { newRepository } : {},
     onError(error: unknown): never {
@@ -17,8 +17,7 @@ export function useNewRepository() {
       <CheckField
         label="Create a new repository"
         hint="Only if the old one is gone for good."
-        value={newRepository}
-        onChange={setNewRepository}
+        {...bind('newRepository')}
       />
     ),
   };

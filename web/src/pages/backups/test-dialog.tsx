@@ -1,19 +1,17 @@
 // The dialog that tests a backup, with the screenshot of its last test.
 
-import { useState } from 'preact/hooks';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { NumberField } from '../../components/fields.tsx';
+import { NumberField, useForm } from '../../components/fields.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
 import { SalvageField } from './salvage-field.tsx';
 
 export function TestDialog({ at, backup }: { at: RepositoryForm; backup: BackupReply }) {
-  const [minutes, setMinutes] = useState('10');
-  const [salvage, setSalvage] = useState(false);
+  const [{ minutes, salvage }, bind] = useForm({ minutes: '10', salvage: false });
   const keys = repositoryKeys(at);
   const screenshot = useResource('GET /v1/backups/:backup/screenshot', {
     backup: backup.id,
@@ -46,10 +44,9 @@ export function TestDialog({ at, backup }: { at: RepositoryForm; backup: BackupR
         min={1}
         max={1440}
         required
-        value={minutes}
-        onChange={setMinutes}
+        {...bind('minutes')}
       />
-      {backup.lacks && <SalvageField value={salvage} onChange={setSalvage} />}
+      {backup.lacks && <SalvageField {...bind('salvage')} />}
       {screenshot.data && (
         <>
           <p class="muted">The display at the end of its last test:</p>

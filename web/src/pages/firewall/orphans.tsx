@@ -1,13 +1,12 @@
 // The firewall groups that only a VM has, as after a restore, and the way to make the VM follow the cluster again.
 
-import { useState } from 'preact/hooks';
 import type { FirewallOrphanReply as Orphan } from '../../../../src/schema/network/firewall.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { Dialog, openDialog } from '../../components/dialog.tsx';
-import { TextField } from '../../components/fields.tsx';
+import { TextField, useForm } from '../../components/fields.tsx';
 import { ErrorState, Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { given } from '../../given.ts';
@@ -30,7 +29,7 @@ function Rules({ title, rules }: { title: string; rules: Group['rules'] }) {
 
 function OrphanDialog({ orphan }: { orphan: Orphan }) {
   const { vm, name, project, rules } = orphan;
-  const [groupName, setGroupName] = useState(orphan.group);
+  const [{ groupName }, bind] = useForm({ groupName: orphan.group });
   const groups = useResource('GET /v1/firewall-groups', {});
   const namesakes = groups.data?.filter((one) => one.name === groupName) ?? [];
   const group = namesakes.find((one) => one.project === null || one.project === project);
@@ -65,12 +64,7 @@ function OrphanDialog({ orphan }: { orphan: Orphan }) {
       }
       onSubmit={adopt}
     >
-      <TextField
-        label="Name of the cluster's group"
-        required
-        value={groupName}
-        onChange={setGroupName}
-      />
+      <TextField label="Name of the cluster's group" required {...bind('groupName')} />
       <Loaded resource={groups}>{() => <p>{outcome}</p>}</Loaded>
       <Rules title="The VM's rules" rules={rules} />
       {differs && <Rules title="The cluster's rules, which replace them" rules={group.rules} />}

@@ -1,6 +1,5 @@
 // Draining and removing a device, and the progress of a drain.
 
-import { useState } from 'preact/hooks';
 import { mainDeviceName } from '../../../../src/model/device.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
@@ -14,7 +13,7 @@ import { Button } from '../../components/button.tsx';
 import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { CheckField } from '../../components/fields.tsx';
+import { CheckField, useForm } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
@@ -38,7 +37,7 @@ function targetOf({ host, device }: Props) {
 function DrainDialog(props: Props) {
   const target = targetOf(props);
   const status = useResource(`GET ${route}`, target);
-  const [force, setForce] = useState(false);
+  const [{ force }, bind] = useForm({ force: false });
   const blocked = status.data?.replicas.filter(({ state }) => state === 'blocked') ?? [];
   return (
     <Dialog
@@ -69,8 +68,7 @@ function DrainDialog(props: Props) {
           <CheckField
             label="Drain anyway"
             hint="Moves what can move now, and the rest when it can."
-            value={force}
-            onChange={setForce}
+            {...bind('force')}
           />
         </>
       )}
@@ -80,7 +78,7 @@ function DrainDialog(props: Props) {
 
 function RemoveDialog(props: Props) {
   const { host, device } = props;
-  const [force, setForce] = useState(false);
+  const [{ force }, bind] = useForm({ force: false });
   return (
     <Dialog
       title={`Remove ${device.name} of ${host}?`}
@@ -97,8 +95,7 @@ function RemoveDialog(props: Props) {
         <CheckField
           label="Give up its replicas"
           hint="A disk that has no other replica stays inaccessible."
-          value={force}
-          onChange={setForce}
+          {...bind('force')}
         />
       )}
     </Dialog>

@@ -11,7 +11,7 @@ import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { CheckField } from '../../components/fields.tsx';
+import { CheckField, useForm } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
@@ -23,8 +23,7 @@ const progressPollMs = 2000;
 
 function ResumeDialog({ status }: { status: UpdateReply }) {
   const [skip, setSkip] = useState<readonly string[]>([]);
-  const [allows, setAllows] = useState(false);
-  const [allowRestart, setAllowRestart] = useState(false);
+  const [{ allows, allowRestart }, bind] = useForm({ allows: false, allowRestart: false });
   const body = {
     ...(skip.length > 0 && { skip }),
     ...(allowRestart && { allowRestart }),
@@ -45,8 +44,8 @@ function ResumeDialog({ status }: { status: UpdateReply }) {
           onChange={(on) => setSkip(on ? [...skip, name] : skip.filter((it) => it !== name))}
         />
       ))}
-      <DowntimeField value={allows} onChange={setAllows} />
-      <RestartField value={allowRestart} onChange={setAllowRestart} />
+      <DowntimeField {...bind('allows')} />
+      <RestartField {...bind('allowRestart')} />
     </Dialog>
   );
 }

@@ -2,7 +2,7 @@
 
 import '../vms/vms.css';
 import './plan.css';
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { sum } from '../../../../src/model/primitives/totals.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { namesText } from '../../../../src/model/text/names-text.ts';
@@ -12,7 +12,7 @@ import type { MovePlan } from '../../../../src/planning/plan.ts';
 import { sections, sizeFacts, sizeHeadline, vmsWith } from '../../../../src/planning/words.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { SelectField, TextField } from '../../components/fields.tsx';
+import { SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { EmptyCard, Notice, Paragraph } from '../../components/states.tsx';
 import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
@@ -118,8 +118,7 @@ export function Verdicts({ plan }: { plan: MovePlan }) {
 }
 
 function Vms({ plan }: { plan: MovePlan }) {
-  const [text, setText] = useState('');
-  const [code, setCode] = useState('');
+  const [{ text, code }, bind] = useForm({ text: '', code: '' });
   const rows = useMemo(
     () =>
       plan.vms
@@ -132,12 +131,11 @@ function Vms({ plan }: { plan: MovePlan }) {
   return (
     <Card flush title="VMs">
       <div class="card-body grid fields">
-        <TextField label="Name" type="search" value={text} onChange={setText} />
+        <TextField label="Name" type="search" {...bind('text')} />
         <SelectField<string>
           label="Finding"
           options={[{ value: '', label: 'Any' }, ...options]}
-          value={code}
-          onChange={setCode}
+          {...bind('code')}
         />
       </div>
       <div class="plan-vms">

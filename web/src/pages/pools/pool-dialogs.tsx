@@ -105,7 +105,7 @@ export function ChoosePoolDialog({ host, device }: { host: string; device: HostD
     devices.some((it) => idsText(it) === idsText(device)),
   );
   const [chosen, setChosen] = useState<string | null>(null);
-  const [newName, setNewName] = useState('');
+  const [{ newName }, bind] = useForm({ newName: '' });
   const pool = chosen ?? alike?.name ?? '';
   async function save(): Promise<void> {
     const name = pool || newName.trim();
@@ -133,13 +133,7 @@ export function ChoosePoolDialog({ host, device }: { host: string; device: HostD
               onChange={setChosen}
             />
             {pool === '' && (
-              <TextField
-                label="Name"
-                required
-                requestKey="name"
-                value={newName}
-                onChange={setNewName}
-              />
+              <TextField label="Name" required requestKey="name" {...bind('newName')} />
             )}
           </div>
         )}

@@ -1,17 +1,16 @@
 // The cluster address, and the dialog that sets or removes it.
 
-import { useState } from 'preact/hooks';
 import type { ClusterAddressReply } from '../../../../src/schema/cluster/address.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { TextField } from '../../components/fields.tsx';
+import { TextField, useForm } from '../../components/fields.tsx';
 import { LoadedCard, Notice } from '../../components/states.tsx';
 
 function AddressDialog({ now }: { now: ClusterAddressReply }) {
-  const [text, setText] = useState(now.address ?? '');
+  const [{ text }, bind] = useForm({ text: now.address ?? '' });
   const address = text.trim();
   const removes = address === '' && now.address !== null;
   const save = () =>
@@ -23,8 +22,7 @@ function AddressDialog({ now }: { now: ClusterAddressReply }) {
       <TextField
         label="Address"
         hint="A free address in the hosts' subnet, such as 192.0.2.10/24. Clear it to remove the address."
-        value={text}
-        onChange={setText}
+        {...bind('text')}
       />
       {now.url !== null && new URL(now.url).origin === location.origin && (
         <Notice tone="warning" title="This page uses the present address.">

@@ -1,6 +1,5 @@
 // Whether HA is armed, its timing profile, the grace for daemons, the second path for storage, and the preferred site.
 
-import { useState } from 'preact/hooks';
 import { namesText } from '../../../../src/model/text/names-text.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -9,7 +8,7 @@ import { Button } from '../../components/button.tsx';
 import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { SelectField } from '../../components/fields.tsx';
+import { SelectField, useForm } from '../../components/fields.tsx';
 import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { LoadedCard } from '../../components/states.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
@@ -43,7 +42,7 @@ const voteRetreat = {
 } as const;
 
 function DisarmDialog() {
-  const [hours, setHours] = useState('1');
+  const [{ hours }, bind] = useForm({ hours: '1' });
   const body = hours === '' ? {} : { forMs: Number(hours) * hourMs };
   const disarm = async () => toastSaved('Disarmed HA', await call('POST /v1/ha/disarm', { body }));
   return (
@@ -55,8 +54,7 @@ function DisarmDialog() {
       <SelectField
         label="Arm it again"
         options={[...expiries, { value: '', label: 'By hand' }]}
-        value={hours}
-        onChange={setHours}
+        {...bind('hours')}
       />
     </Dialog>
   );

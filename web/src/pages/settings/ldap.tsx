@@ -1,6 +1,5 @@
 // The login with Active Directory or LDAP: its settings, and their test.
 
-import { useState } from 'preact/hooks';
 import { keepsBindPassword, ldapLimits } from '../../../../src/model/settings/ldap.ts';
 import { roleGroupPairs } from '../../../../src/model/settings/sign-in-lists.ts';
 import type { LdapFinding, LdapReply } from '../../../../src/schema/access/ldap.ts';
@@ -140,7 +139,7 @@ function DirectoryDialog({ directory }: LdapReply) {
 }
 
 function TestDialog() {
-  const [account, setAccount] = useState('');
+  const [{ account }, bind] = useForm({ account: '' });
   async function test(): Promise<void> {
     const { host, findings } = await call('POST /v1/ldap/test', {
       body: account === '' ? {} : { account },
@@ -156,8 +155,7 @@ function TestDialog() {
       <TextField
         label="User"
         hint="Optional. The test also shows the groups and roles of this account."
-        value={account}
-        onChange={setAccount}
+        {...bind('account')}
       />
     </Dialog>
   );

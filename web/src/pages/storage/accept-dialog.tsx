@@ -1,6 +1,5 @@
 // The dialog that accepts a damaged disk's unreadable blocks as one replica has them. It closes once its task has begun.
 
-import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import {
   acceptanceWarning,
@@ -11,7 +10,7 @@ import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { SelectField, TextField } from '../../components/fields.tsx';
+import { SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { Notice } from '../../components/states.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 
@@ -25,8 +24,10 @@ export function AcceptDialog({ object }: { object: ObjectReply }) {
   const partial = (object.partials ?? [])
     .filter((one) => one.state === 'active' && ![...hosts, ...retired].includes(one.host))
     .map((one) => one.host);
-  const [host, setHost] = useState(hosts.length === 1 ? (hosts[0] ?? '') : '');
-  const [typed, setTyped] = useState('');
+  const [{ host, typed }, bind] = useForm({
+    host: hosts.length === 1 ? (hosts[0] ?? '') : '',
+    typed: '',
+  });
   async function accept(): Promise<void> {
     const task = await call('POST /v1/vms/:vm/disks/:disk/accept', { vm, disk, body: { host } });
     resultOf(task).then((result) => {
@@ -57,10 +58,9 @@ export function AcceptDialog({ object }: { object: ObjectReply }) {
           ...[...new Set(partial)].map((value) => ({ value, label: `${value} (partial replica)` })),
           ...retired.map((value) => ({ value, label: `${value} (retired, may be older)` })),
         ]}
-        value={host}
-        onChange={setHost}
+        {...bind('host')}
       />
-      <TextField label={`Type ${disk} to confirm`} value={typed} onChange={setTyped} />
+      <TextField label={`Type ${disk} to confirm`} {...bind('typed')} />
     </Dialog>
   );
 }

@@ -1,6 +1,5 @@
 // The replicas on adopted drives that no disk uses. The card shows only while there are any.
 
-import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
 import type { FoundReplicaReply } from '../../../../src/schema/storage/found.ts';
@@ -8,14 +7,14 @@ import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { CheckField } from '../../components/fields.tsx';
+import { CheckField, useForm } from '../../components/fields.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { RecoverDialog } from './recover-dialog.tsx';
 
 const discardRoute = 'POST /v1/hosts/:host/found-replicas/discard';
 
 function DiscardDialog({ host, vm, vmName, state }: FoundReplicaReply) {
-  const [force, setForce] = useState(false);
+  const [{ force }, bind] = useForm({ force: false });
   return (
     <Dialog
       title={`Discard found replicas on ${host}?`}
@@ -31,8 +30,7 @@ function DiscardDialog({ host, vm, vmName, state }: FoundReplicaReply) {
       <CheckField
         label="Also those that are not spare"
         hint="They may be the last copy of their data. This cannot be undone."
-        value={force}
-        onChange={setForce}
+        {...bind('force')}
       />
     </Dialog>
   );

@@ -70,7 +70,7 @@ export function RoleDialog({ user }: { user: UserReply }) {
 
 /** Without `user` it is the caller's own, which needs the present password. */
 export function PasswordDialog({ user }: { user?: UserReply }) {
-  const [currentPassword, setCurrentPassword] = useState('');
+  const [{ currentPassword }, bind] = useForm({ currentPassword: '' });
   const { fields, checked } = useNewPassword(accessLimits.minPasswordLength);
   async function save(): Promise<void> {
     const password = checked();
@@ -86,13 +86,7 @@ export function PasswordDialog({ user }: { user?: UserReply }) {
     >
       <p>This ends all logins that used the old password. API tokens stay valid.</p>
       {user === undefined && (
-        <PasswordField
-          isCurrent
-          label="Present password"
-          required
-          value={currentPassword}
-          onChange={setCurrentPassword}
-        />
+        <PasswordField isCurrent label="Present password" required {...bind('currentPassword')} />
       )}
       {fields}
     </Dialog>

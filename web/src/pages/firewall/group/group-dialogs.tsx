@@ -1,6 +1,5 @@
 // The dialogs that create and rename a firewall group.
 
-import { useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { call, path } from '../../../api/client.ts';
 import { Dialog } from '../../../components/dialog.tsx';
@@ -29,7 +28,7 @@ export function CreateGroupDialog() {
 
 export function RenameGroupDialog({ group }: { group: Group }) {
   const { route } = useLocation();
-  const [name, setName] = useState(group.name);
+  const [{ name }, bind] = useForm({ name: group.name });
   async function rename(): Promise<void> {
     const saved = await changeGroup(group, { name: name.trim() });
     reportGroup(`Renamed ${group.name} to ${saved.name}`, saved);
@@ -42,8 +41,7 @@ export function RenameGroupDialog({ group }: { group: Group }) {
         hint="Its cards keep the group. VM files and OpenTofu configurations need the new name."
         required
         requestKey="name"
-        value={name}
-        onChange={setName}
+        {...bind('name')}
       />
     </Dialog>
   );

@@ -106,7 +106,7 @@ export function AddDiskDialog({ vm }: { vm: VmReply }) {
 }
 
 export function ResizeDiskDialog({ vm, disk }: DiskDialogProps) {
-  const [sizeGiB, setSizeGiB] = useState('');
+  const [{ sizeGiB }, bind] = useForm({ sizeGiB: '' });
   const name = `${vm.name}/${disk.name}`;
   async function resize(): Promise<void> {
     const body = { sizeBytes: diskBytes(Number(sizeGiB) * gibibyte) };
@@ -122,8 +122,7 @@ export function ResizeDiskDialog({ vm, disk }: DiskDialogProps) {
         label="New size (GiB)"
         hint={'sizeBytes' in disk && `It has ${roundSize(disk.sizeBytes)} now.`}
         {...sizeInput}
-        value={sizeGiB}
-        onChange={setSizeGiB}
+        {...bind('sizeGiB')}
       />
       <p class="muted">
         A disk cannot shrink again. Afterwards, grow the partition and the file system in the guest.
