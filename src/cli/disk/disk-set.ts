@@ -68,8 +68,10 @@ export function addDiskSet(disks: Command, session: Session): void {
         isOverridden && changed.limits
           ? ` The disk keeps its own, ${limitsText(changed.limits)}, but lower ones win.`
           : '';
+      if (replaced)
+        return session.print(info, () => `${name} will use what its path names now.\n`);
       session.print(info, () =>
-        (label ?? bus ?? serial ?? replaced) === undefined
+        (label ?? bus ?? serial) === undefined
           ? `Limits of ${info.name}/${disk}: ${now}.${own}\n`
           : changedText(info),
       );

@@ -11,7 +11,7 @@ export const partitionId = (deviceId: string, number: string): string =>
   `${deviceId}#part${number}`;
 
 /** The ids of the device of which this is a partition; empty if it is none. */
-export function wholeDeviceOf(identity: PathIdentity): PathIdentity {
+function wholeDeviceOf(identity: PathIdentity): PathIdentity {
   return identity.flatMap((id) => /^(.+)#part\d+$/.exec(id)?.[1] ?? []);
 }
 

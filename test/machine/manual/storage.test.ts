@@ -36,6 +36,10 @@ it('operating/ceph.md', async () => {
   await rest();
 });
 
+it('operating/disk-identity.md', async () => {
+  await (await manual('operating/disk-identity.md')).rest();
+});
+
 it('operating/shared-storage.md', async () => {
   await (await manual('operating/shared-storage.md')).rest();
 });

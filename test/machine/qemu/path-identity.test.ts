@@ -9,7 +9,7 @@ import { tempFolder } from './support.ts';
 
 const clock = {
   after(ms, run) {
-    const timer = setTimeout(run, 10 * ms);
+    const timer = setTimeout(() => run(), 10 * ms);
     return { cancel: () => clearTimeout(timer) };
   },
 };
