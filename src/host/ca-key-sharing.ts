@@ -6,6 +6,7 @@ import { wantedCaKeyHolders } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import { siteMapOf, siteWithAllCopies } from '../storage/placement/sites.ts';
+import { requireMember } from './members.ts';
 import type { MemberMessages } from './messages.ts';
 import type { Base } from './modules.ts';
 import type { CaKeyStore } from './options.ts';
@@ -38,19 +39,15 @@ export class CaKeySharing {
    * at one site. */
   async share(names: readonly string[]): Promise<CaKeyShare> {
     const holders = this.#base.options.caKey?.holders() ?? [];
-    const named = [...new Set(names)].map((name) => this.#member(name));
+    const named = [...new Set(names)].map((name) =>
+      requireMember(this.#base.options.members, name),
+    );
     const targets =
       names.length > 0 ? named.filter((host) => !holders.includes(host)) : this.#choose(holders);
     const sources = holders.filter((host) => this.#peer.isConnected(host));
     if (targets.length > 0 && sources.length === 0) throw noCaKeyHolder(holders);
     for (const host of targets) await this.#give(host, sources);
     return { added: targets, holders: [...holders, ...targets].sort() };
-  }
-
-  #member(name: string): HostId {
-    const member = this.#base.options.members.list().find((one) => one.name === name);
-    if (member !== undefined) return member.name;
-    throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
   }
 
   /** Prefers sites without a holder, and then full hosts to witnesses. */

@@ -9,6 +9,7 @@ import { AnyNetwork } from '../peer/any-network.ts';
 import { pause } from '../ports/clock.ts';
 import type { Job } from '../ports/jobs.ts';
 import type { CaRotationReply } from '../schema/cluster/certificate.ts';
+import { requireMember } from './members.ts';
 import type { MemberMessages } from './messages.ts';
 import type { Base } from './modules.ts';
 import type { CaRotationStore } from './options.ts';
@@ -79,7 +80,7 @@ export class CaRotation {
   }
 
   sign(host: string, request: string): Promise<string> {
-    return this.#store.sign(this.#member(host), request);
+    return this.#store.sign(requireMember(this.#base.options.members, host), request);
   }
 
   async accept(signed: string, fingerprint: string): Promise<CaRotationReply> {
@@ -94,7 +95,7 @@ export class CaRotation {
 
   /** `without`: hosts that need not confirm. */
   async finish(without: readonly string[], force: boolean): Promise<CaRotationReply> {
-    const excused = without.map((name) => this.#member(name));
+    const excused = without.map((name) => requireMember(this.#base.options.members, name));
     const { fingerprint, isFirst } = this.#store.target;
     if (isFirst) {
       throw new HoldfastError('conflict', `${this.#self} takes part in no rotation of the CA`, {
@@ -167,12 +168,6 @@ export class CaRotation {
 
   get #self(): HostId {
     return this.#base.options.name;
-  }
-
-  #member(name: string): HostId {
-    const member = this.#base.options.members.list().find((one) => one.name === name);
-    if (member !== undefined) return member.name;
-    throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
   }
 
   #reply(reports: readonly Report[]): CaRotationReply {

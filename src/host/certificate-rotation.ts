@@ -6,6 +6,7 @@ import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import { noCaKeyHolder } from './ca-key-sharing.ts';
+import { requireMember } from './members.ts';
 import type { MemberMessages } from './messages.ts';
 import type { Base } from './modules.ts';
 import type { CertificateStore } from './options.ts';
@@ -48,10 +49,7 @@ export class CertificateRotation {
   }
 
   async rotate(name: string): Promise<RotatedCertificate> {
-    const host = this.#base.options.members.list().find((member) => member.name === name)?.name;
-    if (host === undefined) {
-      throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
-    }
+    const host = requireMember(this.#base.options.members, name);
     try {
       const next = await this.#peer.ask(host, 'cluster.nextCertificate', null, rotateTimeoutMs);
       this.#revokeBefore(host, next);

@@ -186,20 +186,15 @@ export class Host {
   }
 
   async shareCaKey(hosts: readonly string[]): Promise<CaKeyShare> {
-    if (this.#caKeySharing === undefined)
-      throw new HoldfastError('bad-request', 'The cluster has no CA');
-    return this.#caKeySharing.share(hosts);
+    return withCa(this.#caKeySharing).share(hosts);
   }
 
   async rotateCertificate(host: string): Promise<RotatedCertificate> {
-    if (this.#certificateRotation === undefined)
-      throw new HoldfastError('bad-request', 'The cluster has no CA');
-    return this.#certificateRotation.rotate(host);
+    return withCa(this.#certificateRotation).rotate(host);
   }
 
   caRotation(): CaRotation {
-    if (this.#caRotation !== undefined) return this.#caRotation;
-    throw new HoldfastError('bad-request', 'The cluster has no CA');
+    return withCa(this.#caRotation);
   }
 
   agreeOnReuse(name: HostId): Promise<void> {
@@ -271,4 +266,10 @@ export class Host {
     this.#modules.diskServices.leave();
     this.#base.networks.disconnect();
   }
+}
+
+/** A host has these parts only if its cluster has a CA. */
+function withCa<Part>(part: Part | undefined): Part {
+  if (part === undefined) throw new HoldfastError('bad-request', 'The cluster has no CA');
+  return part;
 }

@@ -6,6 +6,7 @@
 
 import { parseAddress } from '../model/address.ts';
 import type { CaMarks } from '../model/ca-rotation.ts';
+import { HoldfastError } from '../model/errors.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
@@ -98,6 +99,23 @@ export function gossipMembers(options: {
     if (up) send(host);
   });
   return { broadcast };
+}
+
+export function memberNamed(members: Pick<MemberList, 'list'>, name: string): Member | undefined {
+  return members.list().find((one) => one.name === name);
+}
+
+/** Throws `unknown-host`. */
+export function requireMember(members: MemberList, name: string): HostId {
+  const member = memberNamed(members, name);
+  if (member !== undefined) return member.name;
+  throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
+}
+
+/** Null if the host is not a member. */
+export function installationOf(members: Pick<MemberList, 'list'>, name: string): number | null {
+  const member = memberNamed(members, name);
+  return member === undefined ? null : (member.installation ?? 1);
 }
 
 export function memberAt(members: MemberList, ip: string): HostId | undefined {

@@ -1,5 +1,6 @@
 // Builds the modules of a host, bottom up: networks, settings, store, runner, HA, manager. Nothing is started here.
 
+import { pick } from 'es-toolkit/object';
 import type { Ha } from '../ha/api.ts';
 import { FenceAgents } from '../ha/fence-agents/fence-agents.ts';
 import { createHa } from '../ha/ha.ts';
@@ -46,10 +47,11 @@ import { serveBase, serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
 import { copyThrough } from '../storage/export/transfer-copy.ts';
 import { createStore, type Store } from '../storage/store.ts';
+import type { StoreOptions } from '../storage/wiring/local-state.ts';
 import { withAssignedSites } from './assigned-sites.ts';
 import { containedRunner, containedStorage } from './contained-listeners.ts';
 import { hasGrace } from './keeper/pulse.ts';
-import { memberAt } from './members.ts';
+import { installationOf, memberAt, memberNamed } from './members.ts';
 import { Networks } from './networks.ts';
 import type { HostOptions, HostParts } from './options.ts';
 import { loadSettings } from './settings/local-copy.ts';
@@ -104,12 +106,8 @@ export async function openBase(ports: HostPorts, given: HostOptions, onLevelChan
     imagesIn: (name): readonly string[] => images.of(name),
   });
   const common = {
+    ...pick(options, ['kind', 'cluster', 'clusterId', 'timings', 'socketPath']),
     self,
-    kind: options.kind,
-    cluster: options.cluster,
-    clusterId: options.clusterId,
-    timings: options.timings,
-    socketPath: options.socketPath,
     clock,
     random: ports.random,
     probe: ports.probe,
@@ -179,10 +177,7 @@ function peerOptions(
   ports: HostPorts,
   { members }: HostOptions,
   networks: Networks,
-): Pick<
-  Parameters<typeof createStore>[0],
-  'peer' | 'members' | 'isRemoved' | 'detours' | 'onRollback'
-> {
+): Pick<StoreOptions, 'peer' | 'members' | 'isRemoved' | 'detours' | 'onRollback'> {
   return {
     peer: networks.storage,
     members: mappedList(
@@ -199,17 +194,13 @@ function peerOptions(
 }
 
 function deviceOptions(ports: HostPorts, options: HostOptions, jobs: Jobs) {
-  const { diskClass, thresholds, spareAfterMs } = options;
   return {
     disk: ports.disk,
     devices: ports.devices ?? [],
     streams: ports.streams,
     workers: ports.workers,
     hostFaults: () => jobs.withFaults(ports.hostFaults?.() ?? null),
-    capacityBytes: options.capacityBytes,
-    ...(diskClass === undefined ? {} : { diskClass }),
-    ...(thresholds === undefined ? {} : { thresholds }),
-    ...(spareAfterMs === undefined ? {} : { spareAfterMs }),
+    ...pick(options, ['capacityBytes', 'diskClass', 'thresholds', 'spareAfterMs']),
   };
 }
 
@@ -221,11 +212,12 @@ export function createModules(
   const { ports, options, networks, random, log } = base;
   const { members } = options;
   const peers = [networks.ha, networks.storage];
+  const isWitness = (name: HostId) => memberNamed(members, name)?.kind === 'witness';
   const history: ClusterHistory = new ClusterHistory({
     ...base,
     peers,
     files: ports.history ?? null,
-    isWitness: (name) => members.list().some((it) => it.name === name && it.kind === 'witness'),
+    isWitness,
     vm: (nameOrId) => manager.vm(nameOrId),
     log: log.child('history'),
   });
@@ -274,16 +266,13 @@ export function createModules(
     exportDisks: exporterOf(base, runner),
     nbd: nbdOf(base),
     memberAt: (ip) => memberAt(members, ip),
-    addressesOf: (name) => members.list().find((it) => it.name === name),
+    addressesOf: (name) => memberNamed(members, name),
     guestContacts: () => networkProbes?.contacts() ?? [],
     probeAlso: (wanted) => networkProbes?.also(wanted) ?? false,
     networksPassingTo: async (host, all) => (await networkProbes?.passingTo(host, all)) ?? [],
     hasTwoNetworks: () => members.list().some(hasTwoNetworks),
-    installationOf(name) {
-      const member = members.list().find((it) => it.name === name);
-      return member === undefined ? null : (member.installation ?? 1);
-    },
-    isWitness: (name) => members.list().some((it) => it.name === name && it.kind === 'witness'),
+    installationOf: (name) => installationOf(members, name),
+    isWitness,
     setOffline(isOffline) {
       base.storage.excuseOutage();
       networks.setOffline(isOffline);

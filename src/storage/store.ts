@@ -196,7 +196,7 @@ function keptLeases({ holder, voter, clock, inForce }: StoreParts): KeptLeases {
 }
 
 function accessApi(parts: StoreParts): StorageAccess {
-  const { vmViews, watches, heartbeats, memberHosts, link } = parts;
+  const { vmViews, watches, heartbeats, members, link } = parts;
   return {
     accessibility: (vms, scope) => vmViews.accessibility(vms, scope),
     watchAccessibility: (listener, how) => watches.onAccessible(listener, how),
@@ -207,7 +207,7 @@ function accessApi(parts: StoreParts): StorageAccess {
     },
     delayEvictions: (delay) => parts.evictionDelays.set(delay),
     dropsLargeFrames: () => link.paths.isOwnLinkFaulty(),
-    reachableHosts: () => memberHosts().filter((host) => heartbeats.isReachable(host)),
+    reachableHosts: () => members().filter((host) => heartbeats.isReachable(host)),
   };
 }
 

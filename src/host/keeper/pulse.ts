@@ -1,11 +1,10 @@
 // The daemon's pulse: tells the host's keeper that the control thread runs, and which locks are worth waiting for if it stops.
 
 import type { Pulse } from '../../model/ha/keeper.ts';
-import type { HostId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import { type ClusterSettings, daemonGraceMs } from '../../model/settings/settings.ts';
 import { timingsInForce } from '../../model/settings/timing-profile.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
+import { atTick, type Timer } from '../../ports/clock.ts';
 import type { Jobs } from '../../ports/jobs.ts';
 import type { Keepers } from '../../ports/keepers.ts';
 import type { Runner } from '../../runner/api.ts';
@@ -13,11 +12,8 @@ import type { Store } from '../../storage/store.ts';
 
 const minHungAfterMs = 20_000;
 
-interface PulseParts {
-  readonly clock: Clock;
-  readonly timings: Timings;
+interface PulseParts extends Pick<Environment, 'clock' | 'timings' | 'members'> {
   readonly settings: Pick<ClusterSettings, 'get'>;
-  readonly members: () => readonly HostId[];
   readonly storage: Pick<Store, 'leaseStanding' | 'isLeaseVoter'>;
   /** The pulse writes it; see `RunnerContext.lastStall`. */
   readonly lastStall: { regainByMs: number };

@@ -68,17 +68,13 @@ function sorted(entries: Entries): Entry[] {
 const digests = new WeakMap<Entries, number>();
 
 export function digestOf(entries: Entries): number {
-  const digest = digests.get(entries) ?? checksumOf(sorted(entries));
-  digests.set(entries, digest);
-  return digest;
+  return digests.getOrInsertComputed(entries, () => checksumOf(sorted(entries)));
 }
 
 const checksums = new WeakMap<Entry, number>();
 
 export function checksumOfEntry(entry: Entry): number {
-  const checksum = checksums.get(entry) ?? checksumOf(entry);
-  checksums.set(entry, checksum);
-  return checksum;
+  return checksums.getOrInsertComputed(entry, checksumOf);
 }
 
 export function isEntry(value: unknown): value is Entry {

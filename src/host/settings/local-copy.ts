@@ -5,7 +5,7 @@ import { merged, ReplicatedMap } from '../../peer/replicated-map.ts';
 import { type Clock, settledTime } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
-import type { MemberList } from '../members.ts';
+import { installationOf, type MemberList } from '../members.ts';
 import {
   type Entry,
   formatSettingsFile,
@@ -19,7 +19,7 @@ export interface LocalCopyOptions {
   /** What `loadSettings` found in the file. */
   readonly loaded: SettingsFile;
   readonly members: Pick<MemberList, 'list' | 'removed'>;
-  readonly clock: Pick<Clock, 'wallTime' | 'settledTime'>;
+  readonly clock: Clock;
 }
 
 /** A file that cannot be read counts as empty and incomplete. */
@@ -55,12 +55,6 @@ export class LocalCopy extends ReplicatedMap<Entry> {
     this.load(options.loaded.entries);
   }
 
-  /** Null if the host is not a member. */
-  installationOf(host: string): number | null {
-    const member = this.#options.members.list().find(({ name }) => name === host);
-    return member === undefined ? null : (member.installation ?? 1);
-  }
-
   /** `isComplete`: they are all that an undamaged host has and this one lacks. */
   override receive(received: readonly Entry[], isComplete = false): void {
     const live = received.filter((entry) => !this.#isObsolete(entry));
@@ -83,7 +77,7 @@ export class LocalCopy extends ReplicatedMap<Entry> {
   /** A host that is not known here may have just joined, so its entries are kept. */
   #isOfFormerHost({ key, installation }: Entry): boolean {
     if (installation === undefined) return false;
-    const present = this.installationOf(key);
+    const present = installationOf(this.#options.members, key);
     if (present !== null) return installation < present;
     const removed = this.#options.members.removed().find(({ name }) => name === (key as HostId));
     return removed !== undefined && installation <= (removed.installation ?? 1);

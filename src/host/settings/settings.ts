@@ -3,7 +3,6 @@
 // See docs/internals/protocols/settings.md.
 
 import { asHoldfastError, HoldfastError, isError, withHint } from '../../model/errors.ts';
-import type { Emit } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -19,13 +18,14 @@ import {
   type SettingWrite,
   settingRules,
 } from '../../model/settings/settings.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, inTime } from '../../ports/clock.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
-import type { Log } from '../../ports/log.ts';
+import { inTime } from '../../ports/clock.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { Random } from '../../ports/random.ts';
+import { installationOf } from '../members.ts';
 import { checksumOfEntry, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
 import { LocalCopy, type LocalCopyOptions } from './local-copy.ts';
 import type { SettingMessages } from './messages.ts';
@@ -34,16 +34,13 @@ import { Turns } from './turns.ts';
 const fetchTimeoutMs = 1000;
 const saveTimeoutMs = 3000;
 
-export interface SettingsOptions extends LocalCopyOptions {
-  readonly self: HostId;
+export interface SettingsOptions
+  extends LocalCopyOptions,
+    Pick<Environment, 'self' | 'jobs' | 'clock' | 'log' | 'emit'> {
   /** This host's peers, one for each of its networks. */
   readonly peers: readonly Peer[];
-  readonly jobs: Jobs;
-  readonly clock: Clock;
   readonly timings: Pick<Timings, 'directorySyncMs'>;
-  readonly log: Log;
   readonly random: Pick<Random, 'id'>;
-  readonly emit: Emit;
 }
 
 type SettingsPeer = TypedPeer<SettingMessages>;
@@ -90,7 +87,7 @@ export class GossipedSettings implements ClusterSettings {
           entry.kind === kind &&
           entry.value !== null &&
           (entry.installation === undefined ||
-            entry.installation === this.#copy.installationOf(entry.key)),
+            entry.installation === installationOf(this.#options.members, entry.key)),
       );
       entries.sort((a, b) => (a.key < b.key ? -1 : 1));
       return new Map(entries.map((entry) => [entry.key, this.#valueOf(entry)]));
@@ -256,7 +253,7 @@ export class GossipedSettings implements ClusterSettings {
     const { isByHost, isRemovalFinal, isCredential } = settingRules[kind] ?? {};
     const credential = isCredential ? (value as { expiresAt: number; revoked: boolean }) : null;
     const isFinal = (isRemovalFinal && value === null) || credential?.revoked;
-    const installation = isByHost ? this.#copy.installationOf(key) : undefined;
+    const installation = isByHost ? installationOf(this.#options.members, key) : undefined;
     if (installation === null) throw new HoldfastError('unknown-host', `There is no host ${key}`);
     const entry: Entry = {
       kind,

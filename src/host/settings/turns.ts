@@ -7,8 +7,7 @@ import type { HostId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import type { Fenced } from '../../model/settings/editor.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
-import type { Peer } from '../../peer/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Grant, TurnMessages } from './messages.ts';
 
@@ -20,11 +19,8 @@ const silenceMs = 3000;
 /** An edit that hangs must not block all others. */
 const maxTurnMs = 30_000;
 
-export interface TurnOptions {
-  readonly self: HostId;
-  readonly peers: readonly Peer[];
+export interface TurnOptions extends Pick<Environment, 'self' | 'peers' | 'clock'> {
   readonly hosts: () => readonly HostId[];
-  readonly clock: Clock;
   readonly random: Pick<Random, 'id'>;
 }
 

@@ -3,7 +3,6 @@
 
 import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { namedItem } from '../../model/storage/bin-text.ts';
 import { contentOf } from '../../model/storage/binned-content.ts';
@@ -18,13 +17,12 @@ import {
   nameInBin,
 } from '../../model/storage/recycle-bin.ts';
 import { specOf, type VmSpec } from '../../model/vm/vm.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { SpecEditor } from '../api/catalog.ts';
 import type { BinnedVm, RecycleBinStore } from '../api/recycle-bin.ts';
 import { assertSupported } from '../directory/needs.ts';
-import type { VmCreator } from '../objects/create.ts';
 import type { ObjectViews } from '../objects/object-views.ts';
-import type { VmRemover } from '../objects/remove.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import { changedSpec } from '../objects/spec-change.ts';
 import { assertWithinRatio, type RatioView } from '../placement/ratio.ts';
 import { DiskItems, type DiskItemsOptions, purgeEvent } from './disks.ts';
@@ -33,13 +31,12 @@ import type { BinHolds } from './holds.ts';
 /** A device's host notices a hold and measures again within this time. Its next heartbeat has the result. */
 const noticeMs = 1000;
 
-interface BinOptions extends DiskItemsOptions, RatioView {
-  readonly clock: Clock;
-  readonly timings: Timings;
+interface BinOptions
+  extends DiskItemsOptions,
+    RatioView,
+    Pick<ObjectParts, 'clock' | 'timings' | 'creator' | 'remover'> {
   readonly binHolds: BinHolds;
   readonly objectViews: ObjectViews;
-  readonly creator: VmCreator;
-  readonly remover: VmRemover;
 }
 
 export function createBin(options: BinOptions): RecycleBinStore {

@@ -2,7 +2,7 @@
 // its register decides between a purge and the commit that brings them back.
 
 import { reworded } from '../../model/errors.ts';
-import type { Emit, EventType } from '../../model/events.ts';
+import type { EventType } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import { allEnded } from '../../model/primitives/all-ended.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
@@ -18,27 +18,19 @@ import {
 } from '../../model/storage/disk-items.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import { assertNotBinned, itemsInTheWay } from '../../model/storage/recycle-bin.ts';
-import type { Log } from '../../ports/log.ts';
-import type { VmImages } from '../api/catalog.ts';
 import type { SpareDisks } from '../api/disk-moves.ts';
 import type { BinnedDisks } from '../api/recycle-bin.ts';
-import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
+import { objectAccessibility } from '../directory/accessibility.ts';
 import { assertSupported } from '../directory/needs.ts';
-import type { Records } from '../directory/records.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import type { VmViews } from '../objects/vm-views.ts';
 import type { BinItems, Item } from './items.ts';
 
-export interface DiskItemsOptions {
-  readonly log: Log;
+export interface DiskItemsOptions
+  extends Pick<ObjectParts, 'log' | 'directory' | 'records' | 'images' | 'isReachable' | 'emit'> {
   readonly binItems: BinItems;
-  readonly directory: Directory;
-  readonly records: Records;
   readonly vmViews: VmViews;
   readonly spareDisks: SpareDisks;
-  readonly images: VmImages | undefined;
-  readonly isReachable: StoreReachable;
-  readonly emit: (type: EventType, text: string, vm: Parameters<Emit>[2]) => void;
 }
 
 /** The type and the end of the event for a purge. `reason` is absent if a user has asked. */

@@ -1,7 +1,6 @@
 // Purges the items of the recycle bin whose time is over. An item ages by
 // monotonic clocks alone, and its record keeps the sum, so no step of a wall clock shortens its time.
 
-import type { HostId } from '../../model/ids.ts';
 import { type NamespaceRecord } from '../../model/record.ts';
 import {
   diskItemsOf,
@@ -11,11 +10,10 @@ import {
   withMoveState,
 } from '../../model/storage/disk-items.ts';
 import { assertItem, isBinned, isKept } from '../../model/storage/recycle-bin.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { RecycleBinStore } from '../api/recycle-bin.ts';
-import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
-import type { Records } from '../directory/records.ts';
-import type { VmRemover } from '../objects/remove.ts';
+import { objectAccessibility } from '../directory/accessibility.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import { firstReachableVoter } from '../repair/idle-vms.ts';
 import { type BinItems, type Item } from './items.ts';
 
@@ -23,15 +21,10 @@ const intervalMs = 10_000;
 /** The age is written this often. A restart of all daemons extends an item's time by less than this. */
 const agingStepMs = 3_600_000;
 
-interface ExpiryOptions {
-  readonly self: HostId;
-  readonly jobs: Jobs;
+interface ExpiryOptions
+  extends Pick<ObjectParts, 'self' | 'jobs' | 'records' | 'remover' | 'members' | 'isReachable'> {
   readonly binItems: BinItems;
   readonly bin: RecycleBinStore;
-  readonly records: Records;
-  readonly remover: VmRemover;
-  readonly memberHosts: () => readonly HostId[];
-  readonly isReachable: StoreReachable;
 }
 
 export class BinExpiry {
@@ -87,8 +80,8 @@ export class BinExpiry {
   }
 
   #isResponsible(record: NamespaceRecord): boolean {
-    const { self, remover, memberHosts, isReachable } = this.#options;
-    if (remover.hasLostQuorum(record)) return memberHosts().toSorted()[0] === self;
+    const { self, remover, members, isReachable } = this.#options;
+    if (remover.hasLostQuorum(record)) return members().toSorted()[0] === self;
     const isFirst = firstReachableVoter(record, isReachable) === self;
     return isFirst && objectAccessibility(record, isReachable).accessible;
   }

@@ -7,13 +7,10 @@ import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import { hostsNeeded } from '../../model/policy.ts';
 import { type DiskRecord, homeVoters, type NamespaceRecord, votersOf } from '../../model/record.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
-import type { Probe } from '../../ports/probe.ts';
+import type { Job } from '../../ports/jobs.ts';
 import { flatMapOf, inSlices } from '../../ports/slices.ts';
 import type { RecycleBinStore } from '../api/recycle-bin.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import { isStranded } from '../directory/stranded-items.ts';
 import type { HostViews } from '../objects/host-views.ts';
 import type { Moves } from '../repair/moves.ts';
@@ -25,19 +22,16 @@ const intervalMs = 5000;
 /** For so long an item must have had no place, while nothing but items was left. Other moves may free some. */
 const patienceMs = 30_000;
 
-interface LeavingOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly jobs: Jobs;
-  readonly directory: Directory;
+interface LeavingOptions
+  extends Pick<
+    DirectoryParts,
+    'self' | 'clock' | 'jobs' | 'directory' | 'probe' | 'members' | 'isReachable'
+  > {
   readonly binItems: BinItems;
   readonly bin: RecycleBinStore;
-  readonly probe: Probe;
   readonly moves: Moves;
   readonly relocations: Relocations;
   readonly hostViews: Pick<HostViews, 'placementHosts' | 'workingHosts'>;
-  readonly memberHosts: () => readonly HostId[];
-  readonly isReachable: StoreReachable;
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'>;
 }
 
@@ -112,13 +106,12 @@ export class BinLeaving {
   /** `room`: the chooser finds no place for the object's replica. `hosts`: too few stay for its votes. Null also if its move is slow,
    * waits or fails. */
   #lackOf(object: ObjectId): 'room' | 'hosts' | null {
-    const { self, directory, relocations, moves, hostViews, memberHosts } = this.#options;
+    const { self, directory, relocations, moves, hostViews, members } = this.#options;
     const record = directory.get(object)?.record;
     if (record === undefined || record.kind === 'tombstone') return null;
     const lacksHosts = relocations.stayingHosts() < hostsNeeded(relocations.votingPolicy(record));
     if (lacksHosts && relocations.isEvacuated(self) && hasVote(record, self)) return 'hosts';
-    if (record.kind !== 'disk' || isAnyHostAway(memberHosts(), hostViews.workingHosts()))
-      return null;
+    if (record.kind !== 'disk' || isAnyHostAway(members(), hostViews.workingHosts())) return null;
     try {
       moves.planRequired(record, hostViews.placementHosts());
       return null;

@@ -4,16 +4,14 @@
 import { layoutComponents } from '../../model/disk-copies.ts';
 import { isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { type ComponentId, type HostId, type StoreId } from '../../model/ids.ts';
+import { type ComponentId, type StoreId } from '../../model/ids.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { isQuorum } from '../../model/record.ts';
 import { moveStateOf } from '../../model/storage/disk-items.ts';
 import { givingWay } from '../../model/storage/recycle-bin.ts';
 import { specOf } from '../../model/vm/vm.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
+import { pause } from '../../ports/clock.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { RecycleBinStore } from '../api/recycle-bin.ts';
 import { objectOf } from '../block/orphans.ts';
 import { dataPath } from '../component/layout.ts';
@@ -21,8 +19,7 @@ import { type BinFiles, componentOfData } from '../devices/bin-files.ts';
 import type { Device, HostDevices } from '../devices/pool.ts';
 import { currentSpace } from '../devices/pooled-device.ts';
 import { type DeviceReport, devicesOf } from '../devices/report.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import type { Usage } from '../directory/usage.ts';
 import { availableBytesOn } from '../placement/offers.ts';
 import type { BinHolds } from './holds.ts';
@@ -40,13 +37,11 @@ const purgeWaitMs = 1000;
 const waitStepMs = 100;
 const maxWaitMs = 60_000;
 
-interface BinSpaceOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly jobs: Jobs;
-  readonly log: Log;
-  readonly probe: Probe;
-  readonly directory: Directory;
+interface BinSpaceOptions
+  extends Pick<
+    DirectoryParts,
+    'self' | 'clock' | 'jobs' | 'log' | 'probe' | 'directory' | 'isReachable'
+  > {
   readonly usage: Usage;
   readonly devices: HostDevices;
   readonly binFiles: BinFiles;
@@ -54,7 +49,6 @@ interface BinSpaceOptions {
   readonly binHolds: BinHolds;
   readonly bin: RecycleBinStore;
   readonly fullAtPercent: number;
-  readonly isReachable: StoreReachable;
 }
 
 export class BinSpace {

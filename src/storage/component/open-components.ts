@@ -5,8 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId } from '../../model/ids.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { type ComponentState, type FenceComponent, isDamage } from '../block/messages.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { isDamagedOrMissing } from './bare-data.ts';
@@ -23,11 +22,8 @@ import { takeAsIs } from './proof/take-as-is.ts';
 /** What the writer wants done about damaged files. */
 type Remedy = Pick<FenceComponent, 'isLast' | 'mendAs' | 'accepted'>;
 
-interface OpenComponentsOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
+interface OpenComponentsOptions extends Pick<Environment, 'self' | 'clock' | 'log'> {
   readonly pool: Pick<DevicePool, 'holding'>;
-  readonly log: Log;
   readonly timeoutMs: number;
   readonly incarnation: number;
   /** Absent: one of the default size. */

@@ -5,11 +5,9 @@
 import { layoutComponents } from '../../model/disk-copies.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { type DiskRecord, type ObjectRecord } from '../../model/record.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
-import type { Log } from '../../ports/log.ts';
 import type { BadBlock, ComponentMessages } from '../block/messages.ts';
 import { objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
@@ -39,9 +37,7 @@ export interface ComponentStore {
   close(device: Device): Promise<void>;
 }
 
-interface ComponentStoreOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
+interface ComponentStoreOptions extends Pick<Environment, 'peer' | 'clock' | 'log'> {
   /** The store starts and stops them. */
   readonly scrubs: Scrubs;
   readonly scrubIntervalMs: number;
@@ -51,7 +47,6 @@ interface ComponentStoreOptions {
    * all but the first in a while. */
   readonly onBadBlock: (block: BadBlock, text: string | null) => void;
   readonly pool: DevicePool;
-  readonly log: Log;
   /** Distinguishes this start of the daemon from all others. */
   readonly incarnation: number;
   readonly isDeleted: (object: ObjectId) => boolean;

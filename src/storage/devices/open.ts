@@ -2,15 +2,11 @@
 
 import { type DeviceClass, defaultDeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import type { EventType } from '../../model/events.ts';
 import { type Build, thisBuild } from '../../model/feature-level.ts';
-import type { HostId } from '../../model/ids.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { DevicePort } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Usage } from '../directory/usage.ts';
 import { fromDisk } from '../journal/disk-errors.ts';
 import { type Journal } from '../journal/journal.ts';
@@ -49,15 +45,11 @@ export interface DeviceOptions {
   readonly onRollback: OnRollback;
 }
 
-export interface OpenContext {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
+export interface OpenContext
+  extends Pick<Environment, 'self' | 'clock' | 'random' | 'log' | 'emit'> {
   /** The main device, with its latency measured. */
   readonly disk: MeasuredDisk;
   readonly rollbacks: RollbackDetector;
-  readonly emit: (type: EventType, text: string) => void;
 }
 
 /** Returns the journal of this host's store, or the reason why the store must not be used. */
@@ -102,10 +94,11 @@ export function storeFailure(journal: Journal | HoldfastError): HoldfastError | 
 /** Opens the data devices, and returns them in one pool with the main device. The watch is not started yet. */
 export async function openPool(
   options: DeviceOptions,
-  { self, clock, log, disk, rollbacks, emit }: OpenContext,
+  context: OpenContext,
   journal: Journal | HoldfastError,
   usage: Usage,
 ): Promise<{ readonly devices: HostDevices; readonly mainDevice: MainDeviceWatch }> {
+  const { self, clock, log, disk, emit } = context;
   const opened = journal instanceof HoldfastError ? null : journal;
   const mainDevice = watchMainDevice({
     clock,
@@ -120,10 +113,8 @@ export async function openPool(
     },
   });
   const devices = await openDevices({
-    self,
+    ...context,
     cluster: options.cluster,
-    clock,
-    log,
     main: {
       disk,
       class: options.diskClass ?? defaultDeviceClass,
@@ -136,9 +127,7 @@ export async function openPool(
     },
     ports: options.devices ?? [],
     thresholds: options.thresholds ?? defaultThresholds,
-    rollbacks,
     usage: usage.of,
-    emit,
   });
   return { devices, mainDevice };
 }

@@ -7,7 +7,7 @@ import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { type DiskRecord, placedComponents } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { GrantRequest, Share, SpaceDemand, SpaceGrants, StorageSpace } from '../api/space.ts';
 import { defaultThresholds } from './fullness.ts';
 import { deviceWith, type StoreReport } from './report.ts';
@@ -25,10 +25,7 @@ interface Meter {
   readonly stop: (host: HostId) => void;
 }
 
-interface Options {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly members: () => readonly HostId[];
+interface Options extends Pick<Environment, 'self' | 'clock' | 'members'> {
   /** Null: the host is not reachable. */
   readonly reportOf: (host: HostId) => StoreReport | null;
   /** When that report has arrived. */

@@ -2,12 +2,10 @@
 // fails independently of the others.
 
 import { type DeviceClass, defaultDeviceClass, mainDeviceName } from '../../model/device.ts';
-import type { EventType } from '../../model/events.ts';
-import type { ComponentId, HostId, StoreId } from '../../model/ids.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { ComponentId, StoreId } from '../../model/ids.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { DevicePort } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
-import type { Log } from '../../ports/log.ts';
 import type { StoreUsage } from '../directory/usage.ts';
 import { type DeviceFault, deadlinePart } from './dead-devices.ts';
 import { type FullnessThresholds, watchFullness } from './fullness.ts';
@@ -99,18 +97,14 @@ const minFreeBytes = 1024 * 1024;
  * not lost, and the leases of the host's guests last only seconds. */
 const openCloseTimeoutMs = 500;
 
-interface PoolOptions {
-  readonly self: HostId;
+interface PoolOptions extends Pick<Environment, 'self' | 'clock' | 'log' | 'emit'> {
   readonly cluster: string;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly main: MainDevice;
   readonly ports: readonly DevicePort[];
   readonly thresholds: FullnessThresholds;
   readonly rollbacks: Pick<RollbackDetector, 'check' | 'opened'>;
   /** What a store holds, by the records. */
   readonly usage: (store: StoreId | null) => StoreUsage;
-  readonly emit: (type: EventType, text: string) => void;
 }
 
 /** Resolves when all devices were tried, or some take too long. */

@@ -2,12 +2,11 @@
 // cannot prove a device empty. Nothing on the device is deleted, so a removal is undone by adding the device again.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { EventType } from '../../model/events.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { counted } from '../../model/text/counted.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { DeviceRemoval, StorageDevices } from '../api/devices.ts';
 import type { Usage } from '../directory/usage.ts';
 import type { DeviceMessages } from './messages.ts';
@@ -21,9 +20,7 @@ const deletionMs = 20_000;
 const pollMs = 200;
 const requestTimeoutMs = 60_000;
 
-interface RemovalOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
+interface RemovalOptions extends Pick<Environment, 'peer' | 'clock' | 'emit'> {
   readonly devices: HostDevices;
   readonly usage: Usage;
   readonly outlooks: Pick<SpaceOutlooks, 'hasRetired'>;
@@ -32,7 +29,6 @@ interface RemovalOptions {
   readonly caughtUp: () => Promise<void>;
   /** Sends heartbeats now. */
   readonly announce: () => void;
-  readonly emit: (type: EventType, text: string) => void;
 }
 
 export class DeviceRemover implements Pick<StorageDevices, 'removeDevice'> {

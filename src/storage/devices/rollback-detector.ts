@@ -3,12 +3,10 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Timer } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Random } from '../../ports/random.ts';
 import { comparePositions, type JournalPosition } from '../journal/end-note.ts';
 import type { Journal } from '../journal/journal.ts';
 import type { LostVotes } from '../journal/lost-votes.ts';
@@ -57,11 +55,7 @@ const markRetryMs = 5000;
 /** The other hosts hear of a journal's new position after this long, together with all that follow meanwhile. */
 const positionAfterMs = 500;
 
-interface RollbackDetectorOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
+interface RollbackDetectorOptions extends Pick<Environment, 'peer' | 'clock' | 'random' | 'log'> {
   readonly intervalMs: number;
 }
 

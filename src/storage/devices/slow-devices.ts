@@ -2,9 +2,8 @@
 // hosts that hold data. The verdict goes out with the heartbeats, so all hosts act on the same one. It guides placement
 // and repair, and safety does not depend on it (docs/internals/protocols/disk.md, "Slow devices").
 
-import type { EventType } from '../../model/events.ts';
-import type { HostId, StoreId } from '../../model/ids.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { StoreId } from '../../model/ids.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { classOf, type DeviceReport, devicesOf, nameOf, type StoreReport } from './report.ts';
 
 /** A slow device takes at least this long for a probe, and this many times as long as the median of its peers. */
@@ -21,13 +20,10 @@ export function isMuchFaster(to: DeviceReport, from: DeviceReport): boolean {
   return fromMs >= minSlowMs && fromMs >= (to.probeMs * minRatio) / 2;
 }
 
-interface SlowDevicesOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
+interface SlowDevicesOptions extends Pick<Environment, 'self' | 'clock' | 'emit'> {
   readonly slowAfterMs: number;
   /** The last reports of the reachable hosts that hold data, this one included. */
   readonly reports: () => readonly StoreReport[];
-  readonly emit: (type: EventType, text: string) => void;
 }
 
 interface Suspect {

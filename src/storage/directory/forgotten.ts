@@ -4,19 +4,16 @@
 
 import { isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
-import type { Log } from '../../ports/log.ts';
 import {
   type ForgottenId,
   type ForgottenSet,
   forgottenBucketCount,
   type ReadonlyForgottenIds,
 } from '../register/forgotten-ids.ts';
-import type { Registers } from '../register/registers.ts';
-import type { Directory, DirectoryEntry } from './directory.ts';
+import type { DirectoryEntry } from './directory.ts';
 import type { DirectoryMessages, ForgottenAnswer, ForgottenRequest } from './messages.ts';
+import type { DirectoryParts } from './parts.ts';
 import { tombstoneOf } from './records.ts';
 
 /** An answer takes no further bucket once it has this many ids. */
@@ -27,13 +24,10 @@ export interface Forgotten {
   offer(): void;
 }
 
-interface ForgottenOptions {
-  readonly peer: Peer;
-  readonly log: Log;
-  readonly timings: Timings;
-  readonly directory: Directory;
-  readonly registers: Registers;
-}
+type ForgottenOptions = Pick<
+  DirectoryParts,
+  'peer' | 'log' | 'timings' | 'directory' | 'registers'
+>;
 
 export function createForgotten(options: ForgottenOptions): Forgotten {
   const { directory, registers } = options;

@@ -1,23 +1,15 @@
 // Decides when a store sheds its mixed ids: those that releases before 0.8.0 kept of every removed object, millions at a site
 // with standby VMs. See docs/internals/protocols/register.md, "Mixed ids".
 
-import { type HostId, objectId } from '../../model/ids.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Registers } from '../register/registers.ts';
-import type { DirectorySync } from './sync.ts';
+import { objectId } from '../../model/ids.ts';
+import type { DirectoryParts } from './parts.ts';
 
 /** A smaller set costs a start less than 5 MiB and 50 ms, and is kept: it also keeps a removed VM from being listed. */
 export const maxMixedIds = 50_000;
 /** Among the ids of removed VMs, it says that some store has shed. */
 const notice = objectId('mixed-ids-are-shed');
 
-interface SheddingOptions {
-  readonly self: HostId;
-  readonly log: Log;
-  readonly registers: Registers;
-  readonly sync: DirectorySync;
-  readonly members: () => readonly HostId[];
-}
+type SheddingOptions = Pick<DirectoryParts, 'self' | 'log' | 'registers' | 'sync' | 'members'>;
 
 export class Shedding {
   readonly #options: SheddingOptions;

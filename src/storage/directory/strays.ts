@@ -3,21 +3,11 @@
 
 import { unsupportedIn } from '../../model/feature-level.ts';
 import type { ObjectId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import { namedObjects } from '../../model/storage/kept-spares.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Directory } from './directory.ts';
-import type { Records } from './records.ts';
+import type { DirectoryParts } from './parts.ts';
 
-interface StraysOptions {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly timings: Timings;
-  readonly directory: Directory;
-  readonly records: Records;
-}
+type StraysOptions = Pick<DirectoryParts, 'clock' | 'log' | 'timings' | 'directory' | 'records'>;
 
 export class Strays {
   readonly #options: StraysOptions;

@@ -5,12 +5,10 @@
 
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { bucketCount, type Directory, type DirectoryEntry } from './directory.ts';
 import type { CompareAnswer, ComparePage, DirectoryMessages } from './messages.ts';
@@ -37,11 +35,7 @@ interface Difference {
   readonly firstSeenAtMs: number;
 }
 
-interface DirectorySyncOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly timings: Timings;
+interface DirectorySyncOptions extends Pick<Environment, 'peer' | 'clock' | 'log' | 'timings'> {
   readonly directory: Directory;
   /** Only members' records are accepted: a removed host may still send records of objects whose tombstones are gone. */
   readonly isMember: (host: HostId) => boolean;

@@ -7,7 +7,6 @@
 import { compareBallots } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import {
   joinedAtCreation,
   type ObjectRecord,
@@ -16,33 +15,32 @@ import {
   votersOf,
 } from '../../model/record.ts';
 import { namedObjects } from '../../model/storage/kept-spares.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Timer } from '../../ports/clock.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import type { Log } from '../../ports/log.ts';
-import type { Registers } from '../register/registers.ts';
-import type { Directory } from './directory.ts';
 import { createForgotten, type Forgotten } from './forgotten.ts';
 import type { ConfirmRequest, DirectoryMessages, ObjectVersion } from './messages.ts';
-import type { Records } from './records.ts';
+import type { DirectoryParts } from './parts.ts';
 import { Shedding } from './shedding.ts';
 import { Strays } from './strays.ts';
-import type { DirectorySync } from './sync.ts';
 
 /** How many tombstones are asked about at a time. */
 const maxTombstones = 1000;
 
-interface TombstonesOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly timings: Timings;
-  readonly directory: Directory;
-  readonly registers: Registers;
-  readonly records: Records;
-  readonly sync: DirectorySync;
-  readonly members: () => readonly HostId[];
+interface TombstonesOptions
+  extends Pick<
+    DirectoryParts,
+    | 'peer'
+    | 'clock'
+    | 'log'
+    | 'timings'
+    | 'directory'
+    | 'registers'
+    | 'records'
+    | 'sync'
+    | 'members'
+  > {
   readonly isReachable: (host: HostId) => boolean;
   /** Objects that have components on this host. Rejects if that cannot be found out. */
   readonly objectsHere: () => Promise<ReadonlySet<ObjectId>>;

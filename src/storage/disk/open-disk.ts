@@ -9,9 +9,7 @@ import type {
   Fence,
   PartialReplica,
 } from '../../model/record.ts';
-import type { Peer } from '../../peer/peer.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Progress } from '../api/progress.ts';
 import type { BlockDevice } from '../block/block-device.ts';
 import type { OwnLink } from '../link/path-probes.ts';
@@ -44,7 +42,7 @@ export type DiskEvent =
   | 'restriping'
   | 'restriped';
 
-export interface DiskOptions extends OpenContext {
+export interface DiskOptions extends OpenContext, Pick<Environment, 'peer' | 'log' | 'probe'> {
   /** Called when a device rejected the data that was copied to a new component. */
   readonly onDeviceError: (store: StoreId, begunAtMs: number) => void;
   readonly failingReplicas: FailingReplicas;
@@ -67,9 +65,6 @@ export interface DiskOptions extends OpenContext {
   readonly gate: Gate;
   readonly budget: RepairBudget;
   readonly change: ChangeDisk;
-  readonly peer: Peer;
-  readonly log: Log;
-  readonly probe: Probe;
 }
 
 /** The options that do not come from the thread on which the disk is open. */

@@ -3,31 +3,22 @@
 
 import { gapsInRecord, sourceSocketName } from '../../model/backup/live-restore.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
-import type { EventType } from '../../model/events.ts';
 import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import type { Component } from '../../model/record.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
 import { keptName, keptSpare } from '../../model/storage/kept-spares.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { type RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { diskName, type ObjectDisk, objectDisks, rbdDisks, specOf } from '../../model/vm/vm.ts';
-import type { Peer } from '../../peer/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
 import type { OpenDisksOptions } from '../api/disks.ts';
 import type { SpaceGrants } from '../api/space.ts';
-import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
-import type { Records } from '../directory/records.ts';
+import { objectAccessibility } from '../directory/accessibility.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { retaining, retainingPartials } from '../disk/retire-steps.ts';
 import type { EvictionDelays } from '../link/eviction-delays.ts';
 import type { OwnLink } from '../link/path-probes.ts';
-import type { Heartbeats } from '../lock/heartbeat.ts';
-import type { LeaseHolder } from '../lock/holder.ts';
+import type { LockParts } from '../lock/parts.ts';
 import type { DeviceBackoff } from '../placement/device-backoff.ts';
 import type { DataPlane, ExportOptions, ParkedExport } from './data-plane.ts';
 import type { GapSource } from './disk-gaps.ts';
@@ -35,26 +26,25 @@ import { DormantDisks } from './dormant-disks.ts';
 import type { HostPresence } from './host-presence.ts';
 import type { NbdServer } from './nbd/server.ts';
 
-export interface DiskOpenerOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly probe: Probe;
-  readonly timings: Timings;
+export interface DiskOpenerOptions
+  extends Pick<
+    LockParts,
+    | 'peer'
+    | 'clock'
+    | 'log'
+    | 'probe'
+    | 'timings'
+    | 'directory'
+    | 'records'
+    | 'holder'
+    | 'heartbeats'
+    | 'isReachable'
+    | 'emit'
+  > {
   readonly dataPlane: DataPlane;
   readonly space: SpaceGrants;
   readonly presence: HostPresence;
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly holder: LeaseHolder;
-  readonly heartbeats: Heartbeats;
-  readonly isReachable: StoreReachable;
   readonly socketPath: (vm: VmId, disk: string) => string;
-  readonly emit: (
-    type: EventType,
-    text: string,
-    vm: { readonly vm: VmId; readonly name: string },
-  ) => void;
   readonly deviceBackoff: DeviceBackoff;
   readonly failingReplicas: FailingReplicas;
   readonly deviceName: (component: Component) => string | null;

@@ -3,7 +3,6 @@
 
 import { namedComponents } from '../../model/disk-copies.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { EventType } from '../../model/events.ts';
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import {
   type Component,
@@ -12,9 +11,8 @@ import {
   type NamespaceRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Timer } from '../../ports/clock.ts';
 import { syncFile } from '../../ports/disk-calls.ts';
-import type { Log } from '../../ports/log.ts';
 import { objectOf } from '../block/orphans.ts';
 import { withFiles } from '../component/files.ts';
 import type { ComponentStore } from '../component/store.ts';
@@ -22,13 +20,10 @@ import type { Device, HostDevices } from '../devices/pool.ts';
 import { componentsOn } from '../devices/pooled-device.ts';
 import { classOf, devicesOf, deviceWith, nameOf } from '../devices/report.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
-import type { Records } from '../directory/records.ts';
 import type { ReplicaMove } from '../disk/open-disk.ts';
 import { moved } from '../disk/replica-move.ts';
 import type { ServedDisks } from '../export/served-disks.ts';
-import type { LeaseHolder } from '../lock/holder.ts';
-import type { Locks } from '../lock/locks.ts';
+import type { LockParts } from '../lock/parts.ts';
 import { doubtAboutReplica, outdatedText, siblingsOf, type Witnesses } from './evidence.ts';
 import { folderOf, moveComponent } from './folders.ts';
 import { type Find, versionOf } from './former-stores.ts';
@@ -36,18 +31,15 @@ import { type Find, versionOf } from './former-stores.ts';
 const pollMs = 3000;
 const moveTimeoutMs = 15_000;
 
-interface ClaimsOptions extends Witnesses {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly locks: Locks;
-  readonly holder: LeaseHolder;
+interface ClaimsOptions
+  extends Witnesses,
+    Pick<
+      LockParts,
+      'self' | 'clock' | 'log' | 'directory' | 'records' | 'locks' | 'holder' | 'emit'
+    > {
   readonly disks: ServedDisks;
   readonly devices: HostDevices;
   readonly components: ComponentStore;
-  readonly emit: (type: EventType, text: string, vm?: NamespaceRecord) => void;
 }
 
 export class Claims {

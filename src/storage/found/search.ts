@@ -10,9 +10,7 @@ import { objectOf } from '../block/orphans.ts';
 import type { RollbackDetector } from '../devices/rollback-detector.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import type { Directory, DirectoryEntry } from '../directory/directory.ts';
-import type { Records } from '../directory/records.ts';
-import type { Heartbeats } from '../lock/heartbeat.ts';
-import type { Registers } from '../register/registers.ts';
+import type { LockParts } from '../lock/parts.ts';
 import { isDegraded } from '../repair/disk-work.ts';
 import { disksOf } from '../repair/offline-session.ts';
 import { doubtAboutStore, type Witnesses } from './evidence.ts';
@@ -23,12 +21,9 @@ const timeoutMs = 10_000;
 /** Deleting a large file takes as long as discarding all of its data. */
 const discardTimeoutMs = 600_000;
 
-interface SearchOptions extends Witnesses {
-  readonly self: HostId;
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly registers: Registers;
-  readonly heartbeats: Heartbeats;
+interface SearchOptions
+  extends Witnesses,
+    Pick<LockParts, 'self' | 'directory' | 'records' | 'registers' | 'heartbeats'> {
   readonly rollbacks: RollbackDetector;
 }
 

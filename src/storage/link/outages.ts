@@ -2,22 +2,17 @@
 // that is long enough for leases to lapse. It is this host's own if another host kept its majority throughout; if the
 // whole network was down, no host did.
 
-import type { HostId } from '../../model/ids.ts';
 import { majority } from '../../model/record.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { noPayload } from '../../peer/frame.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { LinkMessages } from './messages.ts';
 
-export interface OutagesOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
+export interface OutagesOptions extends Pick<Environment, 'peer' | 'clock' | 'members'> {
   readonly inForce: () => FailoverTimings;
   readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'reachableSince'>;
-  readonly members: () => readonly HostId[];
 }
 
 export class Outages {

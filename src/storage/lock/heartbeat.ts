@@ -5,9 +5,9 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import { atTick, type Timer } from '../../ports/clock.ts';
 import { haveSameDevices, type StoreReport } from '../devices/report.ts';
 import type { LeaseHolder } from './holder.ts';
 import type { Ack } from './lease.ts';
@@ -46,14 +46,11 @@ interface SentBeat {
   readonly runMs: number;
 }
 
-interface HeartbeatsOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
+interface HeartbeatsOptions extends Pick<Environment, 'peer' | 'clock' | 'members'> {
   /** As configured. */
   readonly timings: Timings;
   readonly inForce: () => FailoverTimings;
   readonly incarnation: Incarnation;
-  readonly members: () => readonly HostId[];
   readonly holder: LeaseHolder;
   readonly voter: () => LeaseVoter;
   readonly store: () => StoreReport;

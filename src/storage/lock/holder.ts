@@ -12,9 +12,8 @@
 
 import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { Voting } from '../../model/record.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
 import type { LeaseEvents } from '../api/locks.ts';
 import { type Ack, type Lease, votingKey } from './lease.ts';
 import type { HeartbeatAck } from './messages.ts';
@@ -25,10 +24,9 @@ import {
   type VoterLinks,
 } from './quorums.ts';
 
-export interface LeaseHolderOptions extends VoterLinks {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly probe: Probe;
+export interface LeaseHolderOptions
+  extends VoterLinks,
+    Pick<Environment, 'clock' | 'log' | 'probe'> {
   /** These two are as configured. A timing profile changes only what the heartbeats ask for. */
   readonly leaseDurationMs: number;
   readonly safetyMarginMs: number;

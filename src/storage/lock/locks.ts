@@ -5,19 +5,15 @@ import { aboutVm, asHoldfastError, HoldfastError, isError } from '../../model/er
 import { readProtection } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import type { Timings } from '../../model/limits.ts';
 import { type NamespaceRecord, type ObjectRecord, votersOf } from '../../model/record.ts';
 import { assertNotSuspended } from '../../model/snapshots/saved-memory.ts';
 import { specOf } from '../../model/vm/vm.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
+import { pause } from '../../ports/clock.ts';
 import type { LockOptions, LockStatus } from '../api/locks.ts';
-import { type Directory, requireVm } from '../directory/directory.ts';
+import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
-import type { Records } from '../directory/records.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import { VoterTimeouts } from '../register/timeouts.ts';
 import type { LeaseHolder } from './holder.ts';
 import type { LockMessages, StatusAnswer } from './messages.ts';
@@ -47,14 +43,11 @@ const leasePollMs = 10;
 /** A witness with a shorter round trip is as near as any host. */
 const minFarRoundTripMs = 25;
 
-interface LocksOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly probe: Probe;
-  readonly timings: Timings;
-  readonly directory: Directory;
-  readonly records: Records;
+interface LocksOptions
+  extends Pick<
+    DirectoryParts,
+    'peer' | 'clock' | 'log' | 'probe' | 'timings' | 'directory' | 'records'
+  > {
   readonly holder: LeaseHolder;
   readonly voter: LeaseVoter;
   /** The record of an object that this host has accepted as a voter. */

@@ -4,24 +4,18 @@
 // record may name this host as the holder of a VM that it does not run: such stale locks are released.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
-import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { Epoch, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { type NamespaceRecord, type ObjectRecord, votingOf } from '../../model/record.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Directory } from '../directory/directory.ts';
-import type { Records } from '../directory/records.ts';
+import { atTick, type Timer } from '../../ports/clock.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import type { LeaseHolder } from './holder.ts';
 import { isLockedBy } from './record-edits.ts';
 
 const intervalMs = 1000;
 
-interface ReconcilerOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly directory: Directory;
-  readonly records: Records;
+interface ReconcilerOptions
+  extends Pick<DirectoryParts, 'self' | 'clock' | 'log' | 'directory' | 'records'> {
   readonly holder: LeaseHolder;
   /** VMs whose lock this host is changing or uses without a guest. They are left alone. */
   readonly busy: ReadonlySet<VmId>;

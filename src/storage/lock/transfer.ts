@@ -5,34 +5,28 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import { haService, protectionKey, protectionOf } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import type { Timings } from '../../model/limits.ts';
 import { isQuorum, type NamespaceRecord, votersOf } from '../../model/record.ts';
 import { detachedKey, runnerService, startedWithKey } from '../../model/vm/vm.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
 import type { TransferTicket } from '../api/lock-transfer.ts';
-import { type Directory, requireVm } from '../directory/directory.ts';
+import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
-import type { Records } from '../directory/records.ts';
-import type { Heartbeats } from './heartbeat.ts';
-import type { LeaseHolder } from './holder.ts';
-import type { Locks } from './locks.ts';
+import type { LockParts } from './parts.ts';
 import { isLockedBy, withLockTaken, withMetadata } from './record-edits.ts';
 import { type StoredTicket, ticketIn, ticketKey } from './ticket.ts';
 
-interface TransferParts {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly probe: Probe;
-  readonly timings: Timings;
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly holder: LeaseHolder;
-  readonly heartbeats: Heartbeats;
-  readonly locks: Locks;
-}
+type TransferParts = Pick<
+  LockParts,
+  | 'self'
+  | 'clock'
+  | 'log'
+  | 'probe'
+  | 'timings'
+  | 'directory'
+  | 'records'
+  | 'holder'
+  | 'heartbeats'
+  | 'locks'
+>;
 
 export class LockTransfer {
   readonly #parts: TransferParts;

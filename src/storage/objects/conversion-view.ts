@@ -11,14 +11,10 @@ import type {
 } from '../api/inventory.ts';
 import { conversionBytes } from '../component/proof/convert.ts';
 import { deviceWith, nameOf } from '../devices/report.ts';
-import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
-import type { Heartbeats } from '../lock/heartbeat.ts';
+import { objectAccessibility } from '../directory/accessibility.ts';
+import type { LockParts } from '../lock/parts.ts';
 
-interface Sources {
-  readonly directory: Directory;
-  readonly heartbeats: Heartbeats;
-  readonly isReachable: StoreReachable;
+interface Sources extends Pick<LockParts, 'directory' | 'heartbeats' | 'isReachable'> {
   readonly stateOf: (record: DiskRecord, component: Component) => ComponentState;
 }
 

@@ -9,17 +9,11 @@ import { components, type DiskRecord, type NamespaceRecord } from '../../model/r
 import { isKept } from '../../model/storage/recycle-bin.ts';
 import { awaitsContent, importProgress } from '../../model/vm/import-mark.ts';
 import { specOf, type VmSpec, withSpec } from '../../model/vm/vm.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Creation, Refill, TrialPlacement, VmImages, VmPlacement } from '../api/catalog.ts';
 import type { SparePlacement } from '../api/disk-moves.ts';
 import type { ComponentMessages } from '../block/messages.ts';
-import type { Directory } from '../directory/directory.ts';
-import type { Records } from '../directory/records.ts';
-import type { LeaseHolder } from '../lock/holder.ts';
-import type { Locks } from '../lock/locks.ts';
+import type { LockParts } from '../lock/parts.ts';
 import { withLockReleased, withMetadata } from '../lock/record-edits.ts';
 import type { Exclusions } from '../placement/exclusions.ts';
 import { needsMoreStripes } from '../placement/shortage.ts';
@@ -30,16 +24,13 @@ import { dropLease, hasImages, type VmRemover } from './remove.ts';
 const createTimeoutMs = 5000;
 const beingCreated = { kind: 'being-created' } as const;
 
-interface VmCreatorOptions {
-  readonly peer: Peer;
-  readonly random: Random;
-  readonly log: Log;
-  readonly directory: Directory;
+interface VmCreatorOptions
+  extends Pick<
+    LockParts,
+    'peer' | 'random' | 'log' | 'directory' | 'records' | 'locks' | 'holder'
+  > {
   /** Resolves when the directory has what other hosts know. */
   readonly caughtUp: () => Promise<void>;
-  readonly records: Records;
-  readonly locks: Locks;
-  readonly holder: LeaseHolder;
   readonly remover: VmRemover;
   readonly images: VmImages | undefined;
   readonly placementHosts: () => PlanContext['hosts'];

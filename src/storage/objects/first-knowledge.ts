@@ -3,12 +3,9 @@
 // directories. Meanwhile a VM that is missing from the directory may well exist.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import { isQuorum, type NamespaceRecord, type ObjectRecord } from '../../model/record.ts';
 import { namesText } from '../../model/text/names-text.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import type { DirectorySync } from '../directory/sync.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Registers } from '../register/registers.ts';
@@ -17,17 +14,15 @@ import type { Registers } from '../register/registers.ts';
 const maxLearningMs = 30_000;
 const idPattern = /^[0-9a-f]{32}$/;
 
-interface FirstKnowledgeOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly timings: Timings;
-  readonly directory: Directory;
+interface FirstKnowledgeOptions
+  extends Pick<
+    DirectoryParts,
+    'self' | 'clock' | 'timings' | 'directory' | 'isReachable' | 'members'
+  > {
   readonly registers: Pick<Registers, 'undecided'>;
   readonly sync: Pick<DirectorySync, 'hasCompared'>;
   readonly heartbeats: Pick<Heartbeats, 'isReachable'>;
   readonly topology: { readonly isFar: (host: HostId) => boolean };
-  readonly isReachable: StoreReachable;
-  readonly memberHosts: () => readonly HostId[];
 }
 
 export class FirstKnowledge {
@@ -65,21 +60,21 @@ export class FirstKnowledge {
   /** Why a VM that the directory lacks may exist; null if nothing suggests so. A name may be mistyped, so a host that is
    * down is no reason to doubt it. An id was once given out, and whoever is told that it is unknown takes the VM for removed. */
   doubtAbout(nameOrId: string): string | null {
-    const { self, directory, memberHosts } = this.#options;
+    const { self, directory, members } = this.#options;
     const vm = nameOrId as VmId;
     if (directory.isRemoved(vm) || directory.isForgotten(vm)) return null;
     const isMeant = (record: ObjectRecord): record is NamespaceRecord =>
       record.kind === 'namespace' && (record.vm === nameOrId || record.name === nameOrId);
     if (this.#unknown().some(isMeant)) return `${self} cannot reach a majority of its voters`;
     const unheard = this.#uncompared();
-    const isAlone = unheard.length === memberHosts().length - 1;
+    const isAlone = unheard.length === members().length - 1;
     if (unheard.length === 0 || !(isAlone || idPattern.test(nameOrId))) return null;
     return `${self} has not compared its records with ${namesText(unheard)} since it started`;
   }
 
   #uncompared(): HostId[] {
-    const { self, sync, memberHosts } = this.#options;
-    return memberHosts().filter((host) => host !== self && !sync.hasCompared(host));
+    const { self, sync, members } = this.#options;
+    return members().filter((host) => host !== self && !sync.hasCompared(host));
   }
 
   #unknown(): readonly ObjectRecord[] {

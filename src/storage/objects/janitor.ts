@@ -2,7 +2,7 @@
 // an object's voters, the first reachable one does the work; for a VM with RBD images, any that can use Ceph.
 
 import { isError } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import {
   type DiskRecord,
@@ -11,32 +11,29 @@ import {
   type ObjectRecord,
   votingOf,
 } from '../../model/record.ts';
-import { type Clock } from '../../ports/clock.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
-import type { Log } from '../../ports/log.ts';
-import type { VmImages } from '../api/catalog.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
-import type { Records } from '../directory/records.ts';
-import type { VmCreator } from './create.ts';
-import { hasImages, isIncomplete, type VmRemover } from './remove.ts';
+import type { Job } from '../../ports/jobs.ts';
+import type { ObjectParts } from './parts.ts';
+import { hasImages, isIncomplete } from './remove.ts';
 
 /** Pause after a failed attempt to remove an incomplete VM. The first failures are usually those of hosts that restart. */
 const retry = { minMs: 1000, maxMs: 60_000 };
 
-interface JanitorOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly jobs: Jobs;
-  readonly log: Log;
+interface JanitorOptions
+  extends Pick<
+    ObjectParts,
+    | 'self'
+    | 'clock'
+    | 'jobs'
+    | 'log'
+    | 'directory'
+    | 'records'
+    | 'creator'
+    | 'remover'
+    | 'images'
+    | 'members'
+    | 'isReachable'
+  > {
   readonly intervalMs: number;
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly creator: VmCreator;
-  readonly remover: VmRemover;
-  readonly images: VmImages | undefined;
-  readonly members: () => readonly HostId[];
-  readonly isReachable: StoreReachable;
 }
 
 export class Janitor {

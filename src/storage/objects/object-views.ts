@@ -37,21 +37,18 @@ import type {
   VoteView,
 } from '../api/inventory.ts';
 import { deviceWith, nameOf } from '../devices/report.ts';
-import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
-import { type Directory, listedVm } from '../directory/directory.ts';
-import type { Heartbeats } from '../lock/heartbeat.ts';
-import { type Sites, sitesFor } from '../placement/sites.ts';
+import { objectAccessibility } from '../directory/accessibility.ts';
+import { listedVm } from '../directory/directory.ts';
+import { sitesFor } from '../placement/sites.ts';
 import { complianceProblems } from './compliance.ts';
 import { conversionView } from './conversion-view.ts';
 import { readDescriptor } from './disk-descriptor.ts';
 import { guestPlaces } from './guest-places.ts';
 import type { ObjectResync } from './messages.ts';
+import type { ObjectParts } from './parts.ts';
 
-interface ObjectViewsOptions {
-  readonly directory: Directory;
-  readonly heartbeats: Heartbeats;
-  readonly isReachable: StoreReachable;
-  readonly sites: Sites;
+interface ObjectViewsOptions
+  extends Pick<ObjectParts, 'directory' | 'heartbeats' | 'isReachable' | 'sites'> {
   /** The object's resync, on whichever host; null: there is none. */
   readonly resyncOf: (object: ObjectId) => ObjectResync | null;
 }

@@ -21,21 +21,16 @@ import { asBinned, assertItem, assertNotBinned } from '../../model/storage/recyc
 import { rbdNeed } from '../../model/storage/storage.ts';
 import { awaitsContent } from '../../model/vm/import-mark.ts';
 import type { VmImages } from '../api/catalog.ts';
-import { type Directory, requireVm } from '../directory/directory.ts';
+import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
-import type { Records } from '../directory/records.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
-import type { Locks } from '../lock/locks.ts';
+import type { LockParts } from '../lock/parts.ts';
 import { withLockReleased } from '../lock/record-edits.ts';
 
-interface VmRemoverOptions {
-  readonly self: HostId;
-  readonly directory: Directory;
+interface VmRemoverOptions
+  extends Pick<LockParts, 'self' | 'directory' | 'records' | 'locks' | 'holder'> {
   /** Resolves when the directory has what all members know of these objects; rejects if one does not answer. */
   readonly fetchFromAll: (objects: readonly ObjectId[]) => Promise<void>;
-  readonly records: Records;
-  readonly locks: Locks;
-  readonly holder: LeaseHolder;
   readonly images: VmImages | undefined;
   /** The voter is not expected to come back. */
   readonly isGone: (voter: Voter) => boolean;

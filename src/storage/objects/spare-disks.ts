@@ -3,8 +3,7 @@
 
 import { formerSettingsOf } from '../../model/backup/live-replacement.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { type Emit, type EventType } from '../../model/events.ts';
-import { type HostId, type ObjectId, type VmId } from '../../model/ids.ts';
+import { type ObjectId, type VmId } from '../../model/ids.ts';
 import { isQuorum, type NamespaceRecord, votingOf } from '../../model/record.ts';
 import { backingOf, isImageOf } from '../../model/storage/backing.ts';
 import { diskItemText } from '../../model/storage/bin-text.ts';
@@ -43,29 +42,21 @@ import {
 } from '../../model/vm/vm.ts';
 import type { SpecEditor } from '../api/catalog.ts';
 import { type BinChange, type SpareDisks } from '../api/disk-moves.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
-import { type Directory, requireVm } from '../directory/directory.ts';
-import type { Records } from '../directory/records.ts';
-import type { Locks } from '../lock/locks.ts';
+import { requireVm } from '../directory/directory.ts';
 import { withMetadata } from '../lock/record-edits.ts';
 import { assertWithinRatio, type RatioView } from '../placement/ratio.ts';
 import { assertRoomForItems, withKept } from './binned-disks.ts';
-import type { VmCreator } from './create.ts';
 import { readDescriptor } from './disk-descriptor.ts';
 import { withOptional } from './optional-disks.ts';
-import type { VmRemover } from './remove.ts';
+import type { ObjectParts } from './parts.ts';
 import { changedByHolder, changedDisks, changedSpec } from './spec-change.ts';
 
-interface Parts extends RatioView {
-  readonly self: HostId;
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly locks: Locks;
-  readonly creator: VmCreator;
-  readonly remover: VmRemover;
-  readonly isReachable: StoreReachable;
-  readonly emit: (type: EventType, text: string, vm: Parameters<Emit>[2]) => void;
-}
+interface Parts
+  extends RatioView,
+    Pick<
+      ObjectParts,
+      'self' | 'directory' | 'records' | 'locks' | 'creator' | 'remover' | 'isReachable' | 'emit'
+    > {}
 
 export function createSpareDisks(parts: Parts): SpareDisks {
   const { self, directory, records, locks, creator, remover, isReachable, emit } = parts;

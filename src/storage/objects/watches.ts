@@ -5,18 +5,14 @@ import type { VmId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
 import type { Metadata } from '../../model/record.ts';
 import { isBinned } from '../../model/storage/recycle-bin.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Timer } from '../../ports/clock.ts';
 import type { WatchOptions } from '../api/storage.ts';
 import type { AccessibleVms } from '../directory/accessible-vms.ts';
-import type { Directory } from '../directory/directory.ts';
-import type { Heartbeats } from '../lock/heartbeat.ts';
+import type { LockParts } from '../lock/parts.ts';
 
 type Listener = (vms: readonly VmId[]) => void;
 
-interface WatchesOptions {
-  readonly clock: Clock;
-  readonly directory: Directory;
-  readonly heartbeats: Heartbeats;
+interface WatchesOptions extends Pick<LockParts, 'clock' | 'directory' | 'heartbeats'> {
   /** Must hear of changes of the directory before this module does. */
   readonly accessibleVms: AccessibleVms;
   /** The same for namespace objects alone; created when a listener first asks for it. */

@@ -16,6 +16,7 @@ import {
   votersOf,
   votingOf,
 } from '../../model/record.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { promised as whenDone } from '../../ports/disk-calls.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
@@ -97,13 +98,10 @@ export interface Acceptor {
   shedMixedIds(): Promise<void>;
 }
 
-interface AcceptorOptions {
-  readonly self: HostId;
+interface AcceptorOptions extends Pick<Environment, 'self' | 'log' | 'probe'> {
   /** The store's journal, or the reason why there is none. */
   readonly journal: Journal | HoldfastError;
   readonly admission: Admission;
-  readonly log: Log;
-  readonly probe: Probe;
   /** Called when a register becomes open (empty, or not known to be committed), and when it ceases to be. */
   readonly onOpen: (object: ObjectId, open: boolean) => void;
 }

@@ -13,8 +13,8 @@ import {
   votersOf,
   votingOf,
 } from '../../model/record.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Environment } from '../../peer/environment.ts';
+import type { Timer } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { AcceptorState } from './acceptor-state.ts';
 import type { Outcome } from './outcome.ts';
@@ -34,10 +34,7 @@ interface Open {
   running: boolean;
 }
 
-interface FinisherOptions {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
+interface FinisherOptions extends Pick<Environment, 'clock' | 'random' | 'log'> {
   readonly timeouts: VoterTimeouts;
   readonly proposer: Pick<Proposer, 'change'>;
   readonly state: (object: ObjectId) => AcceptorState | null;

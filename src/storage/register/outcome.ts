@@ -6,9 +6,7 @@ import type { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import { ownerText } from '../../model/names.ts';
 import type { ObjectRecord, Voter, Voting } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Probe } from '../../ports/probe.ts';
-import type { Random } from '../../ports/random.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { AcceptorAnswer, RegisterMessages } from './messages.ts';
 import type { Proposal } from './outbox.ts';
 import type { Found } from './quorum.ts';
@@ -75,11 +73,7 @@ export interface Remembered {
 }
 
 /** What the proposer provides to a change. */
-export interface ChangeContext {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly probe: Probe;
+export interface ChangeContext extends Pick<Environment, 'self' | 'clock' | 'random' | 'probe'> {
   readonly timeouts: VoterTimeouts;
   /** Returns a number that identifies a change within this run. */
   newCall(): number;

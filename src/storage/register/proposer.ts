@@ -5,15 +5,11 @@
 import type { Ballot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation, ObjectId } from '../../model/ids.ts';
-import { type Timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import { Deadlines, type Due } from '../../peer/deadlines.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { noPayload } from '../../peer/frame.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Probe } from '../../ports/probe.ts';
-import type { Random } from '../../ports/random.ts';
 import { Change } from './change.ts';
 import type { AcceptorAnswer, LearnRequest, RegisterMessages } from './messages.ts';
 import { Outbox } from './outbox.ts';
@@ -45,12 +41,8 @@ const rememberedBound = 4096;
 
 const notConnected: AcceptorAnswer = { answer: 'notVoter', reason: 'not connected' };
 
-interface ProposerOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly probe: Probe;
-  readonly timings: Timings;
+interface ProposerOptions
+  extends Pick<Environment, 'peer' | 'clock' | 'random' | 'probe' | 'timings'> {
   readonly timeouts: VoterTimeouts;
   /** The incarnation in the store's superblock, or the reason why there is none: then nothing can be proposed. */
   readonly incarnation: Incarnation | HoldfastError;

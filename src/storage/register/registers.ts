@@ -5,7 +5,6 @@
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import {
   joinedAtCreation,
   type ObjectRecord,
@@ -14,11 +13,8 @@ import {
   type Voter,
   votersOf,
 } from '../../model/record.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Journal } from '../journal/journal.ts';
 import { type AcceptedState, type Acceptor, createAcceptor, isAbandoned } from './acceptor.ts';
 import type { Admission } from './admission.ts';
@@ -70,17 +66,13 @@ export interface Registers
   stop(): void;
 }
 
-interface RegistersOptions extends LearnerEvents {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly probe: Probe;
+interface RegistersOptions
+  extends LearnerEvents,
+    Pick<Environment, 'peer' | 'clock' | 'random' | 'log' | 'probe' | 'timings'> {
   /** The opened store, or the reason why it could not be opened. In that case this host votes on nothing (`notVoter`).
    * It proposes nothing either, because it has no durable incarnation to make ballots from. */
   readonly journal: Journal | HoldfastError;
   readonly admission: Admission;
-  readonly timings: Timings;
   readonly commitMs: CommitMs;
   /** Which hosts are behind a witness's line, and the peer through which the proposer shares it. Absent: none is. */
   readonly far?: { readonly isFar: (host: HostId) => boolean; readonly peer: Peer };
@@ -90,7 +82,7 @@ interface RegistersOptions extends LearnerEvents {
 }
 
 export function createRegisters(options: RegistersOptions): Registers {
-  const { peer, clock, random, probe, journal, admission, timings, onCommitted, far } = options;
+  const { peer, probe, journal, timings, onCommitted, far } = options;
   const log = options.log.child('register');
   const incarnation =
     journal instanceof HoldfastError ? journal : journal.superblock.state.incarnation;
@@ -101,19 +93,16 @@ export function createRegisters(options: RegistersOptions): Registers {
   const early: ObjectId[] = [];
   let finisher: Finisher | null = null;
   const acceptor = createAcceptor({
+    ...options,
     self: peer.self,
-    journal,
-    admission,
     log,
-    probe,
     onOpen(object, open) {
       if (finisher !== null) finisher.noticed(object, open);
       else if (open) early.push(object);
     },
   });
   finisher = new Finisher({
-    clock,
-    random,
+    ...options,
     log,
     timeouts,
     proposer,

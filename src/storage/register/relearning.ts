@@ -5,10 +5,10 @@ import { compareBallots } from '../../model/ballot.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import { type Voter, type Voting, votersOf, votingOf } from '../../model/record.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Timer } from '../../ports/clock.ts';
 import type { LostVotes } from '../journal/lost-votes.ts';
 import type { Acceptor } from './acceptor.ts';
 import { type AcceptorState, encodeEntry } from './acceptor-state.ts';
@@ -79,16 +79,12 @@ function ownVoter(voting: Voting, host: HostId, store: StoreId): Voter | undefin
   return votersOf(voting).findLast((voter) => voter.host === host && voter.store === store);
 }
 
-interface RelearningOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly log: Log;
+interface RelearningOptions extends Pick<Environment, 'peer' | 'clock' | 'log' | 'members'> {
   readonly lost: LostVotes;
   /** How often to check whether all hosts are connected. */
   readonly pollMs: number;
   /** Longer than any change takes. */
   readonly timeoutMs: number;
-  readonly members: () => readonly HostId[];
   /** An object that has a component on this host, and whose record no host has reported; null if there is none. */
   readonly unknownObject: () => Promise<ObjectId | null>;
   /** Called once the store has its new journal, which the next start opens. */

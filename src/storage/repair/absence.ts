@@ -3,8 +3,7 @@
 // This is the opinion of one host. It guides repair, and safety does not depend on it.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { fullnessOf } from '../devices/fullness.ts';
 import { devicesOf, deviceWith } from '../devices/report.ts';
 import type { Usage } from '../directory/usage.ts';
@@ -32,12 +31,9 @@ export interface Absence {
   isAnythingGone(): boolean;
 }
 
-interface AbsenceOptions {
-  readonly clock: Clock;
-  readonly timings: Timings;
+interface AbsenceOptions extends Pick<Environment, 'clock' | 'timings' | 'members'> {
   readonly usage: Usage;
   readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'isReachable'>;
-  readonly members: () => readonly HostId[];
   /** The host is in maintenance and keeps its data. */
   readonly isExpectedBack?: (host: HostId) => boolean;
 }

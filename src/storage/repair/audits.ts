@@ -5,9 +5,7 @@
 // becomes *due*, and offline repair or `DormantMoves` opens it. docs/internals/protocols/checksums.md, "The audit".
 
 import { asHoldfastError } from '../../model/errors.ts';
-import type { EventType } from '../../model/events.ts';
-import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
+import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import {
   type Component,
   components,
@@ -16,14 +14,12 @@ import {
 } from '../../model/record.ts';
 import { storedName } from '../../model/storage/kept-spares.ts';
 import { isKept } from '../../model/storage/recycle-bin.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, settlesWithin } from '../../ports/clock.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
-import type { Log } from '../../ports/log.ts';
+import { settlesWithin } from '../../ports/clock.ts';
+import type { Job } from '../../ports/jobs.ts';
 import { type ComponentMessages, type ComponentState, isDamage } from '../block/messages.ts';
-import type { Directory } from '../directory/directory.ts';
 import { isSupported } from '../directory/needs.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ServedDisks } from '../export/served-disks.ts';
 import { firstReachableVoter } from './idle-vms.ts';
@@ -43,19 +39,15 @@ interface AuditMessages {
   'storage.audit': Message<{ readonly object: ObjectId }>;
 }
 
-export interface AuditsOptions {
-  readonly self: HostId;
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly jobs: Jobs;
-  readonly log: Log;
-  readonly timings: Timings;
-  readonly directory: Directory;
+export interface AuditsOptions
+  extends Pick<
+    DirectoryParts,
+    'self' | 'peer' | 'clock' | 'jobs' | 'log' | 'timings' | 'directory' | 'emit'
+  > {
   /** A disk whose retired replicas need a review is due too. */
   readonly retirement: Retirement;
   readonly disks: Pick<ServedDisks, 'openDisk'>;
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
-  readonly emit: (type: EventType, text: string, vm: { vm: VmId; name: string }) => void;
 }
 
 export class Audits {

@@ -5,20 +5,16 @@
 import { haService, protectionOf } from '../../model/ha/protection.ts';
 import { attemptsKey, isInForce, readAttempts } from '../../model/ha/restart.ts';
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import { type NamespaceRecord, votersOf } from '../../model/record.ts';
 import { isKept } from '../../model/storage/recycle-bin.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Absence } from './absence.ts';
 
 /** A failed start, or a guest that exits at once, holds the lock for less than this, and does not count as a run. */
 const minRunMs = 60_000;
 
-export interface IdleVmsOptions {
-  readonly clock: Clock;
-  readonly timings: Timings;
+export interface IdleVmsOptions extends Pick<Environment, 'clock' | 'timings' | 'isMember'> {
   readonly absence: Absence;
-  readonly isMember: (host: HostId) => boolean;
   readonly isHostReachable: (host: HostId) => boolean;
   /** The host's daemon was started without a store, so it cannot release a lock. */
   readonly isWithoutStore: (host: HostId) => boolean;

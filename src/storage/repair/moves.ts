@@ -3,13 +3,11 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import { type Component, components, type DiskRecord } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { DeviceReport } from '../devices/report.ts';
 import { isMuchFaster } from '../devices/slow-devices.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import type { PlacementHost } from '../placement/offers.ts';
 import { canSpread } from '../placement/sites.ts';
 import { hasPolicyLayout } from './layout-step.ts';
@@ -26,12 +24,10 @@ type Target = Pick<Component, 'host' | 'store'>;
 /** Throws a `HoldfastError` that says why the move cannot begin. */
 type Search = (hosts: readonly PlacementHost[], dataBytes: number) => Move;
 
-export interface MovesOptions extends ChooserView {
-  readonly clock: Clock;
-  readonly timings: Timings;
-  readonly directory: Directory;
+export interface MovesOptions
+  extends ChooserView,
+    Pick<ObjectParts, 'clock' | 'timings' | 'directory' | 'placementHosts'> {
   readonly relocations: Relocations;
-  readonly placementHosts: () => PlacementHost[];
   readonly isStoreReachable: StoreReachable;
   /** The last report on the device; null if its host is unreachable. */
   readonly deviceOf: (device: Target) => DeviceReport | null;

@@ -8,7 +8,7 @@
 // dies, others wait for its lease to expire, as always.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId, StoreId, VmId } from '../../model/ids.ts';
+import type { StoreId, VmId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import {
@@ -18,13 +18,12 @@ import {
   type ObjectRecord,
 } from '../../model/record.ts';
 import { isBinned } from '../../model/storage/recycle-bin.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
+import type { Job } from '../../ports/jobs.ts';
 import { flatMapOf, forEachOf, type Work } from '../../ports/slices.ts';
 import type { BadBlock } from '../block/messages.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported, withDisks } from '../directory/needs.ts';
-import type { LeaseHolder } from '../lock/holder.ts';
-import type { Sites } from '../placement/sites.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import { canSpread } from '../placement/sites.ts';
 import { BadBlocks } from './bad-blocks.ts';
 import { firstReachableVoter, IdleVms, type IdleVmsOptions } from './idle-vms.ts';
@@ -41,11 +40,10 @@ const cooldown = { minMs: 10_000, maxMs: 600_000 };
 const minTurnMs = 15_000;
 const searchMs = 60_000;
 
-interface OfflineRepairOptions extends SessionOptions, IdleVmsOptions {
-  readonly self: HostId;
-  readonly jobs: Jobs;
-  readonly holder: LeaseHolder;
-  readonly sites: Sites;
+interface OfflineRepairOptions
+  extends SessionOptions,
+    IdleVmsOptions,
+    Pick<ObjectParts, 'self' | 'jobs' | 'holder' | 'sites'> {
   readonly relocations: Relocations;
   /** The devices that have free capacity. */
   readonly devicesWithCapacity: () => readonly StoreId[];

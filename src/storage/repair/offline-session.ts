@@ -3,17 +3,15 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import { type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
 import { storedDisks } from '../../model/storage/kept-spares.ts';
-import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { DisksInRepair, ServedDisks } from '../export/served-disks.ts';
-import type { Locks } from '../lock/locks.ts';
+import type { LockParts } from '../lock/parts.ts';
 import type { Audits } from './audits.ts';
 import type { BadBlocks } from './bad-blocks.ts';
 import type { DiskWork } from './disk-work.ts';
@@ -22,13 +20,9 @@ import type { DiskWork } from './disk-work.ts';
  * has hundreds. */
 const resyncStallMs = 600_000;
 
-export interface SessionOptions {
+export interface SessionOptions
+  extends Pick<LockParts, 'clock' | 'log' | 'timings' | 'directory' | 'locks'> {
   readonly isStoreReachable: StoreReachable;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly timings: Timings;
-  readonly directory: Directory;
-  readonly locks: Locks;
   readonly disks: ServedDisks;
   readonly audits: Audits;
   readonly work: DiskWork;

@@ -18,16 +18,11 @@ import { diskName } from '../../model/vm/vm.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
 import type { DiskRepair, RepairWait, VmOutlook } from '../api/inventory.ts';
 import { deviceWith } from '../devices/report.ts';
-import {
-  objectAccessibility,
-  type StoreReachable,
-  vmAccessibility,
-} from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
+import { objectAccessibility, vmAccessibility } from '../directory/accessibility.ts';
 import { exposuresOf } from '../directory/exposure.ts';
 import { stripeMargins } from '../directory/redundancy.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
-import type { HostViews } from '../objects/host-views.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import type { RepairObstacles } from '../objects/repair-obstacles.ts';
 import type { ResyncReports } from '../objects/resync-progress.ts';
 import {
@@ -43,16 +38,14 @@ import type { ChooserView } from './successor.ts';
 import { canRebuild, type RepairableRecord } from './targets.ts';
 import { planTwin } from './twins.ts';
 
-interface Sources extends ChooserView {
-  readonly directory: Directory;
-  readonly isReachable: StoreReachable;
-  readonly hostViews: HostViews;
+interface Sources
+  extends ChooserView,
+    Pick<ObjectParts, 'directory' | 'isReachable' | 'hostViews' | 'isMember'> {
   readonly absence: Absence;
   readonly resyncReports: ResyncReports;
   readonly obstacles: RepairObstacles;
   readonly heartbeats: Pick<Heartbeats, 'isReachable' | 'lastFrom'>;
   readonly retreats: { dueInMs(host: HostId): number };
-  readonly isMember: (host: HostId) => boolean;
 }
 
 interface View extends Sources {

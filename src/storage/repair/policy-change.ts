@@ -22,9 +22,8 @@ import { isObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
 import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import { assertSupported } from '../directory/needs.ts';
-import type { Records } from '../directory/records.ts';
 import { withOptional } from '../objects/optional-disks.ts';
-import type { Exclusions } from '../placement/exclusions.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import { shapeOf } from '../placement/offers.ts';
 import { blueprint, type PlacementHost } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
@@ -46,19 +45,16 @@ export interface PolicyChange {
   follow(vm: NamespaceRecord): Promise<void>;
 }
 
-interface PolicyChangeOptions extends ChooserView {
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly placementHosts: () => PlacementHost[];
+interface PolicyChangeOptions
+  extends ChooserView,
+    Pick<ObjectParts, 'directory' | 'records' | 'placementHosts' | 'isReachable' | 'exclusions'> {
   /** All hosts as they last reported, the unreachable ones included. */
   readonly reportedHosts: () => PlacementHost[];
-  readonly isReachable: StoreReachable;
   /** The number of hosts in the cluster. */
   readonly members: () => number;
   /** The number of hosts that are neither evacuated nor excluded. */
   readonly stayingHosts: () => number;
   readonly hasEvacuation: () => boolean;
-  readonly exclusions: Exclusions;
   /** See `measureShare`. */
   readonly usedShare: (record: DiskRecord) => Promise<number | null>;
 }

@@ -8,9 +8,8 @@ import {
   type DiskRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import { devicesAt, type PlacementHost } from '../placement/offers.ts';
 import {
   bestLayout,
@@ -32,11 +31,8 @@ const restMs = 30_000;
 /** A new layout should have room for this multiple of the disk's data, or its devices would be full again at once. */
 const headroom = 1.25;
 
-interface RefitsOptions {
-  readonly clock: Clock;
-  readonly directory: Directory;
+interface RefitsOptions extends Pick<ObjectParts, 'clock' | 'directory' | 'placementHosts'> {
   readonly relocations: Pick<Relocations, 'hasLeavingReplica'>;
-  readonly placementHosts: () => PlacementHost[];
   readonly isStoreReachable: StoreReachable;
   readonly spaceOf: SpaceOf;
 }

@@ -5,11 +5,10 @@ import { namedComponents } from '../../model/disk-copies.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import { type Component, type DiskRecord, type PartialReplica } from '../../model/record.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { objectOf } from '../block/orphans.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
 import { createDirectory, type Directory, type DirectoryEntry } from '../directory/directory.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import type { SalvageMessages, SalvageSource } from './messages.ts';
 
 interface Copy {
@@ -21,10 +20,7 @@ interface Copy {
   readonly epoch: number;
 }
 
-export interface RemainsOptions {
-  readonly peer: Peer;
-  readonly directory: Directory;
-  readonly isReachable: StoreReachable;
+export interface RemainsOptions extends Pick<DirectoryParts, 'peer' | 'directory' | 'isReachable'> {
   readonly found: {
     copies(): Promise<Copy[]>;
     records(nameOrId: string): Promise<DirectoryEntry[]>;

@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import type { ObjectId, VmId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { compareFences, type DiskRecord } from '../../model/record.ts';
 import { deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
@@ -13,10 +13,9 @@ import { type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { SalvagedDisk, StorageSalvage, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
 import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
-import type { Records } from '../directory/records.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import { withBareFiles } from './bare-files.ts';
 import { openImageReader } from './image-reader.ts';
 import { MergedReader } from './merged-reader.ts';
@@ -25,10 +24,7 @@ import { formerVm, type RemainsOptions, remainsOf } from './remains.ts';
 import { describe, inspect, overlayOf, setback, survey, surveyLayouts } from './survey.ts';
 import { pieceReader, type Source, SurvivorReader } from './survivor-reader.ts';
 
-interface Options extends RemainsOptions {
-  readonly self: HostId;
-  readonly records: Records;
-  readonly isReadable: StoreReachable;
+interface Options extends RemainsOptions, Pick<DirectoryParts, 'self' | 'records' | 'isReadable'> {
   readonly openDisk: (record: DiskRecord) => BlockDevice | null;
 }
 

@@ -29,17 +29,14 @@ const minReportedCommitMs = 10;
 export type WithConsensus = ReturnType<typeof addConsensus>;
 
 export function addConsensus(parts: Local) {
-  const { options, peer, clock, random, log, probe, timings } = parts;
-  const { journal, incarnation, longestLease, devices, directory, sync } = parts;
+  const { options, peer, timings, journal, longestLease, devices, directory, sync } = parts;
   const inForce =
     options.settings === undefined
       ? () => timings
       : followTimingProfile(timings, options.settings, () => heartbeats.retime());
   const voter = wireVoter(parts, () => heartbeats);
   const holder: LeaseHolder = new LeaseHolder({
-    clock,
-    log,
-    probe,
+    ...parts,
     leaseDurationMs: timings.leaseDurationMs,
     safetyMarginMs: timings.safetyMarginMs,
     confirm: confirmationClient(peer, timings.registerTimeoutMs, parts.topology.isFar),
@@ -49,13 +46,9 @@ export function addConsensus(parts: Local) {
   const slowDevices = wireSlowDevices(parts, () => heartbeats);
   const { reportSpace, ...space } = wireSpace(parts, () => heartbeats);
   const heartbeats: Heartbeats = new Heartbeats({
-    peer,
-    clock,
-    timings,
+    ...parts,
     inForce,
-    incarnation,
     holder,
-    members: parts.memberHosts,
     voter: () => voter,
     store: () => ({
       ...slowDevices.judge(parts.outlooks.addTo(parts.scrubs.addTo(devices.report()))),
@@ -73,13 +66,7 @@ export function addConsensus(parts: Local) {
   });
 
   const registers = createRegisters({
-    peer,
-    clock,
-    random,
-    log,
-    probe,
-    journal,
-    timings,
+    ...parts,
     admission: voter,
     far: farVoters(parts),
     commitMs: (host) =>
@@ -143,11 +130,9 @@ function farVoters({ peer, clock, timings, topology, directory }: Local) {
 }
 
 function wireVoter(parts: Local, heartbeats: () => Heartbeats): LeaseVoter {
-  const { options, clock, probe, timings, incarnation, longestLease } = parts;
+  const { options, timings, longestLease } = parts;
   return new LeaseVoter({
-    clock,
-    probe,
-    incarnation,
+    ...parts,
     longestLeaseMs: () => longestLease?.ms ?? timings.leaseDurationMs,
     reachableSince: (host) => heartbeats().reachableSince(host),
     regainMs: 4 * timings.heartbeatIntervalMs,
@@ -156,33 +141,28 @@ function wireVoter(parts: Local, heartbeats: () => Heartbeats): LeaseVoter {
 }
 
 function wireSpace(parts: Local, heartbeats: () => Heartbeats) {
-  const { clock, directory } = parts;
   const reports = {
-    clock,
-    members: parts.memberHosts,
+    ...parts,
     reportOf: (host: HostId) =>
       (heartbeats().isReachable(host) && heartbeats().lastFrom(host)?.store) || null,
-    announce: () => heartbeats().beatNow(parts.memberHosts()),
+    announce: () => heartbeats().beatNow(parts.members()),
   };
   const space = new OperationSpace({
     ...reports,
-    self: parts.self,
     reportedAtMs: (host) => heartbeats().lastFrom(host)?.receivedAtMs ?? 0,
-    diskOf: (object) => directory.disk(object),
+    diskOf: (object) => parts.directory.disk(object),
   });
   const binHolds = new BinHolds(reports);
   return { space, binHolds, reportSpace: () => ({ ...space.report(), ...binHolds.report() }) };
 }
 
 function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {
-  const { options, self, clock, timings } = parts;
+  const { options, timings } = parts;
   const reportOf = ({ host, kind }: StoreMember) =>
     kind === 'full' && heartbeats().isReachable(host) ? heartbeats().lastFrom(host)?.store : null;
   return new SlowDevices({
-    self,
-    clock,
+    ...parts,
     slowAfterMs: timings.slowDeviceAfterMs,
-    emit: parts.emit,
     reports: () => options.members().flatMap((member) => reportOf(member) ?? []),
   });
 }

@@ -21,22 +21,18 @@ export function addDisks(parts: WithConsensus) {
   const { options, peer, clock, log, timings, directory, holder, heartbeats } = parts;
   const deviceBackoff = new DeviceBackoff(clock);
   const failingReplicas = new FailingReplicas(clock);
-  const members = parts.memberHosts;
-  const link = new LinkMonitor({ ...parts, members });
+  const link = new LinkMonitor(parts);
   directory.onChange((record) => failingReplicas.onRecord(record));
   const presence = hostPresence(heartbeats, parts.topology, clock, timings);
-  const { workers: threads, streams, isRemoved } = options;
+  const { workers: threads, streams } = options;
   const repairPriority = () => repairPriorityOf(options.settings);
   const workers =
     threads &&
     createWorkers({
       ...parts,
       threads,
-      hasGrace: options.hasGrace,
       failingReplicas,
       presence,
-      members,
-      isRemoved,
       repairPriority,
       ownLink: link.paths,
     });
@@ -56,7 +52,6 @@ export function addDisks(parts: WithConsensus) {
     presence,
     dataPlane:
       workers?.disks ?? inThisThread(holder, { clock, log, streams }, repairPriority, parts.space),
-    socketPath: options.socketPath,
   });
   const typed = typedPeer<WorkerMessages>(peer);
   typed.serve('storage.workers', async () => workers?.view() ?? []);

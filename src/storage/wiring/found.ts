@@ -12,7 +12,7 @@ export function wireFound(parts: StoreParts): { claims: Claims; found: FoundSear
   const all = {
     ...parts,
     peer: typedPeer<FoundMessages & SalvageMessages>(parts.peer),
-    reachableHosts: () => parts.memberHosts().filter((host) => heartbeats.isReachable(host)),
+    reachableHosts: () => parts.members().filter((host) => heartbeats.isReachable(host)),
   };
   return { claims: new Claims(all), found: new FoundSearch(all) };
 }

@@ -1,23 +1,19 @@
 // The first stage of the store: opens the devices, the journal and the directory.
 
+import { omit } from 'es-toolkit/object';
 import { HoldfastError } from '../../model/errors.ts';
-import type { EventType } from '../../model/events.ts';
 import { incarnation as asIncarnation, type HostId, type VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import type { Detours } from '../../model/link-health.ts';
 import { mappedList } from '../../model/primitives/mapped-list.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
-import type { Peer } from '../../peer/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { Jobs } from '../../ports/jobs.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
-import type { Random } from '../../ports/random.ts';
 import type { Streams } from '../../ports/streams.ts';
 import type { WorkerThreads } from '../../ports/workers.ts';
 import type { VmImages } from '../api/catalog.ts';
 import { Scrubs } from '../component/scrub/scrubs.ts';
 import { BinFiles } from '../devices/bin-files.ts';
+import { defaultThresholds } from '../devices/fullness.ts';
 import { measured } from '../devices/measured-disk.ts';
 import { type DeviceOptions, openMainStore, openPool } from '../devices/open.ts';
 import { RollbackDetector } from '../devices/rollback-detector.ts';
@@ -30,20 +26,16 @@ import { topologyOf } from '../link/topology.ts';
 import { LongestLease } from '../lock/longest-lease.ts';
 import { type StoreMember } from '../objects/host-views.ts';
 
-export interface StoreOptions extends DeviceOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
+export interface StoreOptions
+  extends DeviceOptions,
+    Pick<Environment, 'peer' | 'clock' | 'random' | 'log' | 'probe' | 'timings' | 'emit'> {
   /** Runs repair. Absent: the store has a runner of its own. */
   readonly jobs?: Jobs;
-  readonly random: Random;
-  readonly log: Log;
-  readonly probe: Probe;
   readonly streams: Streams;
   /** Absent: disk I/O runs on this thread. */
   readonly workers?: WorkerThreads | undefined;
   /** See `WorkerPoolOptions.hasGrace`. */
   readonly hasGrace?: () => boolean;
-  readonly timings: Timings;
   /** Hosts of the cluster, this one included, and whether they hold data. */
   readonly members: () => readonly StoreMember[];
   /** The host was a member and has been removed permanently. */
@@ -60,31 +52,20 @@ export interface StoreOptions extends DeviceOptions {
   readonly restart?: (reason: string) => void;
   /** Path of the socket that serves a disk of a VM. */
   readonly socketPath: (vm: VmId, disk: string) => string;
-  readonly emit: (
-    type: EventType,
-    text: string,
-    vm?: { readonly vm: VmId; readonly name: string; readonly project?: string | undefined },
-  ) => void;
 }
 
 export type Local = Awaited<ReturnType<typeof openLocalState>>;
 
 export async function openLocalState(options: StoreOptions) {
-  const { peer, clock, random, probe, timings, emit } = options;
+  const { peer, clock, random, timings, emit } = options;
   const self = peer.self;
   const log = options.log.child('storage');
-  const memberHosts = mappedList(options.members, ({ host }) => host);
+  const members = mappedList(options.members, ({ host }) => host);
   const isMember = (host: HostId) => options.members().some((member) => member.host === host);
   const topology = topologyOf(self, options.members);
 
   const disk = measured(options.disk, clock);
-  const rollbacks = new RollbackDetector({
-    peer,
-    clock,
-    random,
-    log,
-    intervalMs: timings.agingIntervalMs,
-  });
+  const rollbacks = new RollbackDetector({ ...options, log, intervalMs: timings.agingIntervalMs });
   const opening = { self, clock, random, log, disk, rollbacks, emit };
   const onRollback = [options.onRollback];
   const journal = await openMainStore(
@@ -106,15 +87,7 @@ export async function openLocalState(options: StoreOptions) {
 
   const directory = createDirectory();
   const usage = trackUsage(directory);
-  const sync = new DirectorySync({
-    peer,
-    clock,
-    log,
-    timings,
-    directory,
-    isMember,
-    isFar: topology.isFar,
-  });
+  const sync = new DirectorySync({ ...options, log, directory, isMember, isFar: topology.isFar });
   const longestLease = isDamaged ? null : new LongestLease(journal.superblock, clock, log);
   const binFiles = new BinFiles();
   const { devices, mainDevice } = await openPool(options, opening, journal, {
@@ -122,17 +95,15 @@ export async function openLocalState(options: StoreOptions) {
     of: (store) => ({ ...usage.of(store), binBytes: binFiles.bytesOn(store) }),
   });
   return {
+    ...omit(options, ['disk', 'workers']),
     options,
     self,
-    peer,
-    clock,
     jobs: options.jobs ?? new Jobs({ clock, log }),
-    random,
     log,
-    probe,
-    timings,
-    emit,
-    memberHosts,
+    settings: options.settings,
+    images: options.images,
+    fullAtPercent: (options.thresholds ?? defaultThresholds).fullAtPercent,
+    members,
     isMember,
     topology,
     rollbacks,

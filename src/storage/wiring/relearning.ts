@@ -9,17 +9,14 @@ import type { WithConsensus } from './consensus.ts';
 
 /** Serves the recovery of other hosts. Returns this host's own, or null unless its store has lost votes. */
 export function wireRelearning(parts: WithConsensus): Relearning | null {
-  const { options, peer, clock, log, timings, journal, devices, directory } = parts;
+  const { options, timings, journal, devices, directory } = parts;
   parts.registers.serveRelearning(directory);
   if (!(journal instanceof LostVotes)) return null;
   return new Relearning({
-    peer,
-    clock,
-    log,
+    ...parts,
     lost: journal,
     pollMs: 1000,
     timeoutMs: 2 * timings.changeTimeoutMs,
-    members: parts.memberHosts,
     async unknownObject(): Promise<ObjectId | null> {
       const elsewhere = devices.devices.flatMap(({ components }) => [...components]);
       const objects = [...(await componentsOn(options.disk)), ...elsewhere].map(objectOf);

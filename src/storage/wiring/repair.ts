@@ -6,7 +6,6 @@ import type { DiskRecord } from '../../model/record.ts';
 import { hasPartialReplicas, hasVoteRetreat } from '../../model/settings/settings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { BinLeaving } from '../bin/leaving.ts';
-import { defaultThresholds } from '../devices/fullness.ts';
 import { DeviceRemover } from '../devices/removal.ts';
 import { devicesOf, deviceWith } from '../devices/report.ts';
 import { isSupported } from '../directory/needs.ts';
@@ -37,25 +36,23 @@ import { createVoterChange } from '../repair/voter-change.ts';
 import type { WithVmObjects } from './vm-objects.ts';
 
 export type StoreParts = ReturnType<typeof addRepair>;
+type WithView = ReturnType<typeof addClusterView>;
 
-export function addRepair(parts: WithVmObjects) {
-  const { options, peer, clock, log, timings } = parts;
-  const { directory, heartbeats, hostViews, components } = parts;
-  const view = clusterView(parts, (object): boolean => repair.isRunning(object));
-  const policyChange = wirePolicyChange(parts, view);
-  const partialRepair = wirePartials(parts, view);
-  const layouts = wireLayouts(parts, view, partialRepair);
+export function addRepair(earlier: WithVmObjects) {
+  const parts = addClusterView(earlier, (object): boolean => repair.isRunning(object));
+  const { peer, log, directory, heartbeats, hostViews, components } = parts;
+  const policyChange = wirePolicyChange(parts);
+  const partialRepair = wirePartials(parts);
+  const layouts = wireLayouts(parts, partialRepair);
   const work: DiskWork = new DiskWork({
-    ...view,
+    ...parts,
     ...layouts,
-    timings,
     partialRepair,
     audits: { isDue: (record) => audits.isDue(record) },
   });
   const repair: Repair = new Repair({
     work,
     ...parts,
-    ...view,
     ...layouts,
     log: log.child('repair'),
     policyChange,
@@ -63,43 +60,27 @@ export function addRepair(parts: WithVmObjects) {
     openDisks: () => parts.disks.openDisks(),
   });
   const relocation = createRelocation({
-    ...view,
-    clock,
-    jobs: parts.jobs,
-    timings,
+    ...parts,
     peer: typedPeer<RelocationMessages>(peer),
     log: log.child('balance'),
-    members: parts.memberHosts,
-    deviceOf: (device) => reportOn(parts, device),
-    spaceOf: hostViews.spaceOf,
     progressOf: (disk) => parts.resyncReports.of(disk),
     measureUse: (store) => measureUse(parts.devices, parts.binFiles, store),
     workingHosts: () => hostViews.workingHosts(),
-    settings: options.settings,
   });
-  const { fullAtPercent } = options.thresholds ?? defaultThresholds;
-  const retirement = new Retirement({ ...parts, fullAtPercent, log: log.child('repair') });
-  const audits = new Audits({
-    ...parts,
-    retirement,
-    log: log.child('audit'),
-    isStoreReachable: parts.isReachable,
-  });
+  const retirement = new Retirement({ ...parts, log: log.child('repair') });
+  const audits = new Audits({ ...parts, retirement, log: log.child('audit') });
   const offlineRepair = new OfflineRepair({
     ...parts,
     audits,
     work,
     log: log.child('repair'),
-    relocations: view.relocations,
     isHostReachable: (host) => heartbeats.isReachable(host),
     isWithoutStore: (host) => heartbeats.lastFrom(host)?.store.id === null,
-    isStoreReachable: parts.isReachable,
     devicesWithCapacity: () =>
       hostViews
         .placementHosts()
         .flatMap(devicesAt)
         .flatMap((device) => (availableBytesOn(device) > 0 ? device.store : [])),
-    isStepRunning: (object) => repair.isRunning(object),
   });
   directory.onChange((record, previous) => {
     if (record.kind === 'disk' && isSupported(record)) components.objectChanged(record, previous);
@@ -109,20 +90,19 @@ export function addRepair(parts: WithVmObjects) {
   });
   const tombstones = new Tombstones({
     ...parts,
-    members: parts.memberHosts,
     isReachable: (host) => heartbeats.isReachable(host),
     objectsHere: () => components.objects(),
   });
-  const drains = wireDrains({ ...parts, audits, work }, view, repair);
-  const { settings } = options;
-  const leaving = settings ? [new BinLeaving({ ...parts, ...view, settings })] : [];
+  const drains = wireDrains({ ...parts, audits, work });
+  const { settings } = parts;
+  const leaving = settings ? [new BinLeaving({ ...parts, settings })] : [];
   return {
     ...parts,
     ...drains,
     binUpkeep: [...parts.binUpkeep, ...leaving],
     audits,
     retirement,
-    retreats: wireRetreats(parts, view),
+    retreats: wireRetreats(parts),
     policyChange,
     repair,
     relocation,
@@ -132,19 +112,19 @@ export function addRepair(parts: WithVmObjects) {
   };
 }
 
-function wirePolicyChange(parts: WithVmObjects, view: ReturnType<typeof clusterView>) {
+function wirePolicyChange(parts: WithView) {
   const { options, peer, hostViews } = parts;
   return createPolicyChange({
     ...parts,
     placementHosts: () => hostViews.placementHosts(),
     reportedHosts: () => hostViews.reportedHosts(),
     members: () => options.members().length,
-    stayingHosts: () => view.relocations.stayingHosts(),
+    stayingHosts: () => parts.relocations.stayingHosts(),
     usedShare: async (record) => {
       const asked = hostViews.workingHosts();
       return measureShare({ peer: typedPeer<RelocationMessages>(peer) }, asked, record);
     },
-    hasEvacuation: () => view.relocations.hasEvacuation(),
+    hasEvacuation: () => parts.relocations.hasEvacuation(),
   });
 }
 
@@ -163,12 +143,11 @@ function isAboutToStop({ options, heartbeats }: WithVmObjects, host: HostId): bo
   );
 }
 
-function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>): Retreats {
+function wireRetreats(parts: WithView): Retreats {
   const { settings, members } = parts.options;
   return new Retreats({
     ...parts,
-    ...view,
-    members,
+    witnesses: () => members().flatMap(({ host, kind }) => (kind === 'full' ? [] : host)),
     log: parts.log.child('repair'),
     voterChange: wireVoterChange(parts),
     isOn: () => hasVoteRetreat(settings),
@@ -178,11 +157,8 @@ function wireRetreats(parts: WithVmObjects, view: ReturnType<typeof clusterView>
   });
 }
 
-function wirePartials(
-  parts: WithVmObjects,
-  { absence }: ReturnType<typeof clusterView>,
-): PartialRepair {
-  const { settings } = parts.options;
+function wirePartials(parts: WithView): PartialRepair {
+  const { settings, absence } = parts;
   return new PartialRepair({
     ...parts,
     log: parts.log.child('repair'),
@@ -194,18 +170,14 @@ function wirePartials(
   });
 }
 
-function wireDrains(
-  parts: WithVmObjects & { readonly audits: Audits; readonly work: DiskWork },
-  view: ReturnType<typeof clusterView>,
-  repair: Repair,
-) {
+function wireDrains(parts: WithView & { readonly audits: Audits; readonly work: DiskWork }) {
   const { directory, devices, usage, heartbeats, self, emit } = parts;
   const stranded = (store: StoreId): number => strandedOn(directory, store, parts.isReachable);
   directory.onChange((_record, previous) => {
     if (previous?.kind !== 'disk') return;
     const isWorking = ({ store }: { store: StoreId }): boolean => parts.isReachable(self, store);
     const kept = [...awaitingRelease(previous), ...(previous.partials ?? [])].filter(isWorking);
-    if (kept.length === 0 && !view.relocations.hasDrainedReplica(previous)) return;
+    if (kept.length === 0 && !parts.relocations.hasDrainedReplica(previous)) return;
     for (const store of new Set([...layoutComponents(previous), ...kept].map((one) => one.store))) {
       if (isWorking({ store }) && usage.retiredOn(store) + usage.partialsOn(store) > 0) continue;
       const name = devices.named(store)?.name;
@@ -216,11 +188,7 @@ function wireDrains(
     }
   });
   return {
-    dormantMoves: new DormantMoves({
-      ...parts,
-      ...view,
-      isStepRunning: (object) => repair.isRunning(object),
-    }),
+    dormantMoves: new DormantMoves(parts),
     deviceRemover: new DeviceRemover({
       ...parts,
       strandedOn: stranded,
@@ -229,7 +197,7 @@ function wireDrains(
           .replicas()
           .filter(({ store }) => id !== null && store.device === parts.devices.named(id)).length,
       caughtUp: () => parts.sync.caughtUp(),
-      announce: () => heartbeats.beatNow(parts.memberHosts()),
+      announce: () => heartbeats.beatNow(parts.members()),
     }),
   };
 }
@@ -240,8 +208,8 @@ function reportOn({ heartbeats }: WithVmObjects, { host, store }: Target) {
   return report === undefined ? null : deviceWith(report, store);
 }
 
-function slowStores({ heartbeats, memberHosts }: WithVmObjects): StoreId[] {
-  return memberHosts().flatMap((host) => {
+function slowStores({ heartbeats, members }: WithVmObjects): StoreId[] {
+  return members().flatMap((host) => {
     const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;
     const slow = report ? devicesOf(report).filter((one) => one.slow === 'evacuate') : [];
     return slow.flatMap(({ id }) => id ?? []);
@@ -249,50 +217,27 @@ function slowStores({ heartbeats, memberHosts }: WithVmObjects): StoreId[] {
 }
 
 /** What repair and relocation believe about the cluster. */
-function clusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
-  const { options, clock, directory, absence, sites, hostViews, deviceBackoff, failingReplicas } =
-    parts;
+function addClusterView(parts: WithVmObjects, isStepRunning: Repair['isRunning']) {
+  const { hostViews, deviceBackoff } = parts;
   const placementHosts = (only?: HostId) =>
     hostViews.placementHosts(only).map((host) => deviceBackoff.apply(withReplicasBuilt(host)));
-  const { exclusions } = parts;
   const view = {
-    directory,
-    sites,
-    exclusions,
-    placementHosts,
-    obstacles: parts.obstacles,
-    absentVoters: parts.absentVoters,
-    isStoreReachable: parts.isReachable,
-  };
-  const relocations = new Relocations({
-    ...view,
-    clock,
-    isStepRunning,
-    slowStores: () => slowStores(parts),
-    members: parts.memberHosts,
-    settings: options.settings,
-  });
-  const refits = new Refits({ ...parts, ...view, relocations, spaceOf: hostViews.spaceOf });
-  const moves = new Moves({
     ...parts,
-    ...view,
-    relocations,
-    deviceOf: (device) => reportOn(parts, device),
-  });
-  return { ...view, moves, refits, absence, failingReplicas, relocations };
+    placementHosts,
+    isStepRunning,
+    isStoreReachable: parts.isReachable,
+    spaceOf: hostViews.spaceOf,
+    deviceOf: (device: Target) => reportOn(parts, device),
+  };
+  const relocations = new Relocations({ ...view, slowStores: () => slowStores(parts) });
+  const refits = new Refits({ ...view, relocations });
+  const moves = new Moves({ ...view, relocations });
+  return { ...view, moves, refits, relocations };
 }
 
 /** What changes the layouts of the disks that are open here. */
-function wireLayouts(
-  parts: WithVmObjects,
-  view: ReturnType<typeof clusterView>,
-  partialRepair: PartialRepair,
-) {
-  const shared = {
-    ...parts,
-    ...view,
-    openDisk: (record: DiskRecord) => parts.disks.openDisk(record),
-  };
+function wireLayouts(parts: WithView, partialRepair: PartialRepair) {
+  const shared = { ...parts, openDisk: (record: DiskRecord) => parts.disks.openDisk(record) };
   const replicaSpace = new ReplicaSpace(shared);
   const layoutChange = new LayoutChange({ ...shared, replicaSpace });
   const planner = new LayoutPlanner({

@@ -21,9 +21,7 @@ export function addViews(parts: WithDisks) {
   const { options, peer, clock, timings, directory, usage, heartbeats, isReachable, disks } = parts;
   const accessibleVms = new AccessibleVms(directory, isReachable);
   const resyncReports = createResyncReports({
-    peer,
-    clock,
-    jobs: parts.jobs,
+    ...parts,
     own: () => disks.resyncs(),
     ownOf(object) {
       const record = directory.disk(object);
@@ -31,8 +29,7 @@ export function addViews(parts: WithDisks) {
       return resync == null ? null : { object, ...resync };
     },
   });
-  const { settings } = options;
-  const exclusions = new Exclusions({ heartbeats, members: parts.memberHosts, settings });
+  const exclusions = new Exclusions(parts);
   const sites = createSites({
     clock,
     members: options.members,
@@ -62,18 +59,12 @@ export function addViews(parts: WithDisks) {
     sites,
   );
   const objectViews = new ObjectViews({
-    directory,
-    heartbeats,
-    isReachable,
+    ...parts,
     sites,
     resyncOf: (object) => resyncReports.of(object),
   });
   const absence = createAbsence({
-    clock,
-    timings,
-    usage,
-    heartbeats,
-    members: parts.memberHosts,
+    ...parts,
     isExpectedBack: (host) => maintenanceOf(options, host) === 'on',
   });
   const isStaying = ({ host }: { readonly host: HostId }): boolean =>

@@ -8,7 +8,6 @@ import { BinSpace } from '../bin/space.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import { type MakeRoom } from '../component/requests/inventory-server.ts';
 import { createComponentStore } from '../component/store.ts';
-import { defaultThresholds } from '../devices/fullness.ts';
 import { deviceWith } from '../devices/report.ts';
 import { AccessibleVms } from '../directory/accessible-vms.ts';
 import { isSupported } from '../directory/needs.ts';
@@ -25,13 +24,12 @@ import type { WithViews } from './views.ts';
 export type WithVmObjects = ReturnType<typeof addVmObjects>;
 
 export function addVmObjects(parts: WithViews) {
-  const { options, timings, memberHosts, isReachable, directory, sync, records } = parts;
+  const { options, timings, members, isReachable, directory, sync, records } = parts;
   const { accessibleVms, vmViews, hostViews, absence } = parts;
   const components = wireComponents(parts, (...demand) => binSpace.makeRoom(...demand));
   const remover = new VmRemover({
     ...parts,
-    images: options.images,
-    fetchFromAll: (objects) => sync.fetchFrom(memberHosts(), objects),
+    fetchFromAll: (objects) => sync.fetchFrom(members(), objects),
     isGone: ({ host, store }) => absence.isGone(host, store),
     isRemoved: ({ host }) => options.isRemoved(host),
     isReplaced: ({ host, store }) => absence.isReplaced(host, store),
@@ -39,7 +37,6 @@ export function addVmObjects(parts: WithViews) {
   const creator = new VmCreator({
     ...parts,
     remover,
-    images: options.images,
     caughtUp: () => sync.caughtUp(),
     placementHosts: () => hostViews.placementHosts(),
     members: options.members,
@@ -48,9 +45,7 @@ export function addVmObjects(parts: WithViews) {
     ...parts,
     creator,
     remover,
-    images: options.images,
     intervalMs: timings.directorySyncMs,
-    members: memberHosts,
   });
 
   // Most hosts never need this second index, so it is built on first use.
@@ -71,30 +66,22 @@ export function addVmObjects(parts: WithViews) {
 }
 
 function wireBin(parts: WithViews & { readonly creator: VmCreator; readonly remover: VmRemover }) {
-  const { thresholds = defaultThresholds } = parts.options;
   const binItems = new BinItems(parts.directory, parts.clock);
   const spareDisks = createSpareDisks(parts);
-  const bin = createBin({ ...parts, binItems, spareDisks, images: parts.options.images });
-  const all = { ...parts, binItems, bin, fullAtPercent: thresholds.fullAtPercent };
+  const bin = createBin({ ...parts, binItems, spareDisks });
+  const all = { ...parts, binItems, bin };
   const binSpace = new BinSpace(all);
   return { bin, binItems, spareDisks, binSpace, binUpkeep: [new BinExpiry(all), binSpace] };
 }
 
 /** The server side: the replicas on this host's devices. */
-function wireComponents(
-  { options, peer, clock, log, timings, emit, ...parts }: WithViews,
-  makeRoom: MakeRoom,
-) {
-  const { directory, devices, incarnation } = parts;
+function wireComponents(parts: WithViews, makeRoom: MakeRoom) {
+  const { peer, timings, emit, directory, devices, fullAtPercent } = parts;
   return createComponentStore({
-    peer,
-    clock,
-    log,
-    incarnation,
+    ...parts,
     pool: devices,
     makeRoom,
     owner: parts.workers?.components,
-    scrubs: parts.scrubs,
     scrubIntervalMs: timings.scrubIntervalMs,
     timeoutMs: timings.componentTimeoutMs,
     onBadBlock(block, text) {
@@ -113,7 +100,6 @@ function wireComponents(
     freeBytesForReplicas(store) {
       const report = devices.report();
       const device = store === undefined ? report : deviceWith(report, store);
-      const { fullAtPercent } = options.thresholds ?? defaultThresholds;
       return device === null ? 0 : availableBytesOn({ ...lessAwaited(device), fullAtPercent });
     },
   });

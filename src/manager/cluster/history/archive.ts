@@ -4,19 +4,14 @@
 
 import type { HostId } from '../../../model/ids.ts';
 import type { HistoryEvent } from '../../../model/monitoring/history.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Environment } from '../../../peer/environment.ts';
 import type { HistoryFiles } from '../../../ports/history-files.ts';
-import type { Job, Jobs } from '../../../ports/jobs.ts';
-import type { Log } from '../../../ports/log.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import { agesOf } from './ages.ts';
 import type { HistoryLimits } from './limits.ts';
 import { byteLength, formatLines, isSegmentName, parseLines, Segment } from './segment.ts';
 
-export interface ArchiveOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly jobs: Jobs;
-  readonly log: Log;
+export interface ArchiveOptions extends Pick<Environment, 'self' | 'clock' | 'jobs' | 'log'> {
   readonly limits: HistoryLimits;
 }
 

@@ -1,18 +1,16 @@
 // This host's replica of the policy map. It is kept in a small file and exchanged with the other hosts by gossip: the
 // whole map after each change and on each new session, and its digest periodically, in case a message was lost.
 
-import type { Emit } from '../../../model/events.ts';
 import type { HostId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
-import type { Timings } from '../../../model/limits.ts';
 import { hasLost, reportLoss } from '../../../model/settings/lost-changes.ts';
 import type { ClusterSettings } from '../../../model/settings/settings.ts';
+import type { Environment } from '../../../peer/environment.ts';
 import { gossipTargets } from '../../../peer/gossip-targets.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { ReplicatedMap } from '../../../peer/replicated-map.ts';
 import { type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
-import type { Job, Jobs } from '../../../ports/jobs.ts';
-import type { Log } from '../../../ports/log.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import type { SmallFile } from '../../../ports/small-file.ts';
 import type { PolicyMessages } from './messages.ts';
 import {
@@ -26,14 +24,11 @@ import {
   readPolicyMap,
 } from './policy-map.ts';
 
-export interface PolicyReplicaOptions {
+export interface PolicyReplicaOptions
+  extends Pick<Environment, 'jobs' | 'timings' | 'log' | 'emit'> {
   /** This host's peers, one for each of its networks. */
   readonly peers: readonly Peer[];
   readonly file: SmallFile;
-  readonly jobs: Jobs;
-  readonly timings: Timings;
-  readonly log: Log;
-  readonly emit: Emit;
   readonly settings: Pick<ClusterSettings, 'edit'>;
 }
 

@@ -1,14 +1,12 @@
 // Keeps concurrent requests within a project's quota. A host notes its reservation, then asks all others, and keeps it
 // until its directory shows the result. See docs/internals/protocols/quotas.md.
 
-import type { HostId } from '../../../model/ids.ts';
 import { backoffMs } from '../../../model/primitives/backoff.ts';
 import { quotaExceeded, quotaKinds, type StoredProject } from '../../../model/settings/projects.ts';
 import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
-import type { Peer } from '../../../peer/peer.ts';
-import { type Clock, pause } from '../../../ports/clock.ts';
-import type { Random } from '../../../ports/random.ts';
+import type { Environment } from '../../../peer/environment.ts';
+import { pause } from '../../../ports/clock.ts';
 import type { Storage } from '../../../storage/api/storage.ts';
 import type { Policies } from '../policy/policies.ts';
 import type { QuotaMessages, Reservation, UsageReport } from './messages.ts';
@@ -17,12 +15,8 @@ import { totalOf, type Usage, usageBy, usageOf } from './usage.ts';
 const requestTimeoutMs = 2000;
 const retry = { minMs: 50, maxMs: 10_000 };
 
-export interface LimitsContext {
-  readonly self: HostId;
-  readonly members: () => readonly HostId[];
-  readonly peers: readonly Peer[];
-  readonly clock: Clock;
-  readonly random: Random;
+export interface LimitsContext
+  extends Pick<Environment, 'self' | 'members' | 'peers' | 'clock' | 'random'> {
   readonly settings: ClusterSettings;
   readonly policies: Policies;
   readonly storage: Storage;

@@ -3,14 +3,13 @@
 // There is no coordinator whose failure could leave the upgrade half done. See docs/internals/protocols/feature-levels.md.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { Emit } from '../../../model/events.ts';
 import type { Build, Levels } from '../../../model/feature-level.ts';
 import { type Feature, features } from '../../../model/features.ts';
 import type { HostId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
+import type { Environment } from '../../../peer/environment.ts';
 import type { Peer } from '../../../peer/peer.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { UpgradeReply } from '../../../schema/cluster/upgrade.ts';
 import { type LevelReport, readReport } from './level-report.ts';
@@ -23,14 +22,12 @@ const probeTimeoutMs = 2000;
 const finishTimeoutMs = 15_000;
 const pollMs = 20;
 
-export interface UpgradeOptions extends Omit<LevelSettingOptions, 'onSaved'> {
-  readonly self: HostId;
+export interface UpgradeOptions
+  extends Omit<LevelSettingOptions, 'onSaved'>,
+    Pick<Environment, 'self' | 'clock' | 'members' | 'emit'> {
   readonly build: Build;
-  readonly clock: Clock;
   /** This host's peers, one for each of its networks. */
   readonly peers: readonly Peer[];
-  readonly members: () => readonly HostId[];
-  readonly emit: Emit;
   /** Called when `report` has changed: the floor must be enforced, and the report sent to the other hosts. */
   readonly onChange: () => void;
 }

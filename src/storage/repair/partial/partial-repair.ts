@@ -5,14 +5,11 @@ import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import { componentId, type HostId, type ObjectId, type StoreId } from '../../../model/ids.ts';
 import { backoffMs } from '../../../model/primitives/backoff.ts';
 import type { Component, DiskRecord, PartialReplica } from '../../../model/record.ts';
-import type { Job, Jobs } from '../../../ports/jobs.ts';
-import type { Log } from '../../../ports/log.ts';
-import type { Random } from '../../../ports/random.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import { forEachOf, type Work } from '../../../ports/slices.ts';
 import type { MissingCopy, SecondCopies } from '../../api/second-copies.ts';
 import { partialSuffix } from '../../block/orphans.ts';
-import type { StoreReachable } from '../../directory/accessibility.ts';
-import type { Directory } from '../../directory/directory.ts';
+import type { DirectoryParts } from '../../directory/parts.ts';
 import type { FailingReplicas } from '../../disk/failing-replicas.ts';
 import type { OpenDisk } from '../../disk/open-disk.ts';
 import type { ServedDisks } from '../../export/served-disks.ts';
@@ -43,15 +40,10 @@ const giveWayMs = 60_000;
 
 interface PartialRepairOptions
   extends Omit<RemoteComponentsOptions, 'openDisk'>,
-    Omit<PartialView, 'awayMs'> {
-  readonly log: Log;
-  readonly jobs: Jobs;
-  readonly random: Random;
-  readonly directory: Directory;
+    Omit<PartialView, 'awayMs'>,
+    Pick<DirectoryParts, 'log' | 'jobs' | 'random' | 'directory' | 'isReachable' | 'isMember'> {
   readonly disks: Pick<ServedDisks, 'openDisk' | 'openDisks'>;
   readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'isReachable'>;
-  readonly isReachable: StoreReachable;
-  readonly isMember: (host: HostId) => boolean;
   readonly failingReplicas: Pick<FailingReplicas, 'hasFailedFor'>;
   /** The cluster's setting allows partial replicas. */
   readonly isOn: () => boolean;

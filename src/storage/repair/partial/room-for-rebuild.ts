@@ -1,13 +1,12 @@
 // Decides whether a partial replica is all that keeps its disk from a new whole replica.
 
 import { namedComponents, placedPartials } from '../../../model/disk-copies.ts';
-import { componentId, type HostId, type StoreId } from '../../../model/ids.ts';
+import { componentId, type StoreId } from '../../../model/ids.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import { type DiskRecord, type PlacedPartial } from '../../../model/record.ts';
-import type { Peer } from '../../../peer/peer.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import { objectOf } from '../../block/orphans.ts';
-import type { Directory } from '../../directory/directory.ts';
+import type { ObjectParts } from '../../objects/parts.ts';
 import { devicesAt, type PlacementHost } from '../../placement/offers.ts';
 import type { RelocationMessages } from '../relocation/messages.ts';
 
@@ -23,12 +22,7 @@ export interface BlockedRebuild {
   readonly fitsWith: (store: StoreId, freedBytes: number) => boolean;
 }
 
-export interface RoomView {
-  readonly peer: Peer;
-  readonly directory: Directory;
-  readonly placementHosts: () => PlacementHost[];
-  readonly isMember: (host: HostId) => boolean;
-}
+export type RoomView = Pick<ObjectParts, 'peer' | 'directory' | 'placementHosts' | 'isMember'>;
 
 /** Whether the rebuild would fit without the partial replicas that give way on the device of the stripe's newest one. */
 export async function isBlockedByPartial(

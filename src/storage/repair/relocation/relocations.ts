@@ -19,10 +19,9 @@ import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import type { MoveReason } from '../../../model/storage/move-reasons.ts';
 import { namespacePolicyOn } from '../../../model/storage/shrinking.ts';
 import { specOf } from '../../../model/vm/vm.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import { forEachOf, inSlices } from '../../../ports/slices.ts';
-import type { Directory } from '../../directory/directory.ts';
-import type { Excluded, Exclusions } from '../../placement/exclusions.ts';
+import type { ObjectParts } from '../../objects/parts.ts';
+import type { Excluded } from '../../placement/exclusions.ts';
 import { devicesAt, roomOn, shapeOf } from '../../placement/offers.ts';
 import { type PlacementHost } from '../../placement/placement.ts';
 import { hasPolicyLayout, twinsOf } from '../layout-step.ts';
@@ -36,13 +35,9 @@ const beginWithinMs = 60_000;
 /** A move that keeps failing is tried again within this time, also for a stopped VM. */
 const failureKeptMs = 660_000;
 
-interface RelocationOptions {
-  readonly clock: Clock;
-  readonly directory: Directory;
-  readonly exclusions: Exclusions;
+interface RelocationOptions
+  extends Pick<ObjectParts, 'clock' | 'directory' | 'exclusions' | 'members' | 'placementHosts'> {
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'> | undefined;
-  readonly members: () => readonly HostId[];
-  readonly placementHosts: () => PlacementHost[];
   /** The devices that have been slower than their peers for long, by their hosts' reports. */
   readonly slowStores: () => readonly StoreId[];
   /** A step may show in the record only when it ends. */

@@ -2,9 +2,7 @@
 // docs/internals/protocols/retired-replicas.md, "Reinstating a replica".
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { EventType } from '../../../model/events.ts';
-import type { ObjectId, VmId } from '../../../model/ids.ts';
-import type { Timings } from '../../../model/limits.ts';
+import type { ObjectId } from '../../../model/ids.ts';
 import {
   type DiskRecord,
   isQuorum,
@@ -14,12 +12,8 @@ import {
   placedComponents,
 } from '../../../model/record.ts';
 import { storedName } from '../../../model/storage/kept-spares.ts';
-import type { Peer } from '../../../peer/peer.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import type { StoreReachable } from '../../directory/accessibility.ts';
-import type { Directory } from '../../directory/directory.ts';
-import type { Records } from '../../directory/records.ts';
+import type { DirectoryParts } from '../../directory/parts.ts';
 import { reinstated, retainingPartials } from '../../disk/retire-steps.ts';
 import type { SalvageMessages } from '../../salvage/messages.ts';
 import { inspect } from '../../salvage/survey.ts';
@@ -27,15 +21,10 @@ import { inspect } from '../../salvage/survey.ts';
 /** A reinstatement costs a full copy of the disk, so it waits for a daemon that is only restarting. */
 const delayMs = 10_000;
 
-export interface ReinstatementOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly timings: Timings;
-  readonly directory: Directory;
-  readonly records: Records;
-  readonly isReachable: StoreReachable;
-  readonly emit: (type: EventType, text: string, vm: { vm: VmId; name: string }) => void;
-}
+export type ReinstatementOptions = Pick<
+  DirectoryParts,
+  'peer' | 'clock' | 'timings' | 'directory' | 'records' | 'isReachable' | 'emit'
+>;
 
 export class Reinstatement {
   readonly #options: ReinstatementOptions;

@@ -2,40 +2,33 @@
 // docs/internals/protocols/retired-replicas.md, "Space".
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { EventType } from '../../../model/events.ts';
-import type { ComponentId, StoreId, VmId } from '../../../model/ids.ts';
+import type { ComponentId, StoreId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
 import { append } from '../../../model/primitives/multimap.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import { type Component, type DiskRecord, type RetiredReplica } from '../../../model/record.ts';
 import { storedName } from '../../../model/storage/kept-spares.ts';
-import type { Peer } from '../../../peer/peer.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import { dataPath } from '../../component/layout.ts';
 import { type BinFiles } from '../../devices/bin-files.ts';
 import type { Device, DevicePool } from '../../devices/pool.ts';
 import type { SpaceOutlooks } from '../../devices/space-outlooks.ts';
-import { objectAccessibility, type StoreReachable } from '../../directory/accessibility.ts';
-import type { Directory } from '../../directory/directory.ts';
-import type { Records } from '../../directory/records.ts';
+import { objectAccessibility } from '../../directory/accessibility.ts';
+import type { DirectoryParts } from '../../directory/parts.ts';
 import { markedInTheWay, released } from '../../disk/retire-steps.ts';
 import type { RepairObstacles } from '../../objects/repair-obstacles.ts';
 import { availableBytesOn } from '../../placement/offers.ts';
 import type { SalvageMessages } from '../../salvage/messages.ts';
 import { survey } from '../../salvage/survey.ts';
 
-export interface RetiredSpaceOptions {
-  readonly peer: Peer;
-  readonly directory: Directory;
-  readonly records: Records;
+export interface RetiredSpaceOptions
+  extends Pick<DirectoryParts, 'peer' | 'directory' | 'records' | 'isReachable' | 'emit'> {
   readonly devices: DevicePool;
   readonly outlooks: Pick<SpaceOutlooks, 'setRetired'>;
   readonly binFiles: Pick<BinFiles, 'bytesOn'>;
   readonly fullAtPercent: number;
   readonly obstacles: Pick<RepairObstacles, 'of'>;
-  readonly isReachable: StoreReachable;
-  readonly emit: (type: EventType, text: string, vm: { vm: VmId; name: string }) => void;
 }
 
 type Sizes = Map<ComponentId, number>;

@@ -2,7 +2,7 @@
 // and `RetiredSpace` for the replicas on this host. docs/internals/protocols/retired-replicas.md.
 
 import { asHoldfastError } from '../../../model/errors.ts';
-import type { ComponentId, HostId, ObjectId } from '../../../model/ids.ts';
+import type { ComponentId, ObjectId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
 import {
   type Component,
@@ -11,23 +11,23 @@ import {
   type ObjectRecord,
   settledMirrors,
 } from '../../../model/record.ts';
-import type { Job, Jobs } from '../../../ports/jobs.ts';
-import type { Log } from '../../../ports/log.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import { forEachOf, type Work } from '../../../ports/slices.ts';
-import { objectAccessibility, type StoreReachable } from '../../directory/accessibility.ts';
+import { objectAccessibility } from '../../directory/accessibility.ts';
 import { isSupported } from '../../directory/needs.ts';
+import type { DirectoryParts } from '../../directory/parts.ts';
 import type { OpenDisk, RetiredReview } from '../../disk/open-disk.ts';
 import type { ServedDisks } from '../../export/served-disks.ts';
 import { LostDevices, type LostDevicesOptions } from './lost-devices.ts';
 import { Reinstatement, type ReinstatementOptions } from './reinstatement.ts';
 import { RetiredSpace, type RetiredSpaceOptions } from './retired-space.ts';
 
-interface RetirementOptions extends ReinstatementOptions, RetiredSpaceOptions, LostDevicesOptions {
-  readonly log: Log;
-  readonly jobs: Jobs;
+interface RetirementOptions
+  extends ReinstatementOptions,
+    RetiredSpaceOptions,
+    LostDevicesOptions,
+    Pick<DirectoryParts, 'log' | 'jobs' | 'isReadable' | 'isMember'> {
   readonly disks: Pick<ServedDisks, 'openDisk'>;
-  readonly isReadable: StoreReachable;
-  readonly isMember: (host: HostId) => boolean;
 }
 
 export class Retirement {

@@ -14,17 +14,17 @@ interface LoneVoteOptions {
   readonly heartbeats: Pick<Heartbeats, 'isReachable'>;
   readonly sync: Pick<DirectorySync, 'hasCompared'>;
   readonly holder: Pick<LeaseHolder, 'isHeld'>;
-  readonly memberHosts: () => readonly HostId[];
+  readonly members: () => readonly HostId[];
 }
 
 /** Returns a function that says why an object must not be changed yet; null if it may. */
-export function loneVoteRefusal({ self, heartbeats, sync, holder, memberHosts }: LoneVoteOptions) {
+export function loneVoteRefusal({ self, heartbeats, sync, holder, members }: LoneVoteOptions) {
   let isInformed = false;
   return (record: ObjectRecord): HoldfastError | null => {
     if (record.retreat === undefined || !isQuorum(record, ({ host }) => host === self)) return null;
     // A guest that the daemon has adopted proves that the machine has kept running.
     if (holder.isHeld(record.vm)) return null;
-    const others = memberHosts().filter((host) => host !== self);
+    const others = members().filter((host) => host !== self);
     const heard = others.filter((host) => sync.hasCompared(host) || heartbeats.isReachable(host));
     const awaited = heard.filter((host) => !sync.hasCompared(host));
     isInformed ||= heard.length > 0 && awaited.length === 0;

@@ -2,8 +2,7 @@
 // that keeps coming and going is away. This is the opinion of one host, and safety does not depend on it.
 
 import type { HostId } from '../../../model/ids.ts';
-import type { Timings } from '../../../model/limits.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Environment } from '../../../peer/environment.ts';
 import type { Heartbeats } from '../../lock/heartbeat.ts';
 
 /** A host is present again when it has answered without a gap for this share of `retreatDelay`. */
@@ -11,12 +10,9 @@ const steadyShare = 1 / 6;
 
 type HostPresence = 'present' | 'unsettled' | 'away';
 
-export interface PresenceOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly timings: Timings;
+export interface PresenceOptions
+  extends Pick<Environment, 'self' | 'clock' | 'timings' | 'members'> {
   readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'reachableSince' | 'isReachable'>;
-  readonly memberHosts: () => readonly HostId[];
   /** The host is in maintenance or is shutting down. */
   readonly isAboutToStop: (host: HostId) => boolean;
 }
@@ -53,8 +49,8 @@ export class Presence {
 
   /** To be called regularly. */
   refresh(): void {
-    const { self, heartbeats, memberHosts } = this.#options;
-    const hosts = memberHosts();
+    const { self, heartbeats, members } = this.#options;
+    const hosts = members();
     // The silence of all others says nothing about any of them, and they will reappear one by one.
     if (hosts.every((host) => host === self || heartbeats.reachableSince(host) === null))
       this.#missedSinceMs.clear();

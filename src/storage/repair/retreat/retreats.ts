@@ -2,7 +2,6 @@
 // change of voters. The record names the home voters, so any host can continue (docs/internals/protocols/vote-retreat.md).
 
 import { asHoldfastError } from '../../../model/errors.ts';
-import type { HostKind } from '../../../model/host.ts';
 import type { HostId, ObjectId, VmId } from '../../../model/ids.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import {
@@ -43,7 +42,7 @@ interface RetreatsOptions extends PresenceOptions, ClusterView, Pick<StepContext
   readonly log: Log;
   readonly holder: Pick<LeaseHolder, 'deadline'>;
   readonly voterChange: VoterChange;
-  readonly members: () => readonly { readonly host: HostId; readonly kind: HostKind }[];
+  readonly witnesses: () => readonly HostId[];
   /** False: votes only return. */
   readonly isOn: () => boolean;
   /** See `RetreatView`. */
@@ -135,7 +134,7 @@ export class Retreats {
 
   #view(presence: RetreatView['presence'] = this.#presence): RetreatView {
     const { members, heartbeats, placementHosts, isStoreReachable, isOn } = this.#options;
-    const witnesses = new Set(hostsOf(members().filter(({ kind }) => kind !== 'full')));
+    const witnesses = new Set(this.#options.witnesses());
     const reportOf = (host: HostId) => heartbeats.lastFrom(host)?.store;
     const hasDevice = (host: HostId): boolean => {
       const report = reportOf(host);
@@ -151,7 +150,7 @@ export class Retreats {
         .filter(({ host, maintenance }) => presence.of(host) === 'present' && !maintenance)
         .filter(({ host }) => reportOf(host)?.isFull !== true)
         .map(({ host, store }) => ({ host, store })),
-      dataHosts: hostsOf(members()).filter((host) => !witnesses.has(host) && hasDevice(host)),
+      dataHosts: members().filter((host) => !witnesses.has(host) && hasDevice(host)),
       isWitness: (host) => witnesses.has(host),
     };
   }

@@ -3,17 +3,15 @@
 
 import type { ComponentId, HostId } from '../../../model/ids.ts';
 import type { RepairPriority } from '../../../model/settings/repair-priority.ts';
-import type { Peer } from '../../../peer/peer.ts';
 import type { IoWorker } from '../../api/devices.ts';
 import type { SpaceGrants } from '../../api/space.ts';
 import type { ComponentOwner } from '../../component/open-components.ts';
 import type { DevicePool } from '../../devices/pool.ts';
-import type { Directory } from '../../directory/directory.ts';
 import type { FailingReplicas } from '../../disk/failing-replicas.ts';
 import type { DataPlane } from '../../export/data-plane.ts';
 import type { HostPresence } from '../../export/host-presence.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
-import type { LeaseHolder } from '../../lock/holder.ts';
+import type { LockParts } from '../../lock/parts.ts';
 import { type RepairDemand, sumOfDemands } from '../../mirror/copy/repair-demand.ts';
 import { WorkerBalancer } from './balancer.ts';
 import { ComponentsInWorkers } from './components-in-workers.ts';
@@ -23,17 +21,15 @@ import { startRelay } from './relay.ts';
 import { RemoteDisks } from './remote-disks.ts';
 import { type Worker, WorkerPool, type WorkerPoolOptions } from './worker-pool.ts';
 
-export interface WorkersOptions extends WorkerPoolOptions {
-  readonly peer: Peer;
+export interface WorkersOptions
+  extends WorkerPoolOptions,
+    Pick<LockParts, 'peer' | 'directory' | 'holder' | 'members'> {
   readonly devices: DevicePool;
-  readonly directory: Directory;
-  readonly holder: LeaseHolder;
   readonly failingReplicas: FailingReplicas;
   readonly ownLink: OwnLink;
   readonly space: SpaceGrants;
   readonly presence: HostPresence;
   readonly repairPriority: () => RepairPriority;
-  readonly members: () => readonly HostId[];
   readonly isRemoved: (host: HostId) => boolean;
 }
 
