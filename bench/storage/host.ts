@@ -14,7 +14,7 @@ import { openLocalDisk } from '../../src/platform/disk/disk.ts';
 import { createLog } from '../../src/platform/log.ts';
 import type { TlsCredentials } from '../../src/platform/net/identity.ts';
 import { createStreams } from '../../src/platform/net/streams.ts';
-import { createTlsTransport } from '../../src/platform/net/tls-transport.ts';
+import { TlsTransport } from '../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../src/platform/random.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 import { noProbe } from '../../src/ports/probe.ts';
@@ -53,7 +53,7 @@ const commands = {
     const random = createRandom();
     const log = createLog({ host: name, level: 'info', file: null });
     const network = { self: name, network: 'storage', address: addresses.get(name) ?? '' } as const;
-    const tls = createTlsTransport({ ...network, credentials, clock, random, log });
+    const tls = new TlsTransport({ ...network, credentials, clock, random, log });
     await tls.listen();
     const start = tls.start.bind(tls);
     const transport: Transport = tls;

@@ -5,7 +5,7 @@ import type { HostId } from '../model/ids.ts';
 import { oldestAccepted } from '../model/revocation.ts';
 import type { Members } from '../platform/net/members.ts';
 import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
-import { createTlsTransport } from '../platform/net/tls-transport.ts';
+import { TlsTransport } from '../platform/net/tls-transport.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { HostCredentials } from './ca/host-credentials.ts';
 import type { HostConfig } from './config.ts';
@@ -38,7 +38,7 @@ export function createTransports(daemon: Daemon) {
   const workers = openWorkers(daemon, idleTimeoutMs);
   const keepers = new KeeperLink({ ...daemon, log: log.child('keeper') });
   const network = (name: string, address: string) =>
-    createTlsTransport({
+    new TlsTransport({
       self: config.name,
       network: name,
       address,
@@ -102,14 +102,12 @@ function openWorkers(
   });
 }
 
-type Network = ReturnType<typeof createTlsTransport>;
-
 /** Rejects unless the host can listen on at least one of its two networks. */
 export async function listenOnNetworks(
   config: HostConfig,
   members: Members,
-  storageNetwork: Network,
-  haNetwork: Network,
+  storageNetwork: TlsTransport,
+  haNetwork: TlsTransport,
 ): Promise<void> {
   // A host is still useful with one network down, so an address that it had before may be missing. A missing address
   // that it never had is a configuration error.

@@ -3,8 +3,6 @@
 import { createHa } from '../ha/ha.ts';
 import type { ScheduleBackend } from '../manager/recovery/backup/schedules/context.ts';
 import type { CaMarks, CaPhase, CaStatement } from '../model/ca-rotation.ts';
-import type { DeviceClass } from '../model/device.ts';
-import type { Build } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
@@ -12,11 +10,14 @@ import { type CertificateVersion } from '../model/revocation.ts';
 import type { SmallFile } from '../ports/small-file.ts';
 import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
 import type { Transfers } from '../storage/api/transfers.ts';
-import type { FullnessThresholds } from '../storage/devices/fullness.ts';
+import type { DeviceOptions } from '../storage/devices/open.ts';
 import type { MemberList } from './members.ts';
 
-export interface HostOptions {
-  readonly cluster: string;
+export interface HostOptions
+  extends Pick<
+    DeviceOptions,
+    'cluster' | 'build' | 'diskClass' | 'capacityBytes' | 'thresholds' | 'spareAfterMs'
+  > {
   /** It tells clusters with one name apart. */
   readonly clusterId: string;
   readonly name: HostId;
@@ -34,20 +35,10 @@ export interface HostOptions {
   readonly levelFile: SmallFile;
   /** Where this host keeps the cluster settings. Like the level, they are outside the store. */
   readonly settingsFile: SmallFile;
-  /** The release that this host runs; absent: this one. */
-  readonly build?: Build;
   /** Validates a definition from a backup that is tested. Absent: the repositories are trusted. */
   readonly checkVmRequest?: RequestCheck;
   readonly timings: Timings;
   readonly socketPath: (vm: VmId, disk: string) => string;
-  /** Class of the main device; absent: the default class. */
-  readonly diskClass?: DeviceClass;
-  /** Bytes of the main device that components may use; null: all. */
-  readonly capacityBytes: number | null;
-  /** The utilisation at which a device is reported, and at which it takes no new objects; absent: the defaults. */
-  readonly thresholds?: FullnessThresholds;
-  /** When the journal reserves its space on the main device. Absent: late, which spares short-lived hosts the writes. */
-  readonly spareAfterMs?: number;
   /** Repair starts when this resolves; absent: with the host. */
   readonly repairAfter?: Promise<void>;
   /** After a crash loop: the background jobs that the VMs can do without do not run. */

@@ -392,6 +392,14 @@ export function isShortage(error: unknown): boolean {
   return cause !== undefined && isShortage(cause);
 }
 
+/** For `catch`: an error with this code gives `value`, and any other is thrown again. */
+export function ifError<Value>(code: ErrorCode, value: Value): (error: unknown) => Value {
+  return (error) => {
+    if (isError(error, code)) return value;
+    throw error;
+  };
+}
+
 /** For `catch`: a file that does not exist gives `value`, and any other failure is thrown again. */
 export function ifMissing<Value>(value: Value): (error: unknown) => Value {
   return (error) => {

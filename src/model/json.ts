@@ -17,3 +17,9 @@ export function withoutNulls<Value>(
     Object.entries(values).filter((entry): entry is [string, Value] => entry[1] !== null),
   );
 }
+
+/** Leaves out the keys whose values are undefined. */
+export function definedOf<Values extends object>(values: Values) {
+  const entries = Object.entries(values).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(entries) as { [Key in keyof Values]?: Exclude<Values[Key], undefined> };
+}

@@ -3,9 +3,11 @@
 
 import { type DiskFile, type LocalDisk } from './disk.ts';
 
-export function promised(start: (done: (error: Error | null) => void) => void): Promise<void> {
+export function promised<Value = void>(
+  start: (done: (error: Error | null, value: Value) => void) => void,
+): Promise<Value> {
   return new Promise((resolve, reject) =>
-    start((error) => (error === null ? resolve() : reject(error))),
+    start((error, value) => (error === null ? resolve(value) : reject(error))),
   );
 }
 

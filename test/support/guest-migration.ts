@@ -3,7 +3,7 @@
 import { epoch, type HostId, hostId } from '../../src/model/ids.ts';
 import type { Member } from '../../src/platform/net/members.ts';
 import { TlsMigrationStreams } from '../../src/platform/net/migration-streams.ts';
-import { createTlsTransport } from '../../src/platform/net/tls-transport.ts';
+import { TlsTransport } from '../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../src/platform/random.ts';
 import { cleanUp, credentialsOf } from '../machine/platform/fixture.ts';
 import { tempFolder } from '../machine/qemu/support.ts';
@@ -17,7 +17,7 @@ export async function streamHost(text: string, members: Map<HostId, Member>) {
     log,
     memberOf: (one) => members.get(one),
   });
-  const transport = createTlsTransport({
+  const transport = new TlsTransport({
     self: name,
     network: 'storage',
     address: '127.0.0.1:0',

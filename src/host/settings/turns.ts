@@ -33,7 +33,7 @@ export class Turns {
   /** By the id of a turn that has this host's lock, or waits for it. */
   readonly #grants = new Map<string, Promise<Grant>>();
   /** By the id of a turn of this host: resolves at its end. */
-  readonly #ends = new Map<string, Promise<null>>();
+  readonly #ends = new Map<string, Promise<void>>();
   /** The ticket of the turn that has this host's lock. */
   #ticket: string | null = null;
   /** The highest counter that a turn has announced here. */
@@ -51,8 +51,7 @@ export class Turns {
   async run<Result>(work: (fenced: Fenced) => Promise<Result>): Promise<Result> {
     const { clock, random } = this.#options;
     const id = random.id();
-    let end = (): void => {};
-    const ended = new Promise<null>((resolve) => (end = () => resolve(null)));
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     this.#ends.set(id, ended);
     const earlier = this.#queue.idle();
     void this.#queue.run(() => ended);

@@ -5,6 +5,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { foldName } from '../../model/names.ts';
+import { tally } from '../../model/primitives/totals.ts';
 import { accessLimits, type ClusterRole, clusterRoles } from '../../model/settings/access.ts';
 import { assertRoom, changedMeanwhile } from '../../model/settings/editor.ts';
 import { ldapPrefix } from '../../model/settings/ldap.ts';
@@ -103,8 +104,7 @@ export class Users {
     const users = [...this.#context.settings.all('user').keys()].flatMap(
       (id) => this.byId(id) ?? [],
     );
-    const counts = new Map<string, number>();
-    for (const { name } of users) counts.set(foldName(name), (counts.get(foldName(name)) ?? 0) + 1);
+    const counts = tally(users.map(({ name }) => foldName(name)));
     return users
       .map((user) => this.info(user, counts.get(foldName(user.name)) !== 1))
       .sort((a, b) => (a.name === b.name ? a.createdAt - b.createdAt : a.name < b.name ? -1 : 1));

@@ -4,13 +4,12 @@
 import type { Ha } from '../../ha/api.ts';
 import type { FenceAgents } from '../../ha/fence-agents/fence-agents.ts';
 import type { CaMarks } from '../../model/ca-rotation.ts';
-import type { Emit } from '../../model/events.ts';
 import type { HostAddresses } from '../../model/host.ts';
 import type { HostSites } from '../../model/host-sites.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import type { GuestContact, GuestNetwork } from '../../model/network/guest-networks.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Jobs } from '../../ports/jobs.ts';
 import type { HostPorts } from '../../ports/ports.ts';
@@ -45,22 +44,18 @@ type Ports = Pick<
   | 'machineTests'
 >;
 
-export interface HostContext extends Ports {
-  readonly self: HostId;
+export interface HostContext
+  extends Ports,
+    Pick<Environment, 'self' | 'timings' | 'jobs' | 'emit' | 'peers'> {
   readonly cluster: string;
   readonly clusterId: string;
-  readonly timings: Timings;
-  readonly jobs: Jobs;
   readonly isStopping: () => boolean;
   /** Calls back when the daemon stops. The runner and the store stay up until the result has settled. */
   readonly onStop: Jobs['onStop'];
   readonly events: EventLog;
-  readonly emit: Emit;
   /** This host's peer on the HA network. */
   readonly peer: Peer;
   readonly storagePeer: Peer;
-  /** Both, in the order of preference. */
-  readonly peers: readonly Peer[];
   readonly storage: Storage & StorageLimits;
   /** Only to refuse a request sooner than `storage` would. */
   readonly projectLimits: Pick<

@@ -1,6 +1,6 @@
 // The long operations on hosts and on the whole cluster, as tasks.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, ifError } from '../../model/errors.ts';
 import { isUpdating, stepTexts } from '../../model/ha/update.ts';
 import { changeStepTexts } from '../../model/network/host-change.ts';
 import { caRotationKind } from '../../model/operations/cluster-conflicts.ts';
@@ -73,10 +73,7 @@ export function deviceDrainTask(
   const cancel = () => deviceDrains.cancel(host, store);
   const title = `Drain the device ${device} of ${host}`;
   return tasks.follow(store, { kind: 'host.drain-device', title, user, cancel }, async (task) => {
-    const status = await deviceDrains.status(host, store).catch((error: unknown) => {
-      if (isError(error, 'unknown-object')) return null; // it has been removed already
-      throw error;
-    });
+    const status = await deviceDrains.status(host, store).catch(ifError('unknown-object', null)); // it has been removed already
     if (status?.state === 'drained' && status.unreadable.length > 0) {
       const text = `The device is drained, but data is lost: ${unreadableText(status.unreadable)}`;
       throw new HoldfastError('bad-block', text, { hint: afterDrainFix });

@@ -3,6 +3,7 @@
 // See docs/internals/protocols/backup-schedules.md.
 
 import type { VmId } from '../ids.ts';
+import { definedOf } from '../json.ts';
 import type { VmSpec } from '../vm/vm.ts';
 import {
   nextAfter,
@@ -123,7 +124,7 @@ export function scheduleOf(job: Job, vm: VmId, stored: JobProgress | null, now: 
     running,
     last,
     lastSuccessAt,
-    ...defined({ checkedAt, retry, unsettledOn, settledAt }),
+    ...definedOf({ checkedAt, retry, unsettledOn, settledAt }),
   };
 }
 
@@ -140,7 +141,7 @@ export function progressOf({ id, plan, repositoryId }: Job, schedule: Schedule):
     running,
     last,
     lastSuccessAt,
-    ...defined({ checkedAt, retry, unsettledOn, settledAt }),
+    ...definedOf({ checkedAt, retry, unsettledOn, settledAt }),
   };
 }
 
@@ -156,8 +157,3 @@ export function settled(schedule: Schedule, now: number): Schedule {
 /** Whether the summary of a run will tell of the attempt that has begun at this time. */
 export const isSummarised = ({ job, paused }: Schedule, startedAt: number): boolean =>
   job !== undefined && paused === undefined && job.runAt <= startedAt;
-
-function defined<Values extends object>(values: Values) {
-  const entries = Object.entries(values).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(entries) as { [Key in keyof Values]?: NonNullable<Values[Key]> };
-}

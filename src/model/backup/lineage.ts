@@ -3,7 +3,6 @@
 
 import { HoldfastError } from '../errors.ts';
 import { foldName } from '../names.ts';
-import { append } from '../primitives/multimap.ts';
 import { type Moment } from '../vm/moment.ts';
 import type { Backup, LabelledBackup } from './backup.ts';
 import { type Handover, isRelease, lastHandover } from './handover.ts';
@@ -42,9 +41,7 @@ export interface Newest<One> {
 export const lineageIdOf = ({ origin, vm }: Pick<Backup, 'origin' | 'vm'>): string => origin ?? vm;
 
 export function byLineage<One extends Backup>(backups: readonly One[]): Map<string, One[]> {
-  const groups = new Map<string, One[]>();
-  for (const one of backups) append(groups, lineageIdOf(one), one);
-  return groups;
+  return Map.groupBy(backups, lineageIdOf);
 }
 
 /** For the backups of one copy. Those without a position were made before its cluster was upgraded. */
@@ -138,12 +135,10 @@ export function lineageOf<One extends Member>(
 const lineages = new WeakMap<Listing, Map<string, Lineage<LabelledBackup>>>();
 
 export function lineageIn(listing: Listing, origin: string): Lineage<LabelledBackup> {
-  const known = lineages.get(listing) ?? new Map<string, Lineage<LabelledBackup>>();
-  const lineage =
-    known.get(origin) ??
-    lineageOf(origin, listing.backups.get(origin) ?? [], lastHandover(listing.handovers, origin));
-  lineages.set(listing, known.set(origin, lineage));
-  return lineage;
+  const known = lineages.getOrInsertComputed(listing, () => new Map());
+  return known.getOrInsertComputed(origin, () =>
+    lineageOf(origin, listing.backups.get(origin) ?? [], lastHandover(listing.handovers, origin)),
+  );
 }
 
 /** The backups by date, except that those of each lineage are in their true order, and the abandoned ones marked. */

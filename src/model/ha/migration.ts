@@ -2,6 +2,7 @@
 
 import { type Subject } from '../facts/subject.ts';
 import type { HostId, VmId } from '../ids.ts';
+import { definedOf } from '../json.ts';
 
 /** The range of a bandwidth limit. */
 export const minBandwidthBytesPerSecond = 2 ** 20;
@@ -22,16 +23,9 @@ export interface MigrationLimits {
 }
 
 /** Only the limits that are set. */
-export function limitsOf({
-  bandwidthBytesPerSecond,
-  autoConverge,
-  maxDowntimeMs,
-}: MigrationLimits): MigrationLimits {
-  return {
-    ...(bandwidthBytesPerSecond !== undefined && { bandwidthBytesPerSecond }),
-    ...(autoConverge !== undefined && { autoConverge }),
-    ...(maxDowntimeMs !== undefined && { maxDowntimeMs }),
-  };
+export function limitsOf(given: MigrationLimits): MigrationLimits {
+  const { bandwidthBytesPerSecond, autoConverge, maxDowntimeMs } = given;
+  return definedOf({ bandwidthBytesPerSecond, autoConverge, maxDowntimeMs });
 }
 
 export function withoutBandwidthLimit<Limited extends MigrationLimits>(limited: Limited): Limited {

@@ -56,8 +56,7 @@ const parsedLists = new WeakMap<readonly string[], readonly (AddressRange | null
 /** Whether one of the ranges contains the address or range. What is no range contains nothing. */
 export function isWithin(ranges: readonly string[], text: string): boolean {
   const inner = parseRange(text);
-  const parsed = parsedLists.get(ranges) ?? ranges.map(parseRange);
-  parsedLists.set(ranges, parsed);
+  const parsed = parsedLists.getOrInsertComputed(ranges, () => ranges.map(parseRange));
   return parsed.some((outer) => outer && inner && rangeContains(outer, inner));
 }
 

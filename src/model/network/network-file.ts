@@ -182,8 +182,7 @@ export function* fileProblems(file: NetworkFile): Generator<void, FileProblem[]>
       for (const { path, text } of layoutProblems(layout))
         found.push({ path: pathIn(file, host, ...path), text });
     for (const { ip, on } of addressesIn(layout)) {
-      const owner = owners.get(ip) ?? host;
-      owners.set(ip, owner);
+      const owner = owners.getOrInsert(ip, host);
       const path = pathIn(file, host, on, 'addresses');
       const text =
         path[0] === 'hosts'

@@ -18,8 +18,7 @@ export class KeyedMutex<Key> {
   readonly #mutexes = new Map<Key, Mutex>();
 
   run<Result>(key: Key, work: () => Promise<Result>, cancellation?: Cancellation): Promise<Result> {
-    const mutex = this.#mutexes.get(key) ?? new Mutex();
-    this.#mutexes.set(key, mutex);
+    const mutex = this.#mutexes.getOrInsertComputed(key, () => new Mutex());
     const result = mutex.run(work, cancellation);
     const forget = () => this.#mutexes.get(key)?.pending === 0 && this.#mutexes.delete(key);
     result.then(forget, forget);

@@ -5,8 +5,8 @@ export function sum(values: readonly number[]): number {
 }
 
 /** How often each key occurs, in the order of first occurrence. */
-export function tally(keys: readonly string[]): Map<string, number> {
-  const counts = new Map<string, number>();
+export function tally<Key>(keys: readonly Key[]): Map<Key, number> {
+  const counts = new Map<Key, number>();
   for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
   return counts;
 }

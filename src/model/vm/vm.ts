@@ -110,9 +110,7 @@ export function rbdDisks(disks: readonly DiskSpec[]): RbdDisk[] {
 export function imagesOf(disks: readonly DiskSpec[]): ImagesByStorage | undefined {
   if (rbdDisks(disks).length === 0) return undefined;
   const images = new Map<string, string[]>();
-  for (const { storage, image } of rbdDisks(disks)) {
-    images.set(storage, [...(images.get(storage) ?? []), image]);
-  }
+  for (const { storage, image } of rbdDisks(disks)) images.getOrInsert(storage, []).push(image);
   return Object.fromEntries(images);
 }
 

@@ -112,9 +112,7 @@ class SpreadFile implements ScratchFile {
     page.parts[cluster % clustersPerPage] = 0;
     page.count -= 1;
     if (page.count === 0) this.#pages.delete(number);
-    const waiting = this.#discarded.get(part) ?? [];
-    this.#discarded.set(part, waiting);
-    waiting.push(cluster);
+    this.#discarded.getOrInsert(part, []).push(cluster);
     // Later, so that neighbours are freed together.
     this.#punching ??= Promise.resolve().then(() => this.#punchAll());
   }

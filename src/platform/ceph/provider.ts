@@ -1,7 +1,7 @@
 // The disk provider for Ceph pools. All work is done by a worker process, one for each provider and each open image,
 // which is started by the first call.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, ifError, isError } from '../../model/errors.ts';
 import { clientOptions } from '../../model/storage/client-options.ts';
 import type { CephAccess } from '../../model/storage/storage.ts';
 import type {
@@ -97,10 +97,7 @@ class RbdProvider implements ImageProvider {
 
   async remove(image: string): Promise<void> {
     // If Ceph is silent, this fails long before the removal would.
-    const clients = await this.clients(image).catch((error: unknown) => {
-      if (isError(error, 'unknown-object')) return [];
-      throw error;
-    });
+    const clients = await this.clients(image).catch(ifError('unknown-object', []));
     // librbd would first take the exclusive lock from the guest, and only then refuse.
     if (clients.length > 0) {
       const text = `Storage ${this.#access.name}: image ${image} is in use by ${clients.join(', ')}`;

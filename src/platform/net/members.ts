@@ -9,7 +9,7 @@ import { parseAddress } from '../../model/address.ts';
 import type { CaMarks } from '../../model/ca-rotation.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
+import { definedOf, type JsonValue } from '../../model/json.ts';
 import { hostNameRule, labelRule } from '../../model/names.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
@@ -221,10 +221,7 @@ export function readMembers(value: JsonValue | undefined): Member[] {
       storageAddress,
       haAddress,
       issuer,
-      ...(site === undefined ? {} : { site }),
-      ...(joinedWith === undefined ? {} : { joinedWith }),
-      ...(changedAtMs === undefined ? {} : { changedAtMs }),
-      ...(removed === undefined ? {} : { removed }),
+      ...definedOf({ site, joinedWith, changedAtMs, removed }),
       ...otherFields,
     };
   });

@@ -78,16 +78,6 @@ interface ListenOptions {
   readonly waitForAddress: boolean;
 }
 
-export interface TlsTransport extends Transport {
-  /** Binds the address and resolves to it, with the actual port. Call it before `start`; until then connections are
-   * dropped. Rejects with `conflict` if the address is in use. */
-  listen(options?: ListenOptions): Promise<string | null>;
-  /** New connections present this certificate. Those that exist stay, unless their CA is no longer trusted. */
-  setCredentials(credentials: TlsCredentials): void;
-  /** Closes the sessions whose certificates `memberOf` no longer allows. */
-  closeRevoked(): void;
-}
-
 const hello = Buffer.from('holdfast transport 2');
 /** Sent instead of the hello to a host that is not admitted. A closed connection would make it suspect its certificate. */
 const upgradeRequired = Buffer.from('holdfast upgrade required');
@@ -115,10 +105,6 @@ interface Refusal {
 
 type Addresses = ReadonlyMap<HostId, string>;
 
-export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
-  return new MutualTlsTransport(options);
-}
-
 export function contextOptions({ ca, certificate, key }: TlsCredentials): SecureContextOptions {
   return {
     ca,
@@ -130,7 +116,7 @@ export function contextOptions({ ca, certificate, key }: TlsCredentials): Secure
   };
 }
 
-class MutualTlsTransport implements TlsTransport {
+export class TlsTransport implements Transport {
   readonly #options: TlsTransportOptions;
   readonly #log: Log;
   readonly #server: Server;
@@ -212,6 +198,8 @@ class MutualTlsTransport implements TlsTransport {
     this.#server.on('secureConnection', (socket) => this.#accept(socket));
   }
 
+  /** Binds the address and resolves to it, with the actual port. Call it before `start`; until then connections are
+   * dropped. Rejects with `conflict` if the address is in use. */
   listen(how?: ListenOptions): Promise<string | null> {
     const { network, address, clock } = this.#options;
     return bindServer(this.#listener, {
@@ -224,6 +212,7 @@ class MutualTlsTransport implements TlsTransport {
     });
   }
 
+  /** New connections present this certificate. Those that exist stay, unless their CA is no longer trusted. */
   setCredentials(credentials: TlsCredentials): void {
     const tls = contextOptions(credentials);
     this.#secureContext = createSecureContext(tls);
@@ -237,6 +226,7 @@ class MutualTlsTransport implements TlsTransport {
     for (const socket of this.#sockets) if (this.#hasFormerCa(socket)) socket.destroy();
   }
 
+  /** Closes the sessions whose certificates `memberOf` no longer allows. */
   closeRevoked(): void {
     for (const session of [...this.#sessions.values()]) {
       const identity = hostAt(session.socket);

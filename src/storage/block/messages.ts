@@ -72,15 +72,18 @@ export interface ComponentState {
   readonly mended: string | null;
 }
 
-export interface ConvertComponent {
+/** A request of the writer that has taken the component. */
+interface OfWriter {
   readonly component: ComponentId;
+  /** See `FenceResponse`. */
   readonly token: string;
+}
+
+export interface ConvertComponent extends OfWriter {
   readonly thick?: true;
 }
 
-export interface QueryEntries {
-  readonly component: ComponentId;
-  readonly token: string;
+export interface QueryEntries extends OfWriter {
   readonly page: number;
 }
 
@@ -156,9 +159,7 @@ export interface MayBeRepair {
   readonly sharePercent?: number;
 }
 
-export interface ReadComponent extends MayBeRepair {
-  readonly component: ComponentId;
-  readonly token: string;
+export interface ReadComponent extends OfWriter, MayBeRepair {
   readonly offset: number;
   readonly length: number;
   /** Accept blocks that a crash may have torn as they are, and update their checksums. */
@@ -176,23 +177,16 @@ export interface HashQuery {
   readonly grainBytes: number;
 }
 
-export interface HashComponent extends HashQuery, MayBeRepair {
-  readonly component: ComponentId;
-  readonly token: string;
-}
+export interface HashComponent extends OfWriter, HashQuery, MayBeRepair {}
 
 /** A block is empty if it is a hole and has the checksum of zeros. */
-export interface QueryEmpty {
-  readonly component: ComponentId;
-  readonly token: string;
+export interface QueryEmpty extends OfWriter {
   readonly offset: number;
   readonly length: number;
 }
 
 /** Asks about so many regions or pages, at most `maxQueriedRegions` or `maxQueriedPages`. */
-export interface QueryPieces {
-  readonly component: ComponentId;
-  readonly token: string;
+export interface QueryPieces extends OfWriter {
   readonly first: number;
   readonly count: number;
 }
@@ -201,9 +195,7 @@ export const maxQueriedRegions = 16_384;
 export const maxQueriedPages = 16_384;
 
 /** The payload is the data. Only a FUA write has versions. */
-export interface WriteComponent extends MayBeRepair, Partial<Stamp> {
-  readonly component: ComponentId;
-  readonly token: string;
+export interface WriteComponent extends OfWriter, MayBeRepair, Partial<Stamp> {
   readonly offset: number;
   readonly fua: boolean;
   /** Mark this many bytes (whole blocks) as bad, because no replica has their content. For a single block, the payload and
@@ -224,9 +216,7 @@ export interface BadBlock {
  * first, a range outside of the component is refused, and the zeros are durable before the answer if `fua`. With
  * `unmap` the space goes back to the device, if it can; without it the range may stay allocated.
  */
-export interface ZeroComponent extends MayBeRepair, Partial<Stamp> {
-  readonly component: ComponentId;
-  readonly token: string;
+export interface ZeroComponent extends OfWriter, MayBeRepair, Partial<Stamp> {
   readonly offset: number;
   readonly length: number;
   readonly fua: boolean;
@@ -235,26 +225,19 @@ export interface ZeroComponent extends MayBeRepair, Partial<Stamp> {
   readonly isOnlyMark?: true;
 }
 
-export interface FlushComponent extends Partial<Stamp> {
-  readonly component: ComponentId;
-  readonly token: string;
+export interface FlushComponent extends OfWriter, Partial<Stamp> {
   /** See `OpenComponent.flush`. */
   readonly isLast?: boolean;
 }
 
 /** The payload is the regions, see `encodeRegions`. */
-export interface ClearIntent extends Partial<Pick<Versions, 'confirmed'>> {
-  readonly component: ComponentId;
-  readonly token: string;
+export interface ClearIntent extends OfWriter, Partial<Pick<Versions, 'confirmed'>> {
   /** The change is to be stored soon, and not only with the next bits that are set. */
   readonly isSoon: boolean;
 }
 
 /** The regions in the payload are equal and durable on all in-sync replicas. They keep their bits. */
-export interface MarkEqual extends Partial<Pick<Versions, 'confirmed'>> {
-  readonly component: ComponentId;
-  readonly token: string;
-}
+export interface MarkEqual extends OfWriter, Partial<Pick<Versions, 'confirmed'>> {}
 
 /** The words are little-endian, like the processors that Holdfast runs on. */
 export function decodeWords(encoded: Uint8Array): Uint32Array {

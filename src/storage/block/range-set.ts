@@ -1,6 +1,7 @@
 // A set of bytes, kept as a sorted list of ranges that neither overlap nor adjoin. The list has a bounded length. A change
 // that would need one more range makes the set larger than it should be, never smaller.
 
+import { firstWhere } from '../../model/primitives/binary-search.ts';
 import type { Range } from './piece-map.ts';
 
 export class RangeSet {
@@ -69,13 +70,7 @@ export class RangeSet {
 
   /** The index of the first range that ends after `offset`. */
   #firstBeyond(offset: number): number {
-    let [low, high] = [0, this.#ranges.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (endOf(this.#ranges[middle] as Range) > offset) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    return firstWhere(this.#ranges, (range) => endOf(range) > offset);
   }
 
   #replace(first: number, last: number, added: readonly Range[]): void {

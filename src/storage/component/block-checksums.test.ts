@@ -9,9 +9,9 @@ import type { HoldfastError } from '../../model/errors.ts';
 import { componentId, epoch, objectId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { RegionSet } from '../block/region-set.ts';
+import type { OpenComponent } from './component.ts';
 import { openComponent } from './component.ts';
 import { createComponentFiles } from './files.ts';
-import type { OpenComponent } from './open-component.ts';
 
 const name = 'disk.m0.s0';
 const file = `components/${name}.data`;

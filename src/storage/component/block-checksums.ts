@@ -193,11 +193,10 @@ export class BlockChecksums {
     for (let block = firstBlock; block <= lastBlock; block += 1) {
       const region = regionOf(block);
       if (this.unsettled.has(region)) continue;
-      let bits = this.partlyUnsettled.get(region);
-      if (bits === undefined) {
-        bits = new Uint8Array(Math.ceil(blocks / 8));
-        this.partlyUnsettled.set(region, bits);
-      }
+      const bits = this.partlyUnsettled.getOrInsertComputed(
+        region,
+        () => new Uint8Array(Math.ceil(blocks / 8)),
+      );
       const at = block % blocks;
       bits[at >> 3] = (bits[at >> 3] as number) | (1 << (at & 7));
     }

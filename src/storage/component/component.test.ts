@@ -7,10 +7,10 @@ import { componentId, epoch, objectId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { writeTo } from '../../ports/disk-calls.ts';
+import type { OpenComponent } from './component.ts';
 import { openComponent } from './component.ts';
 import { createComponentFiles } from './files.ts';
 import { slotBytes } from './meta.ts';
-import type { OpenComponent } from './open-component.ts';
 
 const name = 'disk.m0.s0';
 const fence = (at: number, open = 1) => ({ epoch: epoch(at), open });

@@ -13,7 +13,7 @@ import { promised } from '../../ports/disk-calls.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { entriesPerPage, pageSpanBytes, type Remains } from '../block/entries.ts';
 import type { GrainHashes } from '../block/grain-hashes.ts';
-import type { ComponentState, HashQuery, Stamp } from '../block/messages.ts';
+import type { ComponentState, FenceResponse, HashQuery, Stamp } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { type Assembly, assemble } from './assemble.ts';
 import type { BlockChecksums } from './block-checksums.ts';
@@ -26,7 +26,6 @@ import { componentError, syncFailed } from './errors.ts';
 import { Reservation } from './growth/reservation.ts';
 import { dataPath } from './layout.ts';
 import type { ComponentMeta } from './meta.ts';
-import type { FenceResult, OpenComponent } from './open-component.ts';
 import { readAllPages } from './proof/convert.ts';
 import { recheck } from './proof/recheck.ts';
 import { CacheWindow } from './scrub/cache-window.ts';
@@ -52,8 +51,22 @@ export async function openComponent(
     onDamagedPage: (index, isLost) => component.onDamagedPage(index, isLost),
     onFailedSync: () => component.revokeToken(),
   });
-  const component: Component = new Component({ ...assembly, disk, name, newToken, timeout });
+  const component: OpenComponent = new OpenComponent({
+    ...assembly,
+    disk,
+    name,
+    newToken,
+    timeout,
+  });
   return component;
+}
+
+export interface FenceResult {
+  readonly response: Omit<FenceResponse, 'activeAt'>;
+  /** The regions whose write-intent bits are set. */
+  readonly regions: RegionSet;
+  /** Those of them in which the in-sync replicas may differ. */
+  readonly active: RegionSet;
 }
 
 interface ComponentParts extends Assembly {
@@ -68,10 +81,13 @@ const vouchEveryMs = 5000;
 /** Longer than a guest's file system waits between two commits of its journal. */
 const holdWhileIdleMs = 10_000;
 
-class Component implements OpenComponent {
+export class OpenComponent {
   readonly reservation: Reservation;
+  /** What `inspect` has found wrong with the files. */
   damage: HoldfastError | null = null;
+  /** Damage that was dealt with, and that nobody has been told of yet. */
   mended: string | null = null;
+  /** What was wrong with the files before this opening. The next `fence` reports it. */
   formerDamage: string | null = null;
   private idleTimer: Timer | null = null;
   private unvouchedSinceMs: number | null = null;
@@ -123,6 +139,7 @@ class Component implements OpenComponent {
     return this.parts.header.meta;
   }
 
+  /** Whether only reads are in flight. How long a device takes for these says nothing about its progress. */
   get isOnlyReading(): boolean {
     return this.inFlight.isIdle && !this.reading.isIdle;
   }
@@ -131,14 +148,18 @@ class Component implements OpenComponent {
     return this.token !== null;
   }
 
+  /** One of the component's files accepts no more writes. The component has to be reopened, and then reports
+   * `mayHaveLost`. */
   get isSpent(): boolean {
     return this.parts.data.hasSyncFailed || this.parts.header.isSpent;
   }
 
+  /** The version that is durable. Null: format 1. */
   get durableVersion(): number | null {
     return this.parts.logged?.durable.version ?? null;
   }
 
+  /** The next flush or FUA write stores these. Format 1 ignores them. */
   noteVersions(token: string, stamp: Partial<Stamp>): void {
     if (token !== this.token) return;
     this.parts.logged?.note(stamp);
@@ -149,6 +170,9 @@ class Component implements OpenComponent {
     return this.fences.run(() => this.applyFence(fence));
   }
 
+  /** Fails with `bad-block` if a block is not what was written or cannot be read, and with `unsettled-block` if a crash
+   * may be the reason that a block does not match its checksum. With `adopt`, such a block is accepted as it is.
+   * `unchecked` only fails if the device does. `last`: see `ReadComponent.isLast`. */
   read(
     token: string,
     offset: number,
@@ -193,6 +217,8 @@ class Component implements OpenComponent {
       .then(() => this.inFlight.ended());
   }
 
+  /** Finds out how many bytes at the start of the range are known to be empty; see `EmptyRanges`. The scrub has no token,
+   * and passes null. */
   emptyBytes(
     token: string | null,
     offset: number,
@@ -209,16 +235,20 @@ class Component implements OpenComponent {
     );
   }
 
+  /** Calls `start` when so little is unsynced that a write may begin; see `WriteBack`. */
   admitWrite(isRepair: boolean, bytes: number, start: () => void): void {
     this.syncs.writeBack.admit(isRepair, bytes, start);
   }
 
+  /** No two requests of a writer may touch the same block at once, unless both read. */
   write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
     const { length } = bytes;
     const finish = this.beginWrite(token, offset, length, done);
     if (finish !== null) this.writePath.write({ offset, length, bytes, unmap: false, fua }, finish);
   }
 
+  /** Marks whole blocks as bad, because no replica knows what they should hold. Reads then fail with `bad-block`.
+   * `remains` are for a single block. */
   writeBad(token: string, offset: number, length: number, done: Done, remains: Remains = {}): void {
     const finish = this.beginWrite(token, offset, length, done);
     if (finish !== null) this.writePath.writeBad(offset, length, remains, finish);
@@ -230,11 +260,13 @@ class Component implements OpenComponent {
     if (finish !== null) this.writePath.write({ offset, length, bytes: null, unmap, fua }, finish);
   }
 
+  /** Marks the range durably as being written, and changes no data. */
   mark(token: string, offset: number, length: number, done: Done): void {
     const finish = this.beginWrite(token, offset, length, done, 0);
     if (finish !== null) this.parts.intent.set(offset, length, finish);
   }
 
+  /** `isLast`: this is the last replica, so the flush succeeds even if the device rejects the checksums. */
   flush(token: string, done: Done, isLast = false): void {
     const { syncs, inFlight } = this;
     const { name } = this.parts;
@@ -258,11 +290,13 @@ class Component implements OpenComponent {
     syncs.syncAll((error) => (mayLackSums(error) ? syncs.syncData(synced) : finish(error)), synced);
   }
 
+  /** Every component of the layout has these regions durably. */
   clearIntent(token: string, regions: RegionSet): void {
     if (this.validate(token, 0, 0) === null) this.parts.intent.clear(this.flushed(regions));
     if (token === this.token) this.afterSettling();
   }
 
+  /** Every in-sync replica has these regions durably. */
   markEqual(token: string, regions: RegionSet): void {
     if (this.validate(token, 0, 0) === null) this.parts.intent.markEqual(this.flushed(regions));
     if (token === this.token) this.afterSettling();
@@ -291,11 +325,13 @@ class Component implements OpenComponent {
     logged.vouch().catch(() => undefined);
   }
 
+  /** The digests of so many pages of the checksum table. Throws `fenced`. */
   digests(token: string, first: number, count: number): Uint32Array {
     this.assertValid(token, 0);
     return this.sums.digests(first, count);
   }
 
+  /** The entries of one page of the checksum table. */
   entries(token: string, page: number): Promise<Uint32Array> {
     const block = page * entriesPerPage;
     return new Promise((resolve, reject) => {
@@ -307,11 +343,13 @@ class Component implements OpenComponent {
     });
   }
 
+  /** See `hashData`. */
   hashes(token: string, query: HashQuery, accepted: GrainHashes): Promise<GrainHashes> {
     const assertValid = () => this.assertValid(token, query.offset, query.length);
     return hashData(this.parts, query, accepted, assertValid);
   }
 
+  /** Checks the files. Rejects with `damaged`, or with the error of the device. */
   async inspect(): Promise<ComponentState> {
     const { disk, header, logged } = this.parts;
     const found = this.damage ?? (await recheck(disk, header, logged));
@@ -325,6 +363,8 @@ class Component implements OpenComponent {
     return { proof, mended };
   }
 
+  /** Reads all of the table, and syncs. The returned function gives the summary once the component is closed; null if the
+   * table on the device may be another. */
   async summarise(token: string, onProgress: () => void): Promise<() => Summary | null> {
     const { sums, parts } = this;
     await readAllPages(sums, inBlocks(this.meta.sizeBytes) / blockBytes, () => {
@@ -338,6 +378,7 @@ class Component implements OpenComponent {
     return () => (sums.isWrittenOut && !this.isSpent ? parts.table.summary : null);
   }
 
+  /** See `WriteIntent.pieces`. Throws `fenced`. */
   pieces(token: string, first: number, count: number): Uint16Array {
     this.assertValid(token, 0);
     return this.parts.intent.pieces(first, count);
@@ -354,6 +395,8 @@ class Component implements OpenComponent {
     return this.sums.settledOf(regions);
   }
 
+  /** Returns the offsets of the blocks in a range (of whole blocks) that do not match their checksums or cannot be
+   * read. Needs no token, and may be called at any time: blocks that are being written meanwhile are left out. */
   async verify(offset: number, length: number): Promise<number[]> {
     // A device that fails here fails the read, too.
     await this.cacheWindow.moveTo(offset).catch(() => undefined);
@@ -362,6 +405,7 @@ class Component implements OpenComponent {
     return this.writes.untouched(() => this.blocks.badOffsets(first, last));
   }
 
+  /** `isKept`: the device works and the component will be opened again, so it is worth a sync. */
   async close(isKept = false): Promise<void> {
     const { inFlight, syncs } = this;
     const { header, data, table, intent } = this.parts;

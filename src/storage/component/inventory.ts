@@ -53,8 +53,7 @@ export class ComponentInventory {
   /** Adds a component to the index. */
   register(id: ComponentId): void {
     const object = objectOf(id);
-    const components = this.byObject.get(object) ?? new Set();
-    this.byObject.set(object, components.add(id));
+    this.byObject.getOrInsert(object, new Set()).add(id);
   }
 
   /** Rejects with `conflict`, `no-capacity`, `policy-unsatisfiable` if the component is too large for a file, or the

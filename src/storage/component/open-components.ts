@@ -10,11 +10,11 @@ import { type ComponentState, type FenceComponent, isDamage } from '../block/mes
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { isDamagedOrMissing } from './bare-data.ts';
 import { PageCache } from './checksum-cache.ts';
+import type { FenceResult, OpenComponent } from './component.ts';
 import { openComponent } from './component.ts';
 import { commitGrowth } from './files.ts';
 import type { Growth } from './growth/reservation.ts';
 import { isProven } from './meta.ts';
-import type { FenceResult, OpenComponent } from './open-component.ts';
 import { assertRoom, convertFiles } from './proof/convert.ts';
 import { mend } from './proof/mend.ts';
 import { takeAsIs } from './proof/take-as-is.ts';
@@ -159,8 +159,7 @@ export class OpenComponents {
 
   /** Opens a component for the scrub. Releasing it closes it again, unless it has another user. */
   async borrow(id: ComponentId): Promise<BorrowedComponent> {
-    const loans = this.loans.get(id) ?? { count: 0, wasOpen: this.opened.has(id) };
-    this.loans.set(id, loans);
+    const loans = this.loans.getOrInsert(id, { count: 0, wasOpen: this.opened.has(id) });
     loans.count += 1;
     const endLoan = (): boolean => --loans.count === 0 && this.loans.delete(id);
     const component = await this.open(id).catch((error: unknown) => {

@@ -31,8 +31,8 @@ import {
   type WriteComponent,
   type ZeroComponent,
 } from '../block/messages.ts';
+import type { OpenComponent } from './component.ts';
 import { componentError } from './errors.ts';
-import type { OpenComponent } from './open-component.ts';
 import type { OpenComponents } from './open-components.ts';
 import { Responder, type ResponderOptions } from './requests/responder.ts';
 import type { RequestKind } from './scheduling/device-queues.ts';

@@ -5,17 +5,11 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
-import type { DiskError, DiskFile, Done, FileRange } from '../../ports/disk.ts';
+import type { DiskError, Done, FileRange } from '../../ports/disk.ts';
 import type { Remains } from '../block/entries.ts';
-import type { BadBlockList } from './bad-block-list.ts';
-import type { BlockChecksums } from './block-checksums.ts';
-import type { BlockReads } from './block-reads.ts';
-import type { CheckedBlocks, Content } from './checked-blocks.ts';
+import type { Assembly } from './assemble.ts';
+import type { Content } from './checked-blocks.ts';
 import { syncFailed } from './errors.ts';
-import type { ComponentHeader } from './header.ts';
-import type { WriteIntent } from './intent/write-intent.ts';
-import type { ComponentSyncs } from './syncs.ts';
-import type { LoggedTable } from './table/logged-table.ts';
 
 const { blockBytes } = limits;
 const none: readonly never[] = [];
@@ -33,17 +27,7 @@ export type WriteDone = (
   translate?: (error: unknown, component: string) => HoldfastError,
 ) => void;
 
-export interface WritePathParts {
-  readonly header: ComponentHeader;
-  readonly data: DiskFile;
-  readonly intent: WriteIntent;
-  readonly reads: BlockReads;
-  readonly sums: BlockChecksums;
-  readonly badList: BadBlockList;
-  readonly syncs: ComponentSyncs;
-  readonly blocks: CheckedBlocks;
-  readonly logged: LoggedTable | null;
-}
+type WritePathParts = Omit<Assembly, 'table' | 'inFlight'>;
 
 export class WritePath {
   private readonly parts: WritePathParts;

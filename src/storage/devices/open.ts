@@ -26,6 +26,7 @@ export interface DeviceOptions {
   readonly cluster: string;
   /** The main device holds the registers, the journal and components. */
   readonly disk: LocalDisk;
+  /** Class of the main device; absent: the default class. */
   readonly diskClass?: DeviceClass;
   /** Data devices hold components only. */
   readonly devices?: readonly DevicePort[];
@@ -33,7 +34,7 @@ export interface DeviceOptions {
   readonly capacityBytes: number | null;
   /** How full a device may get before it is reported, and before it takes no new objects; absent: the defaults. */
   readonly thresholds?: FullnessThresholds;
-  /** When the journal reserves its space; see `JournalBounds.spareAfterMs`. */
+  /** When the journal reserves its space; see `JournalBounds.spareAfterMs`. Absent: late, which spares short-lived hosts the writes. */
   readonly spareAfterMs?: number;
   /** The store gets at least this floor when it is opened. */
   readonly floor?: number;

@@ -166,12 +166,10 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
   function checkFullness(report: DeviceReport): void {
     if (report.problem !== null && report.name !== undefined) return;
     const name = nameOf(report);
-    let check = fullnessChecks.get(name);
-    if (check === undefined) {
+    const check = fullnessChecks.getOrInsertComputed(name, () => {
       const device = pooled.length === 0 ? `device of ${self}` : `device ${name} of ${self}`;
-      check = watchFullness({ device, thresholds: options.thresholds, emit });
-      fullnessChecks.set(name, check);
-    }
+      return watchFullness({ device, thresholds: options.thresholds, emit });
+    });
     check(report);
   }
 

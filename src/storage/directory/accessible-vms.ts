@@ -124,29 +124,23 @@ export class AccessibleVms {
   }
 
   #placeOf({ host, store }: OnStore): Place {
-    let ofHost = this.#places.get(host);
-    if (ofHost === undefined) this.#places.set(host, (ofHost = new Map()));
-    let place = ofHost.get(store);
-    if (place === undefined) {
+    const ofHost = this.#places.getOrInsertComputed(host, () => new Map());
+    return ofHost.getOrInsertComputed(store, () => {
       const isReachable = this.#reachable(host, store);
-      place = { number: this.#nextPlace++, host, store, isReachable, needs: new Set() };
-      ofHost.set(store, place);
-    }
-    return place;
+      return { number: this.#nextPlace++, host, store, isReachable, needs: new Set() };
+    });
   }
 
   #needOf(on: readonly OnStore[], atLeast: number): Need {
     const its = on.map((record) => this.#placeOf(record)).sort(byNumber);
     let key = `${atLeast}`;
     for (const { number } of its) key += `,${number}`;
-    let need = this.#needs.get(key);
-    if (need === undefined) {
-      need = { key, places: its, atLeast, isMet: false, vms: new Set() };
+    return this.#needs.getOrInsertComputed(key, () => {
+      const need: Need = { key, places: its, atLeast, isMet: false, vms: new Set() };
       need.isMet = isMet(need);
-      this.#needs.set(key, need);
       for (const place of its) place.needs.add(need);
-    }
-    return need;
+      return need;
+    });
   }
 
   #needsOf(record: NamespaceRecord): Need[] {

@@ -81,9 +81,7 @@ export function createDirectory(): Directory {
       if (isNew || namespace(record.vm) === previous) namespaceOf.set(record.vm, record);
       if (!isNew && previous.name === record.name) return;
       if (!isNew) unindexName(previous);
-      const name = foldName(record.name);
-      const vms = vmsNamed.get(name) ?? new Set();
-      vmsNamed.set(name, vms.add(record.vm));
+      vmsNamed.getOrInsert(foldName(record.name), new Set()).add(record.vm);
     } else if (previous?.kind === 'namespace') {
       if (namespace(previous.vm) === previous) namespaceOf.delete(previous.vm);
       unindexName(previous);

@@ -9,6 +9,7 @@ import { Mutex } from '../../model/primitives/mutex.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import type { Environment } from '../../peer/environment.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { promised } from '../../ports/disk-calls.ts';
 import type { Log } from '../../ports/log.ts';
 import { bucketCount, type Directory, type DirectoryEntry } from './directory.ts';
 import type { CompareAnswer, ComparePage, DirectoryMessages } from './messages.ts';
@@ -302,16 +303,9 @@ export class DirectorySync {
     for (const [bucket, digest] of directory.bucketDigests().entries()) {
       view.setUint32(bucket * 4, digest, true);
     }
-    return new Promise((resolve, reject) => {
-      this.#peer.request(
-        host,
-        'directory.compare',
-        page,
-        digests,
-        timings.directorySyncMs,
-        (error, body) => (error === null ? resolve(body) : reject(error)),
-      );
-    });
+    return promised((done) =>
+      this.#peer.request(host, 'directory.compare', page, digests, timings.directorySyncMs, done),
+    );
   }
 
   async #fetch(host: HostId, objects: readonly ObjectId[]): Promise<readonly DirectoryEntry[]> {

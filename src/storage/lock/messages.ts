@@ -1,8 +1,9 @@
 // The messages of the lock and lease protocol, which hosts exchange over the storage network.
 
-import type { Epoch, HostId, Incarnation, ObjectId, VmId } from '../../model/ids.ts';
-import type { LockUse, Voting } from '../../model/record.ts';
+import type { Epoch, Incarnation, ObjectId, VmId } from '../../model/ids.ts';
+import type { Voting } from '../../model/record.ts';
 import type { Message } from '../../peer/typed-peer.ts';
+import type { LockStatus } from '../api/locks.ts';
 import type { StoreReport } from '../devices/report.ts';
 
 export interface LockMessages {
@@ -72,20 +73,11 @@ export interface ConfirmAnswer {
 }
 
 /** The answer to `lease.status` for an object: the voter's accepted record, and how long its lock stays protected. */
-export interface StatusAnswer {
-  readonly holder: HostId | null;
-  readonly epoch: Epoch;
-  readonly use?: LockUse;
-  readonly remainingMs: number;
-  /** A lease that the holder asked for with `isForRestart` is still running. */
-  readonly isForRestart?: true;
-  /** The holder's keeper asks the voter to hold the lock, which it does for at most this long. */
-  readonly graceLeftMs?: number;
+/** The lock as this one voter has it. */
+export interface StatusAnswer extends Omit<LockStatus, 'roundTripMs'> {
   readonly revision: number;
   /** The voters of the record, which decide on the next one. */
   readonly voting: Voting;
-  /** Whether HA may start the VM. */
-  readonly isProtected: boolean;
   /** Recent duration of a batch in the voter's journal. Absent if it is short. */
   readonly commitMs?: number;
 }

@@ -137,8 +137,7 @@ export class BadBlockQuery {
       this.isIncomplete ||= table === null;
       return table;
     };
-    const tables = this.#tables.get(page) ?? Promise.all(this.#inSync.map(ask));
-    this.#tables.set(page, tables);
+    const tables = this.#tables.getOrInsertComputed(page, () => Promise.all(this.#inSync.map(ask)));
     return (await tables).map((table) => table?.[block % entriesPerPage] ?? knownBad);
   }
 }

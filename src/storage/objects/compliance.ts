@@ -123,10 +123,7 @@ function scatteredHosts(components: readonly ComponentView[]): string | null {
 function replicaProblem({ kind, components, policy }: Omit<ObjectView, 'problems'>): string | null {
   if (kind !== 'disk') return null;
   const wanted = replicaCount(policy);
-  const mirrors = new Map<number, ComponentView[]>();
-  for (const part of components) {
-    mirrors.set(part.mirror, [...(mirrors.get(part.mirror) ?? []), part]);
-  }
+  const mirrors = Map.groupBy(components, ({ mirror }) => mirror);
   // A replica and its successor on the same host count as one.
   const hostsOf = (parts: readonly ComponentView[]) =>
     [...new Set(parts.map(({ host }) => host))].join();

@@ -3,7 +3,6 @@
 
 import { mainDeviceName } from '../../model/device.ts';
 import type { GraceReport } from '../../model/ha/keeper.ts';
-import type { HostKind } from '../../model/host.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import type { Relief } from '../../model/monitoring/device-space.ts';
 import type { Component } from '../../model/record.ts';
@@ -25,12 +24,7 @@ import type { PlacementDevice, PlacementHost } from '../placement/placement.ts';
 import type { SpaceOf } from '../placement/refit.ts';
 import { noSite, type SiteMap, type Sites } from '../placement/sites.ts';
 
-export interface StoreMember {
-  readonly host: HostId;
-  readonly kind: HostKind;
-  readonly site?: string | null;
-  readonly maintenance?: 'on' | 'evacuate';
-}
+export type StoreMember = Pick<PlacementHost, 'host' | 'kind' | 'site' | 'maintenance'>;
 
 /** A store is reachable if its host answers and reports it as a working device. */
 export function storeReachability(heartbeats: Heartbeats): StoreReachable {

@@ -6,7 +6,6 @@ import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson, withoutNulls } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
-import { append } from '../../model/primitives/multimap.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
@@ -85,9 +84,7 @@ export function createMetadata(options: {
 
   async function setAll(changes: readonly MetadataChange[]): Promise<SetResult[]> {
     const results = changes.map(({ vm }): SetResult => ({ vm, error: null }));
-    const byVm = new Map<VmId, [at: number, change: MetadataChange][]>();
-    for (const entry of changes.entries()) append(byVm, entry[1].vm, entry);
-    const groups = [...byVm];
+    const groups = [...Map.groupBy(changes.entries(), ([, { vm }]) => vm)];
     await mapInPool(groups, Math.min(setsAtOnce, groups.length), async ([vm, own]) => {
       const errors = await setOfVm(
         vm,
@@ -99,9 +96,7 @@ export function createMetadata(options: {
   }
 
   function valuesOf(scope: AccessScope): Values {
-    let its = values.get(scope);
-    if (its === undefined) values.set(scope, (its = new Values(directory, accessibleVms(scope))));
-    return its;
+    return values.getOrInsertComputed(scope, () => new Values(directory, accessibleVms(scope)));
   }
 
   function ofAll(service: string, key: string, scope: AccessScope): Found {

@@ -145,12 +145,7 @@ export class VmViews {
   }
 
   #specOf(record: NamespaceRecord): VmSpec {
-    let spec = this.#specs.get(record);
-    if (spec === undefined) {
-      spec = specOf(record) as VmSpec;
-      this.#specs.set(record, spec);
-    }
-    return spec;
+    return this.#specs.getOrInsertComputed(record, () => specOf(record) as VmSpec);
   }
 }
 

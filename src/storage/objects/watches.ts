@@ -51,8 +51,7 @@ export class Watches {
       for (const { service } of this.#metadataListeners) {
         const now = ofService(record.metadata, service);
         if (now === undefined || sameJson(ofService(before, service), now)) continue;
-        const vms = this.#changed.get(service) ?? new Set();
-        this.#changed.set(service, vms.add(record.vm));
+        this.#changed.getOrInsert(service, new Set()).add(record.vm);
         isNews = true;
       }
       if (isNews) this.#later();
@@ -107,12 +106,8 @@ export class Watches {
   }
 
   #listenersOf(index: AccessibleVms): Listener[] {
-    let listeners = this.#indexes.get(index);
-    if (listeners === undefined) {
-      this.#indexes.set(index, (listeners = []));
-      index.onPending(() => this.#later());
-    }
-    return listeners;
+    if (!this.#indexes.has(index)) index.onPending(() => this.#later());
+    return this.#indexes.getOrInsert(index, []);
   }
 
   /** Returns a listener that gathers VMs and passes them on to `listener` once per interval. */

@@ -107,13 +107,9 @@ export interface Change {
 export type ChangesAnswer = readonly (readonly [number, AcceptorAnswer])[] | null;
 
 /** Tells an acceptor of a record that is known to be committed. */
-export interface LearnRequest {
-  readonly object: ObjectId;
-  readonly voter: Voter;
-  readonly ballot: Ballot;
+export interface LearnRequest extends Omit<AcceptRequest, 'record' | 'nextBallot'> {
   /** Null if the acceptor is known to have accepted the record in this ballot. */
   readonly record: ObjectRecord | null;
-  readonly history: History;
 }
 
 /** `register.chosen`: the records accepted in these ballots of one incarnation of the sender are committed. */

@@ -63,9 +63,7 @@ export class Outbox {
 
   /** Notifies the host soon that the record accepted in this ballot is chosen. */
   notifyChosen(host: HostId, object: ObjectId, counter: number): void {
-    const commits = this.#commits.get(host);
-    if (commits === undefined) this.#commits.set(host, [object, counter]);
-    else commits.push(object, counter);
+    this.#commits.getOrInsert(host, []).push(object, counter);
     this.#schedule();
   }
 

@@ -81,8 +81,7 @@ export function createAbsence(options: AbsenceOptions): Absence {
     }
     // If all devices can be identified and none is this one, the host has other devices by now.
     if (device === null && devicesOf(heard.store).every(({ id }) => id !== null)) return true;
-    const sinceMs = failedSince.get(store) ?? clock.now();
-    failedSince.set(store, sinceMs);
+    const sinceMs = failedSince.getOrInsert(store, clock.now());
     return clock.now() - sinceMs >= timings.repairDelayMs || deadInMs(options, host, store) <= 0;
   }
 
@@ -101,8 +100,7 @@ export function createAbsence(options: AbsenceOptions): Absence {
       fullSince.delete(store);
       return false;
     }
-    const sinceMs = fullSince.get(store) ?? clock.now();
-    fullSince.set(store, sinceMs);
+    const sinceMs = fullSince.getOrInsert(store, clock.now());
     return clock.now() - sinceMs >= timings.repairDelayMs;
   }
 

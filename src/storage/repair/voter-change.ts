@@ -13,10 +13,7 @@ import {
   type Voter,
   votingOf,
 } from '../../model/record.ts';
-import type { Probe } from '../../ports/probe.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
-import type { Records } from '../directory/records.ts';
-import type { LeaseHolder } from '../lock/holder.ts';
+import type { LockParts } from '../lock/parts.ts';
 
 export interface VoterChange {
   /** Puts `next` beside the current voters in the record. Rejects with `conflict` if the record has changed, and with
@@ -28,15 +25,13 @@ export interface VoterChange {
   end(record: ObjectRecord): Promise<boolean>;
 }
 
-export function createVoterChange(options: {
-  readonly self: HostId;
-  readonly records: Records;
-  readonly holder: LeaseHolder;
-  readonly probe: Probe;
-  readonly isReachable: StoreReachable;
+interface VoterChangeOptions
+  extends Pick<LockParts, 'self' | 'records' | 'holder' | 'probe' | 'isReachable'> {
   /** The host's main device is full. */
   readonly isFull: (host: HostId) => boolean;
-}): VoterChange {
+}
+
+export function createVoterChange(options: VoterChangeOptions): VoterChange {
   const { self, records, holder, probe, isReachable } = options;
 
   /** Current voters keep voting even if their devices are full. */

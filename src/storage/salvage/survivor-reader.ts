@@ -218,8 +218,7 @@ export function pieceReader(
       return (at, to) => overlay.piece(at, to);
     };
     const lowest: ReadRange = lonePartial ? readNothing : (at, to) => read(base, at, to);
-    const overlaid = overlays.get(from) ?? layers.reduce(layOver, lowest);
-    overlays.set(from, overlaid);
+    const overlaid = overlays.getOrInsertComputed(from, () => layers.reduce(layOver, lowest));
     return overlaid(offset, end);
   };
 }

@@ -4,7 +4,7 @@ import dns from 'node:dns';
 import { syncBuiltinESMExports } from 'node:module';
 import { expect, it, vi } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
-import { createTlsTransport } from '../../../src/platform/net/tls-transport.ts';
+import { TlsTransport } from '../../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../../src/platform/random.ts';
 import { cleanUp, clock, credentialsOf, quietLog, until } from './fixture.ts';
 
@@ -27,7 +27,7 @@ function lookUpFails(codes: string[]): void {
 it('is bound once, whatever went wrong meanwhile', async () => {
   lookUpFails(['EAI_AGAIN', 'ENOTFOUND', ...Array<string>(50).fill('EAI_AGAIN')]);
   const logged: string[] = [];
-  const transport = createTlsTransport({
+  const transport = new TlsTransport({
     self: hostId('host-b'),
     network: 'HA',
     address: 'host-b.example:0',

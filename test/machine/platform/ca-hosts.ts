@@ -7,7 +7,7 @@ import { RotationStore } from '../../../src/daemon/ca/rotation-store.ts';
 import { CaRotation } from '../../../src/host/ca-rotation.ts';
 import { type HostId, hostId } from '../../../src/model/ids.ts';
 import { createPeer } from '../../../src/peer/peer.ts';
-import { createTlsTransport } from '../../../src/platform/net/tls-transport.ts';
+import { TlsTransport } from '../../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../../src/platform/random.ts';
 import { Jobs } from '../../../src/ports/jobs.ts';
 import {
@@ -71,7 +71,7 @@ export async function caHosts() {
       log: quietLog(),
     };
     const listening = { address: '127.0.0.1:0', idleTimeoutMs: 600_000 };
-    const transport = createTlsTransport({
+    const transport = new TlsTransport({
       ...ports,
       ...listening,
       credentials: credentials.current,

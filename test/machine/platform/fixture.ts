@@ -20,7 +20,7 @@ import {
   signHost,
   type Validity,
 } from '../../../src/platform/net/pki.ts';
-import { createTlsTransport, type TlsTransport } from '../../../src/platform/net/tls-transport.ts';
+import { TlsTransport } from '../../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../../src/platform/random.ts';
 import type { Log } from '../../../src/ports/log.ts';
 import { cleanUp } from '../../support/clean-up.ts';
@@ -119,7 +119,7 @@ export async function startHost(
   } = {},
 ): Promise<TestHost> {
   const logged: string[] = [];
-  const transport = createTlsTransport({
+  const transport = new TlsTransport({
     self: hostId(name),
     network: 'storage',
     address: options.address ?? '127.0.0.1:0',

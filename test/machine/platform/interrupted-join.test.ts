@@ -14,7 +14,7 @@ import { confirmCaKey, correctOwnEntry } from '../../../src/daemon/own-entry.ts'
 import { newClusterLevels } from '../../../src/model/feature-level.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { type Members, openMembers } from '../../../src/platform/net/members.ts';
-import { createTlsTransport } from '../../../src/platform/net/tls-transport.ts';
+import { TlsTransport } from '../../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../../src/platform/random.ts';
 import { cleanUp, clock, quietLog, temporaryFolder } from './fixture.ts';
 
@@ -59,7 +59,7 @@ async function run(
     () => newClusterLevels,
     host,
   );
-  const transport = createTlsTransport({
+  const transport = new TlsTransport({
     self: config.name,
     network: 'storage',
     address,

@@ -30,7 +30,7 @@ import {
   readJoinToken,
   signHost,
 } from '../../../src/platform/net/pki.ts';
-import { createTlsTransport } from '../../../src/platform/net/tls-transport.ts';
+import { TlsTransport } from '../../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../../src/platform/random.ts';
 import {
   cleanUp,
@@ -58,7 +58,7 @@ async function run(configFile: string, address = '127.0.0.1:0', reached: HostId[
     () => reached,
     () => cluster.levels(),
   );
-  const transport = createTlsTransport({
+  const transport = new TlsTransport({
     self: config.name,
     network: 'storage',
     address,

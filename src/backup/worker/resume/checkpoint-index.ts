@@ -1,6 +1,7 @@
 // Finds the checkpoints that overlap a range of a disk's chunks, without going through all of them: a large disk has tens of
 // thousands of segments, and of checkpoints.
 
+import { firstWhere } from '../../../model/primitives/binary-search.ts';
 import { append } from '../../../model/primitives/multimap.ts';
 import type { Header } from './checkpoint.ts';
 
@@ -30,15 +31,4 @@ export class CheckpointIndex<One extends Span> {
     const to = firstWhere(all, (one) => (this.#leastFirst.get(one) ?? 0) >= end);
     return all.slice(from, to).filter(({ first }) => first < end);
   }
-}
-
-/** A binary search. All items after one that fits must fit too. Returns the length if none does. */
-function firstWhere<Item>(items: readonly Item[], fits: (item: Item) => boolean): number {
-  let [low, high] = [0, items.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (fits(items[middle] as Item)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }

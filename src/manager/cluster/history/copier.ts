@@ -8,11 +8,12 @@ import type { HistoryNetwork } from './network.ts';
 import { eventsAfter } from './search.ts';
 import { fitting } from './selection.ts';
 
-interface CopierOptions extends ArchiveOptions {
+export interface CopierOptions extends ArchiveOptions {
   readonly run: string;
   readonly archive: Archive;
   readonly network: HistoryNetwork;
   readonly members: () => readonly HostId[];
+  /** Absent: no host is. */
   readonly isWitness?: (host: HostId) => boolean;
 }
 
@@ -80,8 +81,7 @@ export class Copier {
 
   async #sendTo(host: HostId): Promise<void> {
     const fresh = { held: null, sending: null, failures: 0, notBeforeMs: 0 };
-    const receiver = this.#receivers.get(host) ?? fresh;
-    this.#receivers.set(host, receiver);
+    const receiver = this.#receivers.getOrInsert(host, fresh);
     if (this.#options.clock.now() < receiver.notBeforeMs) return;
     receiver.sending ??= this.#sendBatch(host, receiver).then(
       () => {

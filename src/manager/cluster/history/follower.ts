@@ -73,8 +73,7 @@ export class Follower {
       this.#sources.delete(host);
     }
     for (const host of hosts) {
-      const source = this.#sources.get(host) ?? { after: null, isAsked: false, gap: null };
-      this.#sources.set(host, source);
+      const source = this.#sources.getOrInsert(host, { after: null, isAsked: false, gap: null });
       if (source.isAsked) continue;
       void this.#job.contain(host, () =>
         this.#catchUp(host, source).finally(() => (source.isAsked = false)),

@@ -7,23 +7,17 @@ import type { HistoryEvent, MarkType } from '../../../model/monitoring/history.t
 import { within } from '../../../ports/clock.ts';
 import type { HistoryFiles } from '../../../ports/history-files.ts';
 import type { EventLog } from '../../context/event-log.ts';
-import { Archive, type ArchiveOptions } from './archive.ts';
+import { Archive } from './archive.ts';
 import { joinStretches } from './availability/coverage.ts';
-import { Copier } from './copier.ts';
+import { Copier, type CopierOptions } from './copier.ts';
 import type { HistoryMessages, Stretch, Tail } from './messages.ts';
-import type { HistoryNetwork } from './network.ts';
 import { eventsAfter, searchArchive } from './search.ts';
 import { fitting } from './selection.ts';
 
-export interface RecorderOptions extends ArchiveOptions {
-  readonly run: string;
+export interface RecorderOptions extends Omit<CopierOptions, 'archive'> {
   readonly events: Pick<EventLog, 'all' | 'onEvent'>;
   /** Null: this host neither writes nor copies events. */
   readonly files: HistoryFiles | null;
-  readonly network: HistoryNetwork;
-  readonly members: () => readonly HostId[];
-  /** Absent: no host is. */
-  readonly isWitness?: (host: HostId) => boolean;
 }
 
 export class Recorder {

@@ -93,8 +93,6 @@ export class MoveAttempts {
 
   #attempt(vm: VmId): MoveAttempt {
     const fresh = { isBusy: false, problem: null, refusedSinceMs: null, failures: 0, retryAtMs: 0 };
-    const attempt = this.#attempts.get(vm) ?? fresh;
-    this.#attempts.set(vm, attempt);
-    return attempt;
+    return this.#attempts.getOrInsert(vm, fresh);
   }
 }

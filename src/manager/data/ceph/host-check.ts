@@ -112,8 +112,7 @@ export function agreedFsid(
   if (fsid != null && (force || passed.length === results.length)) return fsid;
   const hostsByProblem = new Map<string, HostId[]>();
   for (const { host, problem } of results) {
-    if (problem !== null)
-      hostsByProblem.set(problem, [...(hostsByProblem.get(problem) ?? []), host]);
+    if (problem !== null) hostsByProblem.getOrInsert(problem, []).push(host);
   }
   const lines = [...hostsByProblem].map(([problem, hosts]) => `On ${hosts.join(', ')}: ${problem}`);
   const hint = results.some(({ isDenied }) => isDenied)

@@ -1,6 +1,6 @@
 // Finds the VMs that the images of a pool describe, and which of their disks still belong to them.
 
-import { asHoldfastError, isError } from '../../../model/errors.ts';
+import { asHoldfastError, ifError, isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import {
@@ -89,10 +89,7 @@ export class ImageScan {
     let problem = `no storage of this cluster has its image ${image}`;
     for (const storage of names) {
       const read = ownMetadata(this.#cephPools.provider(storage), image);
-      const metadata = await read.catch((error: unknown) => {
-        if (isError(error, 'unknown-object')) return null;
-        throw error;
-      });
+      const metadata = await read.catch(ifError('unknown-object', null));
       if (metadata === null) continue;
       if (this.#ownerOf(metadata) === formerId) {
         const claim = ownerOf(metadata)?.key;

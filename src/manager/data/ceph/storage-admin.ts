@@ -214,12 +214,11 @@ export class NamedStorages {
   #usage(name: string): Promise<PoolUsage | null> {
     const { runner, clock } = this.#context;
     const query = async () => await runner.cephPools.provider(name).usage();
-    const usage =
-      this.#usages.get(name) ??
+    const usage = this.#usages.getOrInsertComputed(name, () =>
       query()
         .catch(() => null)
-        .finally(() => this.#usages.delete(name));
-    this.#usages.set(name, usage);
+        .finally(() => this.#usages.delete(name)),
+    );
     return within(clock, usageTimeoutMs, usage);
   }
 }

@@ -2,7 +2,6 @@
 
 import { action, advise, type Hint } from '../../../model/facts/action.ts';
 import { anyVm, hostSubject } from '../../../model/facts/subject.ts';
-import { append } from '../../../model/primitives/multimap.ts';
 import { namesText } from '../../../model/text/names-text.ts';
 import { type Warning, warning } from '../../../model/warnings.ts';
 import type { ConversionReply } from '../../../schema/cluster/upgrade.ts';
@@ -52,8 +51,7 @@ export function conversionWarnings({ storage }: Context): Warning[] {
 }
 
 function groupsOf(left: readonly UnconvertedDisk[]): Group[] {
-  const byObstacle = new Map<string, UnconvertedDisk[]>();
-  for (const one of left) append(byObstacle, JSON.stringify(one.obstacle), one);
+  const byObstacle = Map.groupBy(left, (one) => JSON.stringify(one.obstacle));
   return [...byObstacle.keys()].sort().flatMap((key) => {
     const alike = byObstacle.get(key) ?? [];
     const obstacle = alike[0]?.obstacle ?? null;

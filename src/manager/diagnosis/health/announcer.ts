@@ -75,8 +75,7 @@ export class ProblemAnnouncer {
       if (known.told !== null) this.#emit('problem.ended', `Over: ${known.told.title}`, known.told);
     }
     for (const [key, problem] of [...found].reverse()) {
-      const known = this.#known.get(key) ?? { streak: 0, told: null, causes: new Set() };
-      this.#known.set(key, known);
+      const known = this.#known.getOrInsert(key, { streak: 0, told: null, causes: new Set() });
       known.streak = Math.max(known.streak, 0) + 1;
       if (known.streak >= steadyChecks) this.#tell(known, problem);
     }

@@ -2,7 +2,7 @@
 
 import { mainDeviceName } from '../../../model/device.ts';
 import { hostSubject } from '../../../model/facts/subject.ts';
-import type { HostId } from '../../../model/ids.ts';
+import { tally } from '../../../model/primitives/totals.ts';
 import { counted } from '../../../model/text/counted.ts';
 import { capitalised } from '../../../model/text/state-words.ts';
 import { type Warning, warning } from '../../../model/warnings.ts';
@@ -22,9 +22,7 @@ function systemDriveWarnings(
   disks: readonly MisplacedDisk[],
   hosts: readonly StorageHostView[],
 ): Warning[] {
-  const counts = new Map<HostId, number>();
-  for (const host of disks.flatMap(({ onSystemDriveOf }) => onSystemDriveOf))
-    counts.set(host, (counts.get(host) ?? 0) + 1);
+  const counts = tally(disks.flatMap(({ onSystemDriveOf }) => onSystemDriveOf));
   return [...counts]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([host, count]) => {

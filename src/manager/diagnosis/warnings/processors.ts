@@ -22,9 +22,7 @@ function groupsOf(vms: readonly VmInfo[]): Group[] {
     if (!vm.spec.protected || vm.spec.hardware === undefined) continue;
     const cpu = guestCpuOf(vm.spec.hardware);
     const key = JSON.stringify(cpu);
-    const group = groups.get(key) ?? { cpu, vms: [] };
-    groups.set(key, group);
-    group.vms.push(vm);
+    groups.getOrInsert(key, { cpu, vms: [] }).vms.push(vm);
   }
   return [...groups.values()];
 }

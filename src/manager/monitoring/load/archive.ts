@@ -83,9 +83,7 @@ export class LoadArchive {
 }
 
 function seriesIn(all: Map<string, Series>, id: string): Series {
-  const series = all.get(id) ?? new Series();
-  all.set(id, series);
-  return series;
+  return all.getOrInsertComputed(id, () => new Series());
 }
 
 /** Those of each range oldest first. */

@@ -53,12 +53,8 @@ export class Series {
   }
 
   #unstored(range: keyof typeof finer): Row[] {
-    const intervals = new Map<number, Row[]>();
-    for (const row of rowsAfter(this.rows(finer[range]), this.#rows[range].at(-1)?.[0] ?? -1)) {
-      const interval = intervalOf(range, row[0]);
-      if (!intervals.has(interval)) intervals.set(interval, []);
-      intervals.get(interval)?.push(row);
-    }
+    const rows = rowsAfter(this.rows(finer[range]), this.#rows[range].at(-1)?.[0] ?? -1);
+    const intervals = Map.groupBy(rows, (row) => intervalOf(range, row[0]));
     return [...intervals.values()].map(average);
   }
 }

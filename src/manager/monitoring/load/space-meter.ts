@@ -89,8 +89,7 @@ export class SpaceMeter {
   }
 
   #outlookOf(device: DeviceView, space: MeasuredSpace, isMisused: boolean): SpaceOutlook {
-    const byVm = new Map<string, ReplicaSpace[]>();
-    for (const one of space.replicas) byVm.getOrInsertComputed(one.vm, () => []).push(one);
+    const byVm = Map.groupBy(space.replicas, ({ vm }): string => vm);
     const estimate = estimateSpace({
       now: this.#context.clock.wallTime(),
       freeBytes: space.freeBytes,

@@ -1,6 +1,7 @@
 // Builds the network cards of a VM's definition from a request, and checks them against the other VMs.
 
 import type { VmId } from '../../../model/ids.ts';
+import { definedOf } from '../../../model/json.ts';
 import {
   type CardSecurity,
   securityOf,
@@ -131,9 +132,7 @@ function toNic(name: string, mac: string, request: NicRequest): Nic {
     return {
       ...common,
       bridge,
-      ...(privateNetwork === undefined ? {} : { privateNetwork }),
-      ...(vlan === undefined ? {} : { vlan }),
-      ...(queues === undefined ? {} : { queues }),
+      ...definedOf({ privateNetwork, vlan, queues }),
     };
   }
   if (vlan !== undefined) throw refused(name, 'only a card on a bridge has a VLAN');

@@ -1,6 +1,7 @@
 // An index of who has which value of an identity. A lookup is a binary search at most, however many VMs there are.
 
 import type { AddressRange } from '../../../model/network/address-range.ts';
+import { firstWhere } from '../../../model/primitives/binary-search.ts';
 import { everywhere, readAddressValue } from './addresses.ts';
 
 interface Entry<Holder> {
@@ -51,13 +52,7 @@ class Ranges<Holder> {
   }
 
   #firstFrom(key: bigint): number {
-    let [low, high] = [0, this.#sorted.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#sorted[middle] as Entry<Holder>).key < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstWhere(this.#sorted, (entry) => entry.key >= key);
   }
 }
 

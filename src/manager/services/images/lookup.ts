@@ -55,9 +55,7 @@ export function readyImage(storage: StorageCatalog, from: string): ImageView {
 }
 
 export function knownFacts({ storage }: HostContext): FactsOf {
-  return (from) => {
-    return isUrl(from) ? undefined : readyImage(storage, from).spec.libraryImage;
-  };
+  return (from) => (isUrl(from) ? undefined : readyImage(storage, from).spec.libraryImage);
 }
 
 export function assertKind(from: string, facts: ImageFacts | undefined, kind: ImageKind): void {

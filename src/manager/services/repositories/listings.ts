@@ -90,11 +90,8 @@ export class Listings {
         return listing;
       return { backups: new Map(), handovers, now: clock.wallTime() };
     };
-    return (at) => {
-      const result = reads.get(at.path) ?? read(at).catch((it) => asHoldfastError(it).message);
-      reads.set(at.path, result);
-      return result;
-    };
+    return (at) =>
+      reads.getOrInsertComputed(at.path, () => read(at).catch((it) => asHoldfastError(it).message));
   }
 
   /** Rejects if the repository does not answer in time. */

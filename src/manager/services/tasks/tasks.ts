@@ -157,13 +157,11 @@ export class Tasks {
     poll: (task: TaskControl) => Promise<object | null>,
   ): StartedTask<object> {
     const key = `${spec.kind} ${subject}`;
-    const started =
-      this.#following.get(key) ??
+    return this.#following.getOrInsertComputed(key, () =>
       this.start({ ...spec, isFollower: true }, (task) =>
         this.#poll(task, poll).finally(() => this.#following.delete(key)),
-      );
-    this.#following.set(key, started);
-    return started;
+      ),
+    );
   }
 
   /** Calls `report` regularly until `work` settles. */

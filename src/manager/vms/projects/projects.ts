@@ -4,7 +4,6 @@ import type { Backup } from '../../../model/backup/backup.ts';
 import { isSameSite } from '../../../model/backup/handover.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { objectId, type VmId } from '../../../model/ids.ts';
-import { append } from '../../../model/primitives/multimap.ts';
 import { assertRoom, type Precondition } from '../../../model/settings/editor.ts';
 import {
   type ProjectRole,
@@ -48,8 +47,7 @@ export class Projects {
 
   async list(): Promise<ProjectReply[]> {
     const { settings, storage, clock } = this.#context;
-    const vms = new Map<string | undefined, VmView[]>();
-    for (const view of storage.vms()) append(vms, view.spec.project, view);
+    const vms = Map.groupBy(storage.vms(), ({ spec }) => spec.project);
     const pace = pacing(clock);
     const replies: ProjectReply[] = [];
     for (const name of [...settings.all('project').keys()].sort()) {

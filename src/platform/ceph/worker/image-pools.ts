@@ -84,9 +84,8 @@ export class ImagePools {
 
   #wanted(image: string): Entry {
     const unknown = { pools: null, dueAtMs: 0, wantedAtMs: 0, lookUp: null, isOverdue: false };
-    const entry = this.#entries.get(image) ?? unknown;
+    const entry = this.#entries.getOrInsert(image, unknown);
     entry.wantedAtMs = monotonicMs();
-    this.#entries.set(image, entry);
     return entry;
   }
 

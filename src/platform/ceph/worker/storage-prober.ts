@@ -94,8 +94,7 @@ export class StorageProber {
     for (const [image, { data, parents }] of this.#images.known()) {
       for (const id of new Set([data, ...parents])) {
         if (own.includes(id)) continue;
-        const users = used.get(id) ?? { all: [], writers: [] };
-        used.set(id, users);
+        const users = used.getOrInsert(id, { all: [], writers: [] });
         users.all.push(image);
         if (id === data) users.writers.push(image);
       }

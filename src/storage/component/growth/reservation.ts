@@ -2,15 +2,13 @@
 // request can reach it, so taking or releasing it changes nothing that a writer sees.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { InFlight } from '../../../model/primitives/in-flight.ts';
 import { Mutex } from '../../../model/primitives/mutex.ts';
 import { roundSize } from '../../../model/quantities.ts';
-import { DiskError, type DiskFile } from '../../../ports/disk.ts';
+import { DiskError } from '../../../ports/disk.ts';
 import { writeTo } from '../../../ports/disk-calls.ts';
+import type { Assembly } from '../assemble.ts';
 import { syncFailed } from '../errors.ts';
-import type { ComponentHeader } from '../header.ts';
 import { dataFileBytes } from '../layout.ts';
-import type { ComponentSyncs } from '../syncs.ts';
 
 /** A slot of the header has room for so many former sizes. */
 const maxGrowths = 200;
@@ -22,12 +20,7 @@ export interface Growth {
   readonly thick?: true;
 }
 
-interface Parts {
-  readonly header: ComponentHeader;
-  readonly data: DiskFile;
-  readonly syncs: ComponentSyncs;
-  readonly inFlight: InFlight;
-}
+type Parts = Pick<Assembly, 'header' | 'data' | 'syncs' | 'inFlight'>;
 
 export class Reservation {
   readonly #parts: Parts;

@@ -79,11 +79,6 @@ export class DeviceScheduler {
   }
 
   queuesOf(disk: LocalDisk): DeviceQueues {
-    let queues = this.queues.get(disk);
-    if (queues === undefined) {
-      queues = new DeviceQueues(this.clock, this.targetMs);
-      this.queues.set(disk, queues);
-    }
-    return queues;
+    return this.queues.getOrInsertComputed(disk, () => new DeviceQueues(this.clock, this.targetMs));
   }
 }

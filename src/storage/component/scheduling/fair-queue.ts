@@ -88,13 +88,10 @@ export class FairQueue {
   }
 
   private flowOf(component: object): Flow {
-    let flow = this.flows.get(component);
-    if (flow === undefined) {
+    return this.flows.getOrInsertComputed(component, () => {
       const waiting = new LinkedList<Waiting>();
-      flow = { waiting, runningCost: 0, credit: 0, previous: null, next: null };
-      this.flows.set(component, flow);
-    }
-    return flow;
+      return { waiting, runningCost: 0, credit: 0, previous: null, next: null };
+    });
   }
 
   private lineUp(flow: Flow): void {

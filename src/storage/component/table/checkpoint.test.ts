@@ -8,9 +8,9 @@ import { componentId, epoch, hostId, objectId } from '../../../model/ids.ts';
 import { DiskError } from '../../../ports/disk.ts';
 import { pageSpanBytes } from '../../block/entries.ts';
 import { soleDevice } from '../../devices/pool.ts';
+import type { OpenComponent } from '../component.ts';
 import { createComponentFiles } from '../files.ts';
 import { dataFileBytes, tablePages } from '../layout.ts';
-import type { OpenComponent } from '../open-component.ts';
 import { OpenComponents } from '../open-components.ts';
 
 const id = componentId('disk.m0.s0');

@@ -27,9 +27,7 @@ export class LoggedChanges {
     this.#words.set(sections, this.#used);
     for (; this.#used < end; this.#used += wordsOf(this.#words, this.#used)) {
       const page = pageOf(this.#words, this.#used);
-      const places = this.#places.get(page);
-      if (places === undefined) this.#places.set(page, [this.#used]);
-      else places.push(this.#used);
+      this.#places.getOrInsert(page, []).push(this.#used);
     }
   }
 

@@ -4,6 +4,7 @@
 
 import { limits } from '../../../model/limits.ts';
 import { type Clock, pause } from '../../../ports/clock.ts';
+import { promised } from '../../../ports/disk-calls.ts';
 import type { ZeroOptions } from '../../block/block-device.ts';
 import { pieceBytes, type Range } from '../../block/piece-map.ts';
 import { RegionSet } from '../../block/region-set.ts';
@@ -308,9 +309,5 @@ export class PartialCopy implements WriteTarget {
 }
 
 export function readFrom(replica: Replica, range: Range, kind: ReadKind): Promise<Uint8Array> {
-  return new Promise((resolve, reject) =>
-    replica.read(range.offset, range.length, kind, (error, bytes) =>
-      error === null ? resolve(bytes) : reject(error),
-    ),
-  );
+  return promised((done) => replica.read(range.offset, range.length, kind, done));
 }

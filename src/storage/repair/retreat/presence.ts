@@ -66,8 +66,7 @@ export class Presence {
       this.#missedSinceMs.delete(host);
       return isAboutToStop(host) ? 'away' : 'present';
     }
-    const sinceMs = this.#missedSinceMs.get(host) ?? nowMs;
-    this.#missedSinceMs.set(host, sinceMs);
+    const sinceMs = this.#missedSinceMs.getOrInsert(host, nowMs);
     return isAboutToStop(host) || nowMs - sinceMs >= timings.retreatDelayMs ? 'away' : 'unsettled';
   }
 }

@@ -1,7 +1,7 @@
 // Carries the component protocol between the workers and the control thread's sessions, in both directions and in order.
 // This is the slow path: for hosts without workers, on a detour, and while no lane can be had.
 
-import { errorData, errorFrom, HoldfastError, isError } from '../../../model/errors.ts';
+import { errorData, errorFrom, HoldfastError, ifError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
 import type { Peer, Reply } from '../../../peer/peer.ts';
 import { failing } from '../../../peer/replies.ts';
@@ -89,10 +89,9 @@ export function startRelay(options: RelayOptions): Procedures {
     async workersOf(host, object) {
       // A lane would take the storage network, which has failed or is not trusted yet.
       if (peer.isDetoured(host)) throw new HoldfastError('unreachable', `${host} is on a detour`);
-      return typed.ask(host, 'component.workers', { object }, timeoutMs).catch((error: unknown) => {
-        if (isError(error, 'bad-request')) return 0; // a host without workers does not serve this message
-        throw error;
-      });
+      return typed
+        .ask(host, 'component.workers', { object }, timeoutMs)
+        .catch(ifError('bad-request', 0)); // a host without workers does not serve this message
     },
   };
 }

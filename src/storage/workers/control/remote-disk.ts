@@ -52,15 +52,13 @@ export class RemoteDisk implements OpenDisk {
   readonly abortLayoutChange = this.#method('abortLayoutChange');
   readonly #options: RemoteDiskOptions;
   #namesIssued = 0;
-  #onClosing: (nothing: undefined) => void = () => {};
+  readonly #closing = Promise.withResolvers<undefined>();
 
   constructor(options: RemoteDiskOptions) {
     this.#options = options;
     this.object = options.opening.options.object;
     this.seat = new Seat(options.opening);
-    this.closing = new Promise((resolve) => {
-      this.#onClosing = resolve;
-    });
+    this.closing = this.#closing.promise;
   }
 
   /** The worker sends the first status before it answers `openDisk`. */
@@ -165,7 +163,7 @@ export class RemoteDisk implements OpenDisk {
 
   async close(): Promise<void> {
     this.isClosing = true;
-    this.#onClosing(undefined);
+    this.#closing.resolve(undefined);
     await this.seat.call('closeDisk');
     this.#options.onClosed(this.seat.at);
   }

@@ -29,7 +29,7 @@ export async function depart(
     server.isAtRest() &&
     (await inTime(new Promise<void>((done) => disk.checkpoint(done)))) &&
     // Its answers show that the replicas work, and that they have cleared their marks before the next `take`.
-    (await inTime(promised((done) => disk.flush(done))));
+    (await inTime(promised<void>((done) => disk.flush(done))));
   const clients = isFlushed && !disk.isDirty && isSteady() ? server.detach() : null;
   if (clients === null) server.hold(false);
   else await disk.close();

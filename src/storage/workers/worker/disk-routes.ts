@@ -10,6 +10,7 @@ import type { JsonValue } from '../../../model/json.ts';
 import { noPayload } from '../../../peer/frame.ts';
 import type { Done, Peer } from '../../../peer/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
+import { promised } from '../../../ports/disk-calls.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { FenceResponse } from '../../block/messages.ts';
 import { type Calls } from '../calls.ts';
@@ -80,11 +81,7 @@ export class DiskRoutes {
       connected: () => [...connected()],
       request,
       ask: (to, type, body, timeoutMs) =>
-        new Promise((resolve, reject) =>
-          request(to, type, body, noPayload, timeoutMs, (error, answer) =>
-            error === null ? resolve(answer) : reject(error),
-          ),
-        ),
+        promised((done) => request(to, type, body, noPayload, timeoutMs, done)),
       send: (to, type, body, payload) => {
         const path = to === local.self ? local : this.#pinOf(body)?.path;
         path?.send(to, type, body, payload);

@@ -85,8 +85,7 @@ export class Lanes {
     if (remote.workers === 0 || this.#remotes.get(host) !== remote) return;
     const worker = shardOf(object, remote.workers);
     if (remote.lanes.has(worker)) return;
-    const dial = remote.dials.get(worker) ?? this.#dial(host, remote, worker);
-    remote.dials.set(worker, dial);
+    const dial = remote.dials.getOrInsertComputed(worker, () => this.#dial(host, remote, worker));
     await dial;
     if (remote.dials.get(worker) === dial) remote.dials.delete(worker);
   }
@@ -160,14 +159,12 @@ export class Lanes {
   }
 
   #remote(host: HostId): Remote {
-    const remote = this.#remotes.get(host) ?? {
+    return this.#remotes.getOrInsertComputed(host, () => ({
       workers: null,
       retryAtMs: 0,
       lanes: new Map(),
       dials: new Map(),
       connections: new Set(),
-    };
-    this.#remotes.set(host, remote);
-    return remote;
+    }));
   }
 }

@@ -5,9 +5,9 @@ import { beforeEach, expect, it } from 'vitest';
 import { componentId, epoch, objectId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { PageCache } from '../../../../src/storage/component/checksum-cache.ts';
+import type { OpenComponent } from '../../../../src/storage/component/component.ts';
 import { openComponent } from '../../../../src/storage/component/component.ts';
 import { createComponentFiles } from '../../../../src/storage/component/files.ts';
-import type { OpenComponent } from '../../../../src/storage/component/open-component.ts';
 import { crowd } from '../../../support/full-page-cache.ts';
 import { TestDisk, VirtualClock } from '../../../support/virtual-ports.ts';
 

@@ -7,6 +7,7 @@ import {
   asHoldfastError,
   type ErrorCode,
   HoldfastError,
+  ifError,
   isError,
 } from '../../../../model/errors.ts';
 import type { Epoch, VmId } from '../../../../model/ids.ts';
@@ -156,9 +157,7 @@ export function createLiveRestoreControl(context: ManagerContext) {
 
   async function giveUp(info: VmInfo, source: RestoreSource): Promise<void> {
     const { id, name, spec } = info;
-    await power.stop(id, true).catch((error: unknown) => {
-      if (!isError(error, 'not-running')) throw error;
-    });
+    await power.stop(id, true).catch(ifError('not-running', undefined));
     if (source.replaces === undefined) return removeVm(context, id);
     assertFormerDisksAccessible(context, info); // the stop may have taken long
     const { former } = readMoveState(knownValue(storage, runnerService, diskMovesKey, id));

@@ -100,9 +100,7 @@ export class TakeoverWatch {
   #list(at: RepositoryAddress): Promise<Listing> {
     const key = `${at.id} ${at.path}`;
     const read = () => this.#context.listings.read(at).finally(() => this.#listings.delete(key));
-    const listing = this.#listings.get(key) ?? read();
-    this.#listings.set(key, listing);
-    return listing;
+    return this.#listings.getOrInsertComputed(key, () => read());
   }
 
   #logFailure({ name }: VmView, { path }: RepositoryAddress): (error: unknown) => void {
