@@ -1,12 +1,12 @@
 # VMs on shared storage and on objects fail over independently (patent, section 3, first flow chart). `plain` is on
-# storage that every host sees; the objects of `web` are unreachable for a while.
+# storage that every host sees, and needs no fence; the objects of `web` are unreachable for a while.
 #
 # Expected: `plain` goes straight to the restart list and `web` to the wait list. Neither delays the other.
 name: A VM on shared storage beside a VM on objects
 duration: 80s
 cluster: { hosts: 4 }
 vms:
-  - { name: plain, on: h4, storage: shared }
+  - { name: plain, on: h4, storage: shared, unfenced: true }
   - { name: web, on: h4, storageHosts: [h3, h4, h1] }
 steps:
   - { at: 10s, crash: h3 }

@@ -7,7 +7,7 @@ cluster:
     - { name: h2, cpus: 48, memory: 512GiB }
     - { name: h3, cpus: 24, memory: 64GiB }
 vms:
-  - { name: ledger, on: h3, storage: shared, cpus: 6, memory: 14GiB }
+  - { name: ledger, on: h3, storage: shared, unfenced: true, cpus: 6, memory: 14GiB }
 steps:
   - { at: 4s, crash: h3 }
 expect:

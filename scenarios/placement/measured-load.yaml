@@ -5,8 +5,8 @@ cluster: { hosts: 3 }
 vms:
   - { name: busy, on: h1, cpus: 8 }
   - { name: idle, on: h2, cpus: 14 }
-  - { name: failed, on: h3, storage: shared }
-  - { name: new, powered: off, storage: shared }
+  - { name: failed, on: h3, storage: shared, unfenced: true }
+  - { name: new, powered: off, storage: shared, unfenced: true }
 steps:
   - { at: 0s, setLoad: busy, cpu: 90% }
   - { at: 30s, crash: h3 }

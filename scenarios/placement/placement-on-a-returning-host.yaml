@@ -6,7 +6,7 @@ name: A returning host is used as soon as it reaches the storage
 duration: 36s
 cluster: { hosts: 3 }
 vms:
-  - { name: a, on: h2, affinity: { hosts: [h2], required: true }, storage: shared }
+  - { name: a, on: h2, affinity: { hosts: [h2], required: true }, storage: shared, unfenced: true }
 steps:
   - { at: 5s, crash: h2 }
   - { at: 12s, isolate: h2, network: both }

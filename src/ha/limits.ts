@@ -78,6 +78,11 @@ export const haLimits = {
   /** How often, at least, each waiting VM is polled and all protection states are compared with what runs, in case a
    * notification was lost. */
   slowPollMs: 10_000,
+  /** How often the targets are asked for a proof that a VM's former guest is fenced, and how long they may take. */
+  writersPollMs: 1000,
+  writersTimeoutMs: 15_000,
+  /** How long an NFS 4 server gets to release a silent host's locks before that host is switched off. Linux takes 90 s. */
+  nfsLockWaitMs: 150_000,
   /** How long a VM that turned out to be unprotected is left alone while the directory catches up. */
   dismissMs: 5000,
 

@@ -9,6 +9,7 @@ import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
 import type { DeviceReservation } from '../model/passthrough/reservations.ts';
+import type { WriterObstacle } from '../model/storage/path-writers.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { VmSize } from '../model/vm/machine-settings.ts';
 import type { Message } from '../peer/typed-peer.ts';
@@ -39,6 +40,8 @@ export interface HaMessages {
   'ha.waiting': Message<readonly Waiting[]>;
   /** The response lists those of the VMs that the receiver can reach. */
   'ha.canReach': Message<ReachQuestion, ReachQuestion>;
+  /** Why a start on the receiver would find no proof that the VM's former guests are fenced; null if it would. */
+  'ha.writers': Message<LockQuestion, WriterObstacle | null>;
   /** A failure carries the runner's error code. */
   'ha.start': Message<StartOrder, StartAnswer>;
   /** One way: launches a prestarted guest and keeps it for this time, or with 0 discards it. `isFar`: the VM's quorum needs a

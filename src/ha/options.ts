@@ -20,6 +20,8 @@ export interface HaOptions {
   readonly kind: HostKind;
   /** All hosts of the cluster. The list may or may not include this one. */
   readonly members: () => readonly HostId[];
+  /** Null: no member has this name. */
+  readonly installationOf?: (host: HostId) => number | null;
   /** Absent: no host has a site. */
   readonly hostSites?: () => HostSites;
   /** Connects to the other hosts over the HA network. */

@@ -17,6 +17,7 @@ import { WaitListCache } from './agent/wait-list-cache.ts';
 import { type Emit, emitterOf } from './events.ts';
 import { Recoveries } from './failover/recoveries.ts';
 import { Handovers } from './handovers.ts';
+import { FormerWriters } from './master/former-writers.ts';
 import { Master } from './master/master.ts';
 import { ClockExchange } from './membership/clock-exchange.ts';
 import type { ClusterClock } from './membership/cluster-clock.ts';
@@ -225,6 +226,7 @@ export class HaParts {
       targets: this.targets,
       own: this.own,
       recoveries: this.recoveries,
+      writers: new FormerWriters({ ...this.options, log: this.log }),
       timings: this.inForce,
       term: this.election.term,
       electionSinceMs: this.election.sinceMs,

@@ -245,6 +245,7 @@ export function createModules(
     runner,
     peer: networks.ha,
     storagePeer: networks.storage,
+    installationOf: (name) => installationOf(members, name),
     log: log.child('ha'),
     // A host that has cut itself off would report all others as failed.
     emit: (event) => void (networks.isOffline || base.events.add(event)),
@@ -363,7 +364,9 @@ function runnerOf(
     repositories: ports.repositories && resolvingNames(ports.repositories, base.settings),
     changeFiles: ports.changeFiles,
     guestConverter: ports.guestConverter,
+    installation: installationOf(base.options.members, base.self) ?? 0,
     peer: networks.storage,
+    peers: networks.peers,
     log: log.child('runner'),
   });
 }

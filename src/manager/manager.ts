@@ -32,6 +32,7 @@ import { ImportTrials } from './data/import-trial/import-trials.ts';
 import { createGuestConversions } from './data/snapshots/guest-conversions.ts';
 import { createSnapshots } from './data/snapshots/snapshots.ts';
 import { causesOf, clusterStatus, clusterSummary } from './diagnosis/status.ts';
+import { confirmOff } from './hosts/confirm-off.ts';
 import { DeviceDrains } from './hosts/device-drains.ts';
 import { Drills } from './hosts/drill/drills.ts';
 import { FenceAgentAdmin } from './hosts/fence-agents.ts';
@@ -164,6 +165,7 @@ function plannedDowntime(context: ManagerContext, capacity: Capacity, downtime: 
   const { rivals } = context;
   return {
     rivals,
+    confirmOff: confirmOff.bind(null, context),
     prepareRestart: (forMs: number) => context.runner.prepareRestart(forMs),
     maintenance: downtime.maintenance,
     sites: { list: listSites.bind(null, context), set: setHostSite.bind(null, context) },

@@ -26,6 +26,7 @@ export const eventTypes = {
   'host.switchedOff':
     "A silent host's fence agent has confirmed that the host is off, so that its VMs on shared storage can restart.",
   'host.switchOffFailed': "A silent host's fence agent has failed. HA tries it again.",
+  'host.confirmedOff': 'An admin has stated that a host is off.',
   'host.removed': 'A host was removed from the cluster.',
   'host.fileDamaged':
     'A small file of a host was missing, damaged or outdated. The details name it, and say whether a copy on that host has restored it.',

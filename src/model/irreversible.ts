@@ -18,6 +18,10 @@ export const irreversible = {
     route: 'DELETE /v1/hosts/:host',
     loss: "The host's replicas are given up, and it can join again only after a reinstallation.",
   },
+  'host confirm-off': {
+    route: 'POST /v1/hosts/:host/confirm-off',
+    loss: "If the host is only cut off, late writes of its guests can destroy data on their VMs' disks.",
+  },
   'host remove-device': {
     route: 'DELETE /v1/hosts/:host/devices/:device',
     option: '--force',

@@ -39,7 +39,7 @@ function commandLine(launch: MachineLaunch, files: RunFiles, image: BootImage | 
     ...['--append', image.append ?? ''],
     ...launch.disks.flatMap((disk) => (isSwap(disk) ? [] : diskArguments(launch, disk, files))),
     ...launch.absentDisks.flatMap((name) => ['--slot', name]),
-    ...(launch.isPrestarted === true ? ['--wait-for', 'cont'] : []),
+    ...(launch.isPrestarted || launch.isHeld ? ['--wait-for', 'cont'] : []),
     ...(launch.incoming === undefined ? [] : ['--incoming', files.receiveSocket]),
   ];
 }

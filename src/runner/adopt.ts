@@ -14,6 +14,7 @@ import type { GuestDisks } from './guest-disks.ts';
 import type { GuestEvents } from './guest-events.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 import { type Sweepable, startSweep } from './operations/sweep.ts';
+import type { PathFence } from './path-fence.ts';
 import type { Suspensions } from './saved-memory/suspensions.ts';
 import type { Snapshots } from './snapshots/snapshots.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
@@ -24,6 +25,7 @@ interface Parts {
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
   readonly writers: ImageWriters;
+  readonly pathFence: PathFence;
   readonly diskMoves: DiskMoves;
   readonly sweeps: readonly Sweepable[];
   readonly snapshots: Pick<Snapshots, 'chains'>;
@@ -47,6 +49,7 @@ export class Adopter {
   async adoptAll(): Promise<void> {
     for (const guest of await this.#context.guests.recover()) this.#adopt(guest);
     this.#parts.vms.notify();
+    this.#parts.pathFence.adopted();
     for (const work of this.#parts.sweeps) startSweep(this.#context, work);
     this.#parts.liveRestores.watch();
   }
@@ -146,6 +149,7 @@ export class Adopter {
     entry.reopenProblem = null;
     disks.followRecord(entry);
     void this.#parts.writers.adopted(entry);
+    this.#parts.pathFence.review([entry.vm]);
     void fenceDeadClients(this.#context, this.#parts.writers, entry);
     gatherScratchDisks(this.#context, vms, entry);
     fencing.queueResume(entry); // a step of its own: a retry of this step does nothing once the disks are open

@@ -21,6 +21,7 @@ import type { Demotion } from '../model/standby/demotion.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import { type LinkParent } from '../model/storage/links.ts';
+import type { WriterObstacle } from '../model/storage/path-writers.ts';
 import type { ImagesByStorage } from '../model/storage-problem.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import { type Disposal, type KeepRequest } from '../model/vm/disk-mark.ts';
@@ -37,7 +38,7 @@ import type {
   VmSpec,
 } from '../model/vm/vm.ts';
 import type { RepositoryJob } from '../ports/backup-repositories.ts';
-import type { Guest, ServedDisk } from '../ports/guests.ts';
+import type { Guest, PathLock, ServedDisk } from '../ports/guests.ts';
 import type { ServedObject } from '../ports/hypervisor/disk-layers.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { Stall } from '../ports/hypervisor/stalls.ts';
@@ -300,6 +301,8 @@ export interface VmRunner {
   diskWaits(vm: VmId): readonly DiskWait[] | null;
   /** Rejects if this host lacks something other than room that a start of the VM needs. */
   assertResources(view: VmView): Promise<void>;
+  /** Why a start here would find no proof that the VM's former guests are fenced; null if it would. */
+  writerObstacle?(view: VmView): Promise<WriterObstacle | null>;
   /** Probes all placement groups of these Ceph storages now, so that this host's offer is up to date. Never rejects. */
   probeStorages(names: readonly string[]): Promise<void>;
   /** Whether every placement group that these images depend on has answered a new probe. Never rejects. */
@@ -437,6 +440,7 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   bootProblem(boot: Boot): Promise<string | null>;
   /** Why this host cannot use a disk at this path; null if it can. */
   pathProblem(path: string): Promise<string | null>;
+  pathLock(path: string): Promise<PathLock>;
   /** Returns the start of a disk at a path; null if this host cannot read it. */
   pathHead(path: string): Promise<Uint8Array | null>;
   readonly pathIdentities: Pick<PathIdentities, 'identified'>;

@@ -48,6 +48,8 @@ export type RunnerStorage = StorageLocks &
 
 export interface RunnerContext {
   readonly self: HostId;
+  /** Counts the machines that have had this host's name. */
+  readonly installation: number;
   /** A witness runs no VMs. */
   readonly kind: HostKind;
   readonly hostSites: () => HostSites;
@@ -68,6 +70,8 @@ export interface RunnerContext {
   readonly changeFiles?: HistoryFiles | undefined;
   /** Connects to the other hosts over the storage network. */
   readonly peer: Peer;
+  /** Both networks. */
+  readonly peers: readonly Peer[];
   readonly clock: Clock;
   readonly jobs: Jobs;
   /** Until then a lapsed lease may be due to a stall of this daemon, and its keeper holds the lock. */

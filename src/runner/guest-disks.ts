@@ -24,9 +24,18 @@ import { serveToGuest } from './backends/guest-bases.ts';
 import type { RunnerContext } from './context.ts';
 import { killUnable } from './kills.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
+import type { PathFence } from './path-fence.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
 
+interface Parts {
+  readonly vms: LocalVms;
+  readonly teardown: Teardown;
+  readonly backendOf: BackendOf;
+  readonly pathFence: PathFence;
+}
+
 export class GuestDisks {
+  readonly #pathFence: PathFence;
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #teardown: Teardown;
@@ -34,7 +43,8 @@ export class GuestDisks {
   /** The latest call of `hotplugLater` for each VM, which ends the retries of earlier ones. */
   readonly #latest = new WeakMap<LocalVm, object>();
 
-  constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown, backendOf: BackendOf) {
+  constructor(context: RunnerContext, { vms, teardown, backendOf, pathFence }: Parts) {
+    this.#pathFence = pathFence;
     this.#backendOf = backendOf;
     this.#context = context;
     this.#vms = vms;
@@ -145,7 +155,10 @@ export class GuestDisks {
       const layers = names.length === 1 ? [] : await openAll(disks, names.slice(1));
       if (layers.length < names.length - 1 || mustWait() || chainNow().join() !== names.join())
         return false;
-      const plug = async () => hotplug.plug(disk, await this.#relay(entry, disk), layers);
+      const plug = async () => {
+        if ('path' in disk) await this.#pathFence.addDisk(entry, disk);
+        await hotplug.plug(disk, await this.#relay(entry, disk), layers);
+      };
       await changeHardware(entry, plug());
       return true;
     }

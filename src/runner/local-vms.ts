@@ -127,6 +127,7 @@ export function changeHardware(entry: LocalVm, change: Promise<void>): Promise<v
 }
 
 export class LocalVms {
+  onRemoved: (vm: VmId) => void = () => {};
   readonly #context: RunnerContext;
   readonly #entries = new Map<VmId, LocalVm>();
   readonly #incoming = new Map<VmId, IncomingVm>();
@@ -277,6 +278,7 @@ export class LocalVms {
     entry.hang.stop(); // not `end`: if the guest was hung, its last row must say so
     if (this.isCurrent(entry)) this.#entries.delete(entry.vm);
     this.changed(entry);
+    this.onRemoved(entry.vm);
   }
 
   /** Sets the epoch of the lock that was just taken. Listeners see it with the next change of anything. */

@@ -2,6 +2,7 @@
 //
 //   local-vms            the table of this host's VMs, each with its queue of steps
 //   ceph/                probes Ceph pools, and fences the former writers of RBD images
+//   path-fence           keeps a guest from its disks at paths while a former one may write
 //   backends/            the built-in store, paths and Ceph behind one interface
 //   teardown             kills a guest, closes its disks, releases its lock
 //   power-off-recorder   makes a power-off durable
@@ -56,6 +57,7 @@ import { IncomingMigrations } from './migration/incoming.ts';
 import { OutgoingMigrations } from './migration/outgoing.ts';
 import { watchNodes } from './node-watch.ts';
 import { Operations } from './operations/operations.ts';
+import { PathFence } from './path-fence.ts';
 import { PathIdentities } from './path-identities.ts';
 import { watchPaths } from './path-watch.ts';
 import { PowerOff } from './power-off.ts';
@@ -86,11 +88,13 @@ function createSharedParts(context: RunnerContext) {
   const operations = new Operations(context, vms, offer);
   const writers = new ImageWriters(context);
   const tracker = new ChangeTracker(context);
-  const teardown = new Teardown(context, vms, writers, tracker);
+  const pathFence = new PathFence(context, vms);
+  const teardown = new Teardown(context, vms, writers, tracker, pathFence);
   const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
   const fencing = new Fencing(context, vms, teardown);
+  pathFence.onSuperseded = (vm, epoch) => fencing.superseded(vm, epoch);
   const backendOf = createBackendOf(context, writers);
-  const disks = new GuestDisks(context, vms, teardown, backendOf);
+  const disks = new GuestDisks(context, { vms, teardown, backendOf, pathFence });
   const garbage = new MoveGarbage(context, vms, backendOf);
   garbage.onSwept = (entry) => disks.followRecord(entry);
   const diskSets = new DiskSets(context, garbage, backendOf);
@@ -114,6 +118,7 @@ function createSharedParts(context: RunnerContext) {
     vms,
     operations,
     writers,
+    pathFence,
     backendOf,
     teardown,
     fencing,
@@ -238,6 +243,7 @@ export function createRunner(context: RunnerContext): Runner {
     stallsOf: (vm) => parts.vms.get(vm)?.guest?.stalls.current ?? [],
     diskWaits: (vm) => vms.get(vm)?.disks?.waits() ?? null,
     assertResources: (view) => admission.assertResources(view),
+    writerObstacle: (view) => parts.pathFence.obstacle(view),
     async probeStorages(names) {
       await context.cephPools.probeInFull(Object.fromEntries(names.map((name) => [name, []])));
     },
@@ -270,6 +276,7 @@ export function createRunner(context: RunnerContext): Runner {
     capacity: () => guests.capacity(),
     bootProblem: (boot) => guests.bootProblem(boot),
     pathProblem: (path) => guests.pathProblem(path),
+    pathLock: (path) => guests.pathLock(path),
     pathHead: (path) => guests.pathHead(path),
     pathIdentities: parts.pathIdentities,
     onChange: (listener) => vms.onChange(listener),

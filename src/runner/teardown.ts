@@ -7,6 +7,7 @@ import type { ImageWriters } from './ceph/image-writers.ts';
 import type { ChangeTracker } from './changes/tracker.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
+import type { PathFence } from './path-fence.ts';
 
 export async function killAndCloseDisks(entry: LocalVm): Promise<void> {
   await entry.guest?.kill();
@@ -49,13 +50,16 @@ export class Teardown {
   readonly #vms: LocalVms;
   readonly #writers: ImageWriters;
   readonly #tracker: ChangeTracker;
+  readonly #pathFence: PathFence;
 
   constructor(
     context: RunnerContext,
     vms: LocalVms,
     writers: ImageWriters,
     tracker: ChangeTracker,
+    pathFence: PathFence,
   ) {
+    this.#pathFence = pathFence;
     this.#tracker = tracker;
     this.#context = context;
     this.#vms = vms;
@@ -71,13 +75,15 @@ export class Teardown {
     this.#vms.remove(entry);
   }
 
-  /** Call it when the guest's process is gone. Nothing waits for the note. The result is the stamping of the guest's images,
-   * if there is one, which needs the VM's lock. */
+  /** Call it when the guest's process is gone. The result is the work that comes before the release of the lock, if there is
+   * any: the stamping of the guest's images, and its removal from the writers of disks at paths. */
   noteClientsEnded(entry: LocalVm): Promise<unknown> | null {
     const { vm, epoch, exit } = entry;
     const state = exit === 'clean' ? 'idle' : 'killed';
     void this.#writers.ended(vm, (client) => client.epoch === epoch, state);
-    return this.#tracker.stampImages(entry);
+    const stamping = this.#tracker.stampImages(entry);
+    const unlisting = this.#pathFence.ended(entry);
+    return unlisting === null ? stamping : Promise.all([stamping, unlisting]);
   }
 
   /** Does not reject: the store retries in the background. */

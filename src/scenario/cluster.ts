@@ -122,6 +122,9 @@ export interface ScenarioVm extends DeviceSettings {
   /** Objects that must be accessible for the VM to be; null: all. */
   readonly required: readonly string[] | null;
   readonly storage: 'object' | 'shared';
+  /** The kind of its shared storage; absent: a SAN. A VM on objects that has one gets one more disk there. */
+  readonly mount?: (typeof mounts)[number];
+  readonly unfenced?: true;
   /** The disks that are on Ceph instead of the object store, by `disk0`, ...; absent: none. */
   readonly cephDisks?: readonly string[];
   readonly protected: boolean;
@@ -191,3 +194,5 @@ export function ownDisksOf(vm: ScenarioVm) {
   });
   return isOnlyOnCeph(vm) ? { disks } : { disks, policy: vm.policy };
 }
+
+export const mounts = ['san', 'nfs3', 'nfs4'] as const;

@@ -429,7 +429,7 @@ name: ""
     expect(problemsOf(text)).toEqual([
       'line 2: expect[0].vm: there is no VM "nobody"',
       'line 4: steps[0].crash: there is no host "h7", did you mean h1?',
-      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memory, disks, policy, storageHosts, objectHosts, required, storage, protected, priority, after, antiAffinity, separateRequired, separateBy, together, suitableHosts, networks, whenNetworkFails, pci, usb, maxRestarts, readyWhen, affinity, isolationResponse, whenHung, powered',
+      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memory, disks, policy, storageHosts, objectHosts, required, storage, mount, unfenced, protected, priority, after, antiAffinity, separateRequired, separateBy, together, suitableHosts, networks, whenNetworkFails, pci, usb, maxRestarts, readyWhen, affinity, isolationResponse, whenHung, powered',
       'line 6: vms[0].cpus: expected a whole number from 1 to 254, found "many"',
       'line 7: cluster.colour: unknown key; expected one of hosts, networks, options, drift, loss, backend, guest, balance, secondPath, keepers, overcommit, voteRetreat, partialReplicas, preferredSite, master, admission, pools, workload',
       'line 7: cluster.drift.h4: there is no host "h4", did you mean h1?',

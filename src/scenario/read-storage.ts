@@ -16,6 +16,7 @@ import { hint } from '../yaml/nearest.ts';
 import type { Place } from '../yaml/place.ts';
 import { diskSizeAt } from '../yaml/scalars.ts';
 import type { ScenarioVm } from './cluster.ts';
+import { mounts } from './cluster.ts';
 import { defaultVm, gibibyte } from './defaults.ts';
 import {
   boolean,
@@ -106,6 +107,8 @@ export function storageShape(pinned: Field<readonly string[]>) {
     objectHosts: optional(pins, {}),
     required: orNull(distinctList(line, 1)),
     storage: orNull(oneOf('object', 'shared', 'ceph')),
+    mount: orNull(oneOf(...mounts)),
+    unfenced: optional(boolean, false),
   };
 }
 
@@ -137,6 +140,8 @@ export function storageOf(read: Storage, hasCeph: boolean) {
     objects: read.objectHosts,
     required: needed.length === named.length ? read.required : ['namespace', ...needed],
     storage: isShared(read) ? 'shared' : 'object',
+    ...(read.mount !== null && { mount: read.mount }),
+    ...(read.unfenced && { unfenced: true }),
     ...(cephDisks.length === 0 ? {} : { cephDisks }),
   } satisfies Partial<ScenarioVm>;
 }

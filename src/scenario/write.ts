@@ -167,6 +167,8 @@ function writeVm(vm: ScenarioVm, name: string, count: number, hasCeph: boolean):
     required: vm.required,
     storage:
       hasCeph && vm.cephDisks === undefined ? vm.storage : changed(vm.storage, defaultVm.storage),
+    mount: vm.mount,
+    unfenced: vm.unfenced,
     protected: changed(vm.protected, defaultVm.protected),
     priority: changed(vm.priority, defaultVm.priority),
     after: unlessEmpty(after),

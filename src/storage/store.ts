@@ -245,7 +245,7 @@ function lockTransferApi(parts: StoreParts): StorageLockTransfer {
     parkDisks: async (vm, names) => disks.park(requireListedVm(directory, vm, self), names),
     requestTicket: (vm, from, epoch) => transfer.requestTicket(vm, from, epoch),
     yieldLock: (vm, epoch) => transfer.yieldLock(vm, epoch),
-    takeOverLock: (ticket, onTaken) => transfer.takeOver(ticket, onTaken),
+    takeOverLock: (...taking) => transfer.takeOver(...taking),
     revokeTicket: (vm, epoch) => transfer.revokeTicket(vm, epoch),
     wasTicketUsed: (ticket) => transfer.wasUsed(ticket),
   };

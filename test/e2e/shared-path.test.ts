@@ -80,8 +80,9 @@ it('is not started where its file is not, and nothing is made there', async () =
   expect(existsSync(path)).toBe(false);
 });
 
-it('goes on elsewhere while its old guest stands still, which is ended later', async () => {
+it('goes on elsewhere, if it is unfenced, while its old guest stands still', async () => {
   makeFile();
+  await cluster.ask('host-1', 'disk', 'set', 'web/disk0', '--unfenced', 'yes');
   await cluster.ask('host-1', 'vm', 'start', 'web', '--on', 'host-2');
   await until('the guest writes', () => cluster.reports('host-2', id).wrote > 5);
   await until('it is protected', async () => (await show()).protection.status === 'protected');
@@ -101,10 +102,18 @@ it('goes on elsewhere while its old guest stands still, which is ended later', a
   await until('it is known to run', async () => (await show()).host === on);
 });
 
-it('goes on when its host loses power, and its file stays when it is removed', async () => {
+it('goes on when its host is confirmed as off, and its file stays when it is removed', async () => {
   const from = (await show()).host as string;
+  await cluster.ask(from, 'disk', 'set', 'web/disk0', '--unfenced', 'no');
   cluster.cutPower(from);
   const others = hosts.filter((host) => host !== from);
+  const advice = `holdfast host confirm-off ${from}`;
+  const why = () => cluster.ask(others[0] as string, 'vm', 'why', 'web').catch(String);
+  await until('it waits for a proof', async () => (await why()).includes(advice));
+  const confirm = () => cluster.ask(others[0] as string, 'host', 'confirm-off', from).catch(String);
+  await until('the host counts as off', async () =>
+    (await confirm()).includes('Now web can start'),
+  );
   // The logs of its earlier guests are still there.
   await until('it runs elsewhere', () => others.some((host) => cluster.guestOf(host, id) !== null));
   const on = others.filter((host) => cluster.guestOf(host, id) !== null);

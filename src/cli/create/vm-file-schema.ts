@@ -90,6 +90,7 @@ const DiskKeys = closed({
     'as the images record them',
   ),
   path: diskKeys.path,
+  unfenced: diskKeys.unfenced,
   storage: diskKeys.storage,
   image: diskKeys.image,
   format: optional(

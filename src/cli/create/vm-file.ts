@@ -224,7 +224,7 @@ function readDisk(
     ...(size === undefined ? {} : sized(place.child('size'))),
     ...defined({ path: path && withHome(path), policy: wholePolicy(place, policy), required }),
     ...defined({ storage, image: disk.image, scratch: disk.scratch, full: disk.full }),
-    ...defined({ label: disk.label, bus: disk.bus, serial: disk.serial }),
+    ...defined({ label: disk.label, bus: disk.bus, serial: disk.serial, unfenced: disk.unfenced }),
     ...(disk.limits && { limits: readLimits(place.child('limits'), disk.limits) }),
   };
   const { backingFormats } = disk;

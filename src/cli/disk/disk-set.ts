@@ -18,6 +18,8 @@ const orNone =
   (text: string): Value | 'none' =>
     text === 'none' ? text : parse(text);
 
+import { yesOrNo } from '../values/quantity-arguments.ts';
+
 const limit = (key: LimitKey) => orNone((text) => limitArgument(key, text));
 const nullIfNone = <Value>(value: Value | 'none'): Value | null =>
   value === 'none' ? null : value;
@@ -37,6 +39,11 @@ export function addDiskSet(disks: Command, session: Session): void {
     .choiceOption('--bus <bus>', 'how the guest sees the disk', diskBuses)
     .option('--serial <serial>', 'serial number that the guest sees', orNone(serialArgument))
     .option('--replaced', 'for a disk at a path: use the file or device that the path names now')
+    .option(
+      '--unfenced <yes|no>',
+      'at a path: restart the VM even if late writes may follow',
+      yesOrNo,
+    )
     .note(
       'The value `none` removes a limit, the label or the serial number. A lower limit of the storage policy wins. Bus and serial number take effect at the next start or `vm reboot`.',
     )
@@ -45,7 +52,7 @@ export function addDiskSet(disks: Command, session: Session): void {
       'holdfast disk set web/disk0 --iops none --write-iops 200',
       'holdfast disk set win/disk0 --bus scsi',
     )
-    .action(async (name, { label, bus, serial, replaced, ...rates }) => {
+    .action(async (name, { label, bus, serial, replaced, unfenced, ...rates }) => {
       const { vm, disk } = parseDiskName(name);
       const given = Object.entries(rates).map(([key, value]) => [key, nullIfNone(value)]);
       const limits = given.length === 0 ? undefined : Object.fromEntries(given);
@@ -53,6 +60,7 @@ export function addDiskSet(disks: Command, session: Session): void {
         label: nullIfNone(label),
         bus,
         serial: nullIfNone(serial),
+        unfenced,
         limits,
         identity: replaced && null,
       });
@@ -68,10 +76,9 @@ export function addDiskSet(disks: Command, session: Session): void {
         isOverridden && changed.limits
           ? ` The disk keeps its own, ${limitsText(changed.limits)}, but lower ones win.`
           : '';
-      if (replaced)
-        return session.print(info, () => `${name} will use what its path names now.\n`);
+      if (replaced) return session.print(info, () => `${name} will use what its path names now.\n`);
       session.print(info, () =>
-        (label ?? bus ?? serial) === undefined
+        (label ?? bus ?? serial ?? unfenced) === undefined
           ? `Limits of ${info.name}/${disk}: ${now}.${own}\n`
           : changedText(info),
       );

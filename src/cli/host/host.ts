@@ -24,6 +24,7 @@ const parts: Parts = {
     (await import('./file-commands.ts')).addFileCommands,
   'upgrade-data': async () => (await import('./upgrade-data.ts')).addUpgradeData,
   'list show': async () => addInspection,
+  'confirm-off': async () => (await import('./confirm-off.ts')).addConfirmOff,
   why: async () => (await import('../monitoring/why.ts')).addHostWhy,
   stats: async () => (await import('../monitoring/stats-command.ts')).addHostStats,
   workers: async () => (await import('./workers-command.ts')).addHostWorkers,

@@ -159,7 +159,9 @@ function objectTable(io: Io, vm: VmDetailReply): string {
 /** The disks at paths and on Ceph. */
 function foreignTables(io: Io, { spec }: VmDetailReply): string[] {
   const onPaths = spec.disks.flatMap((disk) =>
-    'path' in disk ? [[disk.name, disk.path, disk.format]] : [],
+    'path' in disk
+      ? [[disk.name, disk.path, `${disk.format}${disk.unfenced ? ', unfenced' : ''}`]]
+      : [],
   );
   const onCeph = spec.disks.flatMap((disk) => {
     if (!('image' in disk) || 'media' in disk) return [];

@@ -25,7 +25,7 @@ export type DiskSource = Omit<VmRequestBody['disks'][number], 'from'> & {
 
 /** Ours, and those of QEMU and Proxmox that people may copy. */
 const knownOption =
-  /^\s*(path|from|full|size|format|policy|required|scratch|storage|image|label|bus|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
+  /^\s*(path|from|full|size|format|unfenced|policy|required|scratch|storage|image|label|bus|(read-|write-)?(iops|bandwidth)|file|backing|cache|aio|discard|if|media|serial|read-?only|ro|rw|shared|raw|qcow2)(=|$)/i;
 const anyOption = /^\s*[a-z][\w.-]*\s*=/i;
 const imageName = /\.(qcow2|raw|img|vmdk|vhdx|vdi)$/i;
 
@@ -77,11 +77,11 @@ function startsOption(name: string, [next = '', ...later]: readonly string[]): b
 }
 
 function pathDisk(parts: readonly string[]): DiskSource {
-  const keys = ['path', 'format', ...diskSettingNames];
+  const keys = ['path', 'format', 'unfenced', ...diskSettingNames];
   const other = parts.find((part) => !keys.some((key) => part.trimStart().startsWith(`${key}=`)));
   if (other !== undefined) {
     throw new InvalidArgumentError(
-      `${JSON.stringify(other)}: a disk with path= takes only format=, label=, bus=, serial= and limits. Write a comma in a file name as ,, (two commas).`,
+      `${JSON.stringify(other)}: a disk with path= takes only format=, unfenced=, label=, bus=, serial= and limits. Write a comma in a file name as ,, (two commas).`,
     );
   }
   const settings = new Settings(parts, keys);
@@ -96,6 +96,7 @@ function pathDisk(parts: readonly string[]): DiskSource {
   return {
     path,
     ...settings.field('format', pathFormat, 'format'),
+    ...settings.field('unfenced', yesOrNo, 'unfenced'),
     ...diskSettingsArgument(settings),
   };
 }

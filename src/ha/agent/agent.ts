@@ -55,6 +55,12 @@ export function serveMasterRequests(options: {
     else void runner.prestartedGuests?.discard(vm);
   });
 
+  forMaster('ha.writers', async ({ vm }) => {
+    const view = storage.vm(vm);
+    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
+    return (await runner.writerObstacle?.(view)) ?? null;
+  });
+
   forMaster('ha.endHung', async ({ vm, epoch }) => {
     await runner.killHung(vm, epoch);
     return null;

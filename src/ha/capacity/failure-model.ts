@@ -109,7 +109,8 @@ export class FailureModel {
     let restarted = 0;
     yield* forEachOf(missing, (one) => {
       const refusal = refused.get(one.vm);
-      if (refusal === undefined) restarted += 1;
+      if (refusal === undefined && one.needsAdmin) lose(one, 'fence', one.needsAdmin);
+      else if (refusal === undefined) restarted += 1;
       else if (targets.length === 0) lose(one, 'memory', 'no host would be left to run it');
       else
         lose(

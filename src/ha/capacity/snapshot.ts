@@ -24,7 +24,9 @@ import {
 } from '../../model/passthrough/counts.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
+import { needsAdminText } from '../../model/storage/path-writers.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
+import { diskWithoutLock } from '../../storage/api/path-writer-lists.ts';
 import type {
   StorageCatalog,
   StorageMetadata,
@@ -51,6 +53,8 @@ export interface SnapshotVm extends MissingVm {
   readonly isImmovable?: true;
   /** Its guest is killed, not paused, when its lease lapses. */
   readonly endsAtDeadline?: true;
+  /** Why its restart would wait for an admin if its host failed. */
+  readonly needsAdmin?: string;
   readonly migratingTo?: HostId | undefined;
   /** HA keeps it running. Without a host, it waits for its restart. */
   readonly isProtected: boolean;
@@ -72,6 +76,8 @@ export interface SnapshotSource {
   readonly hosts: readonly Pick<HaHostView, 'host' | 'running'>[];
   readonly targets: readonly Target[];
   readonly sites?: HostSites;
+  /** Absent: what a restart would need of an admin is left out. */
+  readonly hasFenceAgent?: (host: HostId) => boolean;
   /** Starts that are under way, with their hosts. They count as running. */
   readonly starts?: ReadonlyMap<VmId, HostId>;
 }
@@ -106,12 +112,15 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
     if (report === undefined) unlisted.push([host, used]);
     const isImmovable = asksForDevices(report?.row ?? view.spec);
     if (report === undefined && isImmovable) append(wishing, host, view.spec);
+    const lacksAgent = host !== null && source.hasFenceAgent?.(host) === false;
+    const unlocked = lacksAgent && diskWithoutLock(storage, vm, view.spec, host);
     vms.push({
       vm,
       host,
       used,
       ...(isImmovable && { isImmovable }),
       ...(report?.row.endsAtDeadline && { endsAtDeadline: true }),
+      ...(unlocked && { needsAdmin: needsAdminText(unlocked, host) }),
       migratingTo: report?.row.migratingTo,
       isProtected,
       dataHosts: view.dataHosts,

@@ -26,6 +26,11 @@ export function* toleranceOf(model: FailureModel): Work<Tolerance> {
     const hostFailures = Math.max(0, snapshot.targets.length - 1);
     return { hostFailures, isExact: true, isIdle: true, limit: 'no protected VM is running' };
   }
+  const manual = snapshot.vms.find(({ isProtected, needsAdmin }) => isProtected && needsAdmin);
+  if (manual?.host && manual.needsAdmin) {
+    const limit = problemText([manual.host], [{ name: manual.name, text: manual.needsAdmin }]);
+    return { hostFailures: 0, isExact: true, limit };
+  }
   const { vm, quorum } = weakest;
   for (let count = 1; count <= quorum.spare; count += 1) {
     const { problem, isConclusive } = yield* search(model, count, (lost) => lost.isProtected);

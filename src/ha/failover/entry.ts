@@ -39,13 +39,13 @@ export interface Unsettled {
 
 /** What a waiting VM waits for. A wait with a `freeLock` leads back to the restart list; after any other, the voters
  * are queried again. A storage wait has none, because voters that were unreachable protect the lock again when they
- * return. */
+ * return. With `writersSinceMs` it waits for a proof that its former guest is fenced; see writer-wait.ts. */
 export type Wait = {
   readonly text: string;
   /** The VM is not tried again before this time, whatever happens. */
   readonly notBeforeMs?: number;
 } & (
-  | { readonly reason: 'storage' }
+  | { readonly reason: 'storage'; readonly writersSinceMs?: number }
   | { readonly reason: 'disarmed' }
   | { readonly reason: 'lock'; readonly queryAtMs: number; readonly runsOn?: HostId }
   | CapacityWait
@@ -189,6 +189,7 @@ export class Entry {
     expiresAtMs: null,
     isFar: false,
   };
+  readonly writers = { isAsking: false, hasProofInSight: false };
   readonly placement: PlacementHistory = {
     tried: new Map(),
     unreached: new Map(),

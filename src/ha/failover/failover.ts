@@ -30,6 +30,7 @@ import { StartOutcomes } from './start-outcomes.ts';
 import { StartThrottle } from './start-throttle.ts';
 import type { AbsentMember, FailoverState } from './state.ts';
 import { WaitList } from './wait-list.ts';
+import { WriterWait } from './writer-wait.ts';
 
 export class Failover {
   readonly #world: World;
@@ -40,6 +41,7 @@ export class Failover {
   readonly #waitList: WaitList;
   readonly #restartList: RestartList;
   readonly #lockWait: LockWait;
+  readonly #writerWait: WriterWait;
   readonly #starts: StartOutcomes;
   readonly #prestarts: PrestartOrders;
   #hasStorageChanged = false;
@@ -54,7 +56,8 @@ export class Failover {
     const throttle = new StartThrottle();
     this.#waitList = new WaitList(context, random, probe);
     this.#restartList = new RestartList(context, this.#waitList, throttle);
-    this.#lockWait = new LockWait(context, this.#waitList, this.#restartList);
+    this.#writerWait = new WriterWait(context, this.#waitList);
+    this.#lockWait = new LockWait(context, this.#waitList, this.#restartList, this.#writerWait);
     this.#starts = new StartOutcomes(context, this.#waitList, this.#restartList, throttle);
     this.#prestarts = new PrestartOrders(context, this.#restartList);
   }
@@ -99,6 +102,11 @@ export class Failover {
 
   lockAnswered(vm: VmId, answer: LockAnswer, nowMs: number): void {
     this.#lockWait.answered(vm, answer, nowMs);
+  }
+
+  /** See `WriterWait.answered`. */
+  writersAnswered(vm: VmId, obstacle: string | null, nowMs: number): number | null {
+    return this.#writerWait.answered(vm, obstacle, nowMs);
   }
 
   reachAnswered(

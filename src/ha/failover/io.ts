@@ -36,6 +36,8 @@ export interface World {
   accessibility(vms: readonly VmId[]): ReadonlyMap<VmId, Accessibility>;
   /** The lock as the directory has it, which may lag. */
   lock(vm: VmId): LockView | null;
+  /** Whether the directory lists a former guest that may still write to the VM's disks at paths. */
+  hasWriters?(vm: VmId): boolean;
   /** Hosts that can be ordered to start VMs, with the capacity that they report. */
   targets(): readonly Target[];
   dataHosts(vm: VmId): readonly HostId[];
@@ -72,6 +74,7 @@ export interface Note {
 
 export type Action =
   | { readonly kind: 'askLock'; readonly vm: VmId }
+  | { readonly kind: 'askWriters'; readonly vm: VmId }
   | {
       readonly kind: 'askReach';
       readonly question: number;

@@ -12,6 +12,7 @@ import type { Entry } from './entry.ts';
 import type { LockAnswer } from './io.ts';
 import type { RestartList } from './restart-list.ts';
 import { lockFingerprint, type WaitList } from './wait-list.ts';
+import type { WriterWait } from './writer-wait.ts';
 
 /** The shortest pause between two queries of the same lock. */
 const minPauseMs = 20;
@@ -26,8 +27,15 @@ export class LockWait {
   readonly #context: FailoverContext;
   readonly #waitList: WaitList;
   readonly #restartList: RestartList;
+  readonly #writerWait: WriterWait;
 
-  constructor(context: FailoverContext, waitList: WaitList, restartList: RestartList) {
+  constructor(
+    context: FailoverContext,
+    waitList: WaitList,
+    restartList: RestartList,
+    writerWait: WriterWait,
+  ) {
+    this.#writerWait = writerWait;
     this.#context = context;
     this.#waitList = waitList;
     this.#restartList = restartList;
@@ -137,10 +145,12 @@ export class LockWait {
       return this.#waitList.add(entry, { reason: 'disarmed', text: 'HA is disarmed' }, nowMs);
     }
     if (this.#abandon(entry, freeLock, nowMs)) return;
-    outbox.note(entry, 'lockFree', nowMs, `The lock of VM ${entry.name} is free`);
+    if (!entry.writers.hasProofInSight)
+      outbox.note(entry, 'lockFree', nowMs, `The lock of VM ${entry.name} is free`);
     const access = accessibilityOf(world, entry.vm);
-    if (access.accessible) this.#restartList.add(entry, freeLock, nowMs);
-    else this.#waitList.add(entry, { reason: 'storage', text: access.text }, nowMs);
+    if (!access.accessible)
+      this.#waitList.add(entry, { reason: 'storage', text: access.text }, nowMs);
+    else if (!this.#writerWait.begin(entry, nowMs)) this.#restartList.add(entry, freeLock, nowMs);
   }
 
   /** Ends the failover of a VM that is in the error state or has just reached it, and returns whether it did. Only a

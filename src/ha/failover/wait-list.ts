@@ -97,6 +97,12 @@ export class WaitList {
     this.add(entry, { reason: 'storage', text, notBeforeMs: nowMs + pauseMs }, nowMs);
   }
 
+  askWriters(entry: Entry): void {
+    if (entry.writers.isAsking) return;
+    entry.writers.isAsking = true;
+    this.#context.outbox.push({ kind: 'askWriters', vm: entry.vm });
+  }
+
   backOffMs(attempt: number): number {
     return withJitter(backoffMs(haLimits.retry, attempt - 1), this.#random);
   }
@@ -118,6 +124,10 @@ export class WaitList {
     if (isDue) stage.pollAtMs = nextPollMs(entry, wait, nowMs);
     switch (wait.reason) {
       case 'storage': {
+        if (wait.writersSinceMs !== undefined) {
+          if (isDue) this.askWriters(entry);
+          return null;
+        }
         if (!isDue && !hasStorageChanged) return null;
         const access = world.accessibility([entry.vm]).get(entry.vm);
         if (access?.accessible === true) return 'storage accessible';
@@ -176,6 +186,7 @@ function nextPollMs(entry: Entry, wait: Wait, nowMs: number): number {
   if (notBeforeMs > nowMs) return notBeforeMs;
   if (wait.reason === 'retry') return nowMs + 1; // the back-off is over already
   if (wait.reason === 'capacity') return nowMs + (wait.pollMs ?? haLimits.slowPollMs);
+  if ('writersSinceMs' in wait) return nowMs + haLimits.writersPollMs;
   if (wait.reason !== 'lock') return nowMs + haLimits.slowPollMs;
   const pollMs = entry.lock.isHeldElsewhere ? haLimits.heldLockPollMs : haLimits.lockPollMs;
   return Math.max(nowMs + 1, Math.min(wait.queryAtMs, nowMs + pollMs));

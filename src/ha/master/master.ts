@@ -33,6 +33,7 @@ import type { Targets } from '../targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
 import type { Report } from './dependencies.ts';
 import { FailoverEvents } from './failover-events.ts';
+import type { FormerWriters } from './former-writers.ts';
 import { type HungGuest, HungGuests } from './hung-guests.ts';
 import { Monitor } from './monitor.ts';
 import { PartitionVmAccess } from './partition-vm-access.ts';
@@ -53,6 +54,7 @@ interface MasterOptions {
   /** What this host itself sees of VMs, without proxy agents. */
   readonly own: VmAccess;
   readonly recoveries: Recoveries;
+  readonly writers: FormerWriters;
   /** Those in force on this host. */
   readonly timings: () => FailoverTimings;
   /** Null: HA is armed. */
@@ -130,6 +132,7 @@ export class Master {
       {
         accessibility: (vms) => this.#images.narrow(vmAccess.accessibility(vms)),
         lock: (vm) => this.#lock(vm),
+        hasWriters: (vm) => options.writers.of(vm).length > 0,
         disarm: options.disarm,
         targets: () => targets.list(clock.now(), self),
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
@@ -323,6 +326,8 @@ export class Master {
     switch (action.kind) {
       case 'askLock':
         return void this.#askLock(action.vm);
+      case 'askWriters':
+        return void this.#askWriters(action.vm);
       case 'askReach':
         return this.#askReach(action);
       case 'start':
@@ -356,6 +361,16 @@ export class Master {
       const answer = { ok: false, code, text: message } as const;
       this.#answered((nowMs) => this.#failover.lockAnswered(vm, answer, nowMs));
     }
+  }
+
+  async #askWriters(vm: VmId): Promise<void> {
+    const { self, writers, targets } = this.#options;
+    const hosts = targets.reported(self).map(({ host }) => host);
+    const obstacle = await writers.ask(vm, hosts);
+    this.#answered((nowMs) => {
+      const waitedMs = this.#failover.writersAnswered(vm, obstacle?.text ?? null, nowMs);
+      if (obstacle !== null && waitedMs !== null) writers.fence(vm, obstacle, waitedMs);
+    });
   }
 
   /** Records a power-off that the VM's host has listed, but did not live to record. Throws if that fails. */

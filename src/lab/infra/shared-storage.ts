@@ -7,9 +7,9 @@ import type { ScenarioVm } from '../../scenario/scenario.ts';
 
 /** Makes the VM's disks on the shared storage. */
 export function sharedDisks(
-  { name, disksBytes }: Pick<ScenarioVm, 'name' | 'disksBytes'>,
+  { name, disksBytes, unfenced }: Pick<ScenarioVm, 'name' | 'disksBytes' | 'unfenced'>,
   labFolder: string,
-): { path: string; format: 'raw' }[] {
+): { path: string; format: 'raw'; unfenced?: true }[] {
   const folder = join(labFolder, '.shared');
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   return disksBytes.map((sizeBytes, index) => {
@@ -17,6 +17,6 @@ export function sharedDisks(
     const file = openSync(path, 'wx', 0o600);
     ftruncateSync(file, sizeBytes);
     closeSync(file);
-    return { path, format: 'raw' };
+    return { path, format: 'raw', ...(unfenced && { unfenced }) };
   });
 }

@@ -78,8 +78,9 @@ function targets(differences: readonly Difference[]): object {
   return Object.fromEntries(differences.map(({ key, to }) => [key, to]));
 }
 
-function diskValues(disk: DiskSettings): Values {
-  return { bus: 'virtio', serial: null, limits: null, ...diskSettingsOf(disk) };
+function diskValues(disk: DiskSettings & { readonly unfenced?: boolean }): Values {
+  const { unfenced = false } = disk;
+  return { bus: 'virtio', serial: null, limits: null, ...diskSettingsOf(disk), unfenced };
 }
 
 /** A change keeps the limits that it does not name. */

@@ -64,6 +64,7 @@ const commands = {
   'GET /v1/hosts': ['host list', 'host show :host'],
   'GET /v1/hosts/:host/why': ['host why :host'],
   'POST /v1/hosts/tokens': ['host token'],
+  'POST /v1/hosts/:host/confirm-off': ['host confirm-off :host'],
   'DELETE /v1/hosts/:host': ['host remove :host'],
   'PUT /v1/hosts/:host/fence-agent': [
     'host fence-agent set :host --address ADDRESS --username USER',

@@ -16,6 +16,7 @@ export const vmOutages = [
   'disk-served',
   'storage',
   'lock',
+  'fence',
   'capacity',
   'requirement',
   'rule',
@@ -203,6 +204,11 @@ const kinds = {
     clause: 'the image of a disk is missing',
     plural: 'have a disk whose RBD image is missing',
     isCritical: true,
+  },
+  'vm-needs-fence': {
+    vm: 'needs-fence',
+    clause: 'it would not restart by itself if its host failed',
+    plural: 'would not restart by themselves if their hosts failed',
   },
   'vm-watchdog-off': {
     vm: 'watchdog-off',

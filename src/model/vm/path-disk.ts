@@ -1,6 +1,6 @@
 // A disk that is not an object of the store: an existing file or block device on storage that every host sees under the
 // same path. Holdfast neither creates nor removes it, and does not replicate it. It only starts a guest with the disk,
-// under the lock of the VM's namespace object (docs/internals/decisions/0012-disks-on-shared-storage.md).
+// under the lock of the VM's namespace object (docs/internals/protocols/shared-disks.md).
 
 import { aboutVm, type Statement } from '../errors.ts';
 import { limits } from '../limits.ts';
@@ -15,6 +15,8 @@ export interface PathDisk extends DiskSettings {
   readonly name: string;
   readonly path: string;
   readonly format: DiskFormat;
+  /** Its VM restarts without a proof that the former guest cannot write any more, and takes no lock on it. */
+  readonly unfenced?: true;
   /** What the path named when the VM got the disk. Absent: no host has recorded that yet. */
   readonly identity?: PathIdentity;
 }

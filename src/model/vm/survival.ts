@@ -8,6 +8,7 @@ export const survivalCauses = [
   'storage',
   'no-host',
   'contested',
+  'fence',
 ] as const;
 
 export interface Survival {

@@ -93,6 +93,7 @@ export function safetyWord(vm: Vm): VmWord {
   if (isDown(vm) && !spec.protected) return ['unprotected', 'neutral'];
   if (cause === 'no-host') return ['no failover', 'danger'];
   if (cause === 'disarmed') return ['HA disarmed', 'warning'];
+  if (cause === 'fence') return ['manual failover', 'warning'];
   if (cause === 'contested') return ['may lack room', 'warning'];
   if (storage === 'degraded') return ['degraded', 'warning'];
   const neverRuns = spec.template === true || spec.standby !== undefined;

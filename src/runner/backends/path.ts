@@ -1,5 +1,4 @@
-// Disks at paths. Holdfast creates and removes only the files of its own moves, which have a draft. Such a disk is fenced
-// only by pausing its guest (docs/internals/decisions/0012-disks-on-shared-storage.md).
+// Disks at paths. Holdfast creates and removes only the files of its own moves, which have a draft. path-fence.ts fences them.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';

@@ -15,6 +15,7 @@ import type { MoveGarbage } from '../disk-changes/garbage.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
+import type { PathFence } from '../path-fence.ts';
 import { SettleTimeout } from '../settle-timeout.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
 import { CopyPace } from './copy-pace.ts';
@@ -27,6 +28,7 @@ export interface LiveParts {
   readonly backendOf: BackendOf;
   readonly teardown: Teardown;
   readonly garbage: MoveGarbage;
+  readonly pathFence: PathFence;
 }
 
 interface CopyingGuest extends RunningGuest {
@@ -96,6 +98,11 @@ export class LiveMoves {
       });
     }
     const spare = await move.createTarget(backendOf, sizeBytes);
+    if (spare.draft !== undefined)
+      await this.#parts.pathFence.addDisk(running.entry, {
+        name: move.source.name,
+        path: spare.draft,
+      });
     const target = await backendOf(spare.disk).openForGuest(running, spare, (error) => {
       if (move.mayBeCommitted) this.#kill(running.entry, error);
       else move.fail(error);

@@ -185,7 +185,7 @@ export class MigrationTarget {
 
   async #commit(commit: Commit): Promise<number> {
     const { self, storage, clock } = this.#context;
-    const { vms, teardown } = this.#parts;
+    const { vms, teardown, pathFence } = this.#parts;
     const taken: { entry: LocalVm | null } = { entry: null };
     try {
       // While the source can still take the guest back, refuse all that is known to fail.
@@ -196,10 +196,12 @@ export class MigrationTarget {
         throw new HoldfastError('conflict', `${self} cannot resume the guest`);
       }
       this.#reached('migration.taking');
-      await storage.takeOverLock(receiver.ticket, (epoch) => {
+      const onTaken = (epoch: Epoch): void => {
         taken.entry = this.#addEntry(epoch);
         this.#reached('migration.taken');
-      });
+      };
+      const writers = pathFence.afterTransfer(receiver.guest, this.request.spec);
+      await storage.takeOverLock(receiver.ticket, onTaken, writers);
       const entry = taken.entry as LocalVm;
       await this.#activate(entry, receiver, commit);
     } catch (error) {
@@ -313,6 +315,7 @@ export class MigrationTarget {
       await this.#parked?.close().catch((error: unknown) => log.debug(String(error)));
       for (const base of this.#bases.splice(0)) await base.close();
       this.#parts.vms.unreserve(vm);
+      this.#parts.pathFence.review([vm]);
       this.#end();
     })();
     return this.#discarding;

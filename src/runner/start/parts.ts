@@ -8,6 +8,7 @@ import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
 import type { LocalVms } from '../local-vms.ts';
+import type { PathFence } from '../path-fence.ts';
 import type { Teardown } from '../teardown.ts';
 import type { Admission } from './admission.ts';
 import type { PrestartedGuests } from './prestarted-guests.ts';
@@ -17,6 +18,7 @@ export interface StartParts {
   readonly admission: Admission;
   readonly prestartedGuests: PrestartedGuests;
   readonly writers: ImageWriters;
+  readonly pathFence: PathFence;
   readonly backendOf: BackendOf;
   readonly teardown: Teardown;
   readonly fencing: Fencing;

@@ -14,7 +14,7 @@ import { isImageOf } from '../../model/storage/backing.ts';
 import { presentRules } from '../../model/vm/card-state.ts';
 import { swapOf } from '../../model/vm/swap.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
-import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
+import { isScratch, pathDisks, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.ts';
@@ -33,6 +33,7 @@ import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { renewScratchDisks } from '../disk-changes/scratch.ts';
 import { formatSwap, renewSwap } from '../disk-changes/swap.ts';
 import type { LocalVm } from '../local-vms.ts';
+import type { PathGrant } from '../path-fence.ts';
 import { discardLostSavedMemory } from '../saved-memory/record.ts';
 import { Resume } from '../saved-memory/resume.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
@@ -60,6 +61,8 @@ interface Start {
   readonly needsImagesAlone: boolean;
   /** Set under the lock, if the VM is suspended. */
   resume?: Resume;
+  /** Set before the launch, if the VM has disks at paths. */
+  paths?: PathGrant;
 }
 
 export class Starter {
@@ -103,6 +106,8 @@ export class Starter {
     let epoch: Epoch | null = null;
     try {
       await admission.assertResources(view);
+      const proof = this.#parts.pathFence.assertProofInSight(view);
+      if (proof !== undefined) await proof;
       const check = admission.startCheck(vm, options);
       if (check !== undefined) await check;
 
@@ -191,7 +196,7 @@ export class Starter {
   }
 
   async #openAndLaunch(start: Start, epoch: Epoch): Promise<Guest> {
-    const { disks, prestartedGuests, writers } = this.#parts;
+    const { disks, prestartedGuests, writers, pathFence } = this.#parts;
     const { entry, view } = start;
     const { vm, name } = view;
     await prestartedGuests.makeWayFor(vm);
@@ -205,9 +210,10 @@ export class Starter {
       await formatSwap(this.#context, { vm, name, epoch }, entry.disks);
     const spec = this.#specOf(start);
     for (const disk of layeredImages(spec)) await serveToGuest(this.#context, entry, disk);
+    if (pathDisks(spec.disks).length > 0) start.paths = await pathFence.grant(entry, spec);
     const usesCeph = rbdDisks(spec.disks).length + writers.listed(vm).length > 0;
     const tracks = this.#parts.tracker.forStart(vm, epoch);
-    if (usesCeph || tracks.length > 0) {
+    if (usesCeph || tracks.length > 0 || start.paths?.confirm) {
       return this.#launchHeld(start, epoch, spec, entry.disks, { usesCeph, tracks });
     }
     return this.#launch(start, epoch, spec, entry.disks);
@@ -255,7 +261,9 @@ export class Starter {
     const deadlineMs = this.#deadlineToLaunch(start, epoch);
     const bases = [...start.entry.relays.values()].flatMap(({ base }) => base?.served ?? []);
     const opened = { disks: [...disks.disks, ...bases], missing: disks.missing };
-    const launch = { vm: start.view.vm, epoch, ...launchOf(spec, opened, backendOf), deadlineMs };
+    const lockless = start.paths && { locklessDisks: start.paths.locklessDisks };
+    const machine = { ...launchOf(spec, opened, backendOf), ...lockless };
+    const launch = { vm: start.view.vm, epoch, ...machine, deadlineMs };
     const leaseDeadline = () => (start.entry.isLost ? null : storage.leaseDeadline(launch.vm));
     const hasDevices = requestsOf(spec).length > 0;
     const forDevices = hasDevices && { leaseDeadline, reservations: start.reservations };
@@ -280,7 +288,7 @@ export class Starter {
     return deadlineMs;
   }
 
-  /** Lets the guest begin only when it has its dirty bitmaps, and the record lists its Ceph clients. */
+  /** Lets the guest begin only when it has its dirty bitmaps and its NFS 4 locks, and the record lists its Ceph clients. */
   async #launchHeld(
     start: Start,
     epoch: Epoch,
@@ -289,8 +297,10 @@ export class Starter {
     { usesCeph, tracks }: { readonly usesCeph: boolean; readonly tracks: readonly Track[] },
   ): Promise<Guest> {
     const { entry, view, cancellation } = start;
+    const confirmPaths = start.paths?.confirm;
+    const mustWait = tracks.length > 0 || confirmPaths !== undefined;
     const launch = async (): Promise<Guest> => {
-      const guest = await this.#launch(start, epoch, spec, disks, tracks.length > 0);
+      const guest = await this.#launch(start, epoch, spec, disks, mustWait);
       entry.guest = guest; // the teardown of a failed start kills it, and its lease reaches its guard
       const deadlineMs = this.#context.storage.leaseDeadline(view.vm);
       if (deadlineMs !== null && !entry.isLost) guest.extend(deadlineMs);
@@ -298,8 +308,9 @@ export class Starter {
     };
     const guest = await (usesCeph ? this.#launchOnCeph(start, epoch, spec, launch) : launch());
     if (tracks.length > 0) await this.#parts.tracker.continueAtStart(guest, tracks);
+    if (confirmPaths !== undefined) await confirmPaths(guest);
     cancellation.assertMay('run');
-    const isHeld = tracks.length + directImages(spec).length > 0;
+    const isHeld = mustWait || directImages(spec).length > 0;
     if (isHeld && !start.resume) await guest.begin?.();
     return guest;
   }

@@ -75,6 +75,19 @@ export const hostSteps = {
       return texts.length === 0 ? 'there are no VMs' : texts.join('; ');
     },
   }),
+  fenceAgent: simulatorStep({
+    keys: { host },
+    text: ({ host }) => `an administrator gives ${host} a fence agent`,
+    apply: ({ host }, stage) => stage.host(host).addFenceAgent(),
+  }),
+  confirmOff: simulatorStep({
+    keys: { host, via },
+    text: ({ host, via }) => `an administrator states that ${host} is off${at(via)}`,
+    request: async ({ host }, manager) => {
+      const { vms } = await manager.confirmOff(host);
+      return `that frees ${vms.join(', ') || 'no VM'}`;
+    },
+  }),
   removeHost: simulatorStep({
     keys: { host, via },
     text: ({ host, via }) => `an administrator removes ${host} from the cluster${at(via)}`,

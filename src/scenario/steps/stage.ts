@@ -45,7 +45,11 @@ export interface SimulatedStage extends Stage {
       line: { readonly delayMs: number; readonly bitsPerSecond?: number },
     ): void;
   };
-  host(name: string): StageHost & { freezeFor(ms: number): void; setClock(aheadMs: number): void };
+  host(name: string): StageHost & {
+    freezeFor(ms: number): void;
+    setClock(aheadMs: number): void;
+    addFenceAgent(): void;
+  };
   device(on: OnDevice): SimulatedDevice;
   poolDevices(host: string, pool: string): { pullOne(): void; plugOne(): void };
   uplinks(host: string): {

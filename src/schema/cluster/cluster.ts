@@ -1,6 +1,6 @@
 // Schemas of hosts, the cluster's status, failover timelines and events.
 
-import { Type } from 'typebox';
+import { type Static, Type } from 'typebox';
 import { encryptions } from '../../model/device.ts';
 import { AuditSchema } from '../access/access.ts';
 import {
@@ -57,6 +57,12 @@ export const HostQuerySchema = Type.Object({
 export const HostRemovalSchema = closed({
   force: queryFlag('Remove the host even if data may be lost with it.'),
 });
+
+export const HostOffSchema = closed({
+  host: text('Name of the host.'),
+  vms: field(Type.Array(Type.String()), 'The VMs whose guests on that host now count as ended.'),
+});
+export type HostOffReply = Static<typeof HostOffSchema>;
 
 const Fullness = Type.Enum(['ok', 'nearFull', 'full']);
 

@@ -14,6 +14,7 @@ import {
   number,
   objectOrNull,
   objects,
+  optional,
   text,
   textOrNull,
   texts,
@@ -30,6 +31,7 @@ const Host = closed({
   isDraining: boolean('It is in maintenance or is shutting down.'),
   capacity: field(Size, 'What it has for guests; 0 if that is unknown.'),
   accelerator: textOrNull('Such as `kvm`.'),
+  hasFenceAgent: optional(Type.Literal(true), 'It has a fence agent.'),
   poolDevices: Type.Optional(
     field(
       Type.Record(Type.String(), Type.Number()),
@@ -78,6 +80,10 @@ const Vm = closed({
   nextPci: Type.Optional(texts('Those of its next start. Absent: the same.')),
   usb: Type.Optional(texts('The pools of its USB devices, as in its definition.')),
   usesCeph: boolean('It has a disk on Ceph.'),
+  fencedPath: optional(
+    closed({ disk: text('Its name.'), hasLock: boolean('All such disks are under NFS 4 locks.') }),
+    'A disk at a path for which a restart needs a proof.',
+  ),
   objects: field(Type.Array(StoredObject), 'The objects that it requires.'),
   quorums: field(Type.Array(Quorum), 'What must survive for these to be accessible.'),
 });

@@ -21,7 +21,7 @@ import { CloudInitChange, NicChange, NicRequests } from './devices.ts';
 import { diskSettings } from './machine.ts';
 import { changeSchemas, settingSchemas } from './settings.ts';
 import type { VmReply } from './vm.ts';
-import { VmRequestSchema } from './vm-request.ts';
+import { diskKeys, VmRequestSchema } from './vm-request.ts';
 
 function removable<Schema extends TSchema>(schema: Schema, expected: string) {
   return optional(orNull(schema, expected), 'As at creation; null removes the setting.');
@@ -36,6 +36,7 @@ const DiskChange = closed({
     Type.Null(),
     'For a disk at a path that you have replaced: the VM takes what the path names now. Needs the role `admin`.',
   ),
+  unfenced: diskKeys.unfenced,
   serial: removable(diskSettings.serial, 'a serial number'),
   limits: optional(
     orNull(limitsSchema(orNull(Iops), orNull(Bandwidth)), 'limits'),

@@ -74,12 +74,17 @@ export const diskKeys = {
   ),
   path: optional(
     DiskPath,
-    'An existing file or block device on shared storage, at the same path on every host. Holdfast does not replicate, fence or remove it.',
+    'An existing file or block device on shared storage, at the same path on every host. Holdfast does not replicate or remove it.',
   ),
   format: optional(
     DiskFormat,
     'Format of the file at `path`.',
     '`qcow2` for `*.qcow2`, else `raw`',
+  ),
+  unfenced: optional(
+    Flag,
+    "With `path`: restart the VM without a proof that its former guest has ended. That guest's late writes can then damage the disk.",
+    '`false`',
   ),
   storage: optional(
     marked('storage', Name),

@@ -109,6 +109,10 @@ const DiskSpec = Type.Union([
       Type.Array(Type.String()),
       'Ids of the file or device. The VM starts only on a host where the path has one of them.',
     ),
+    unfenced: optional(
+      Type.Literal(true),
+      'The VM restarts without a proof that its former guest has ended.',
+    ),
     ...diskSettings,
   }),
   closed({

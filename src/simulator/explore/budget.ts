@@ -362,6 +362,8 @@ function isDisturbance({ kind }: StepKind): boolean {
     'unpinDisks',
     'imageDisk',
     'setClock',
+    'fenceAgent',
+    'confirmOff',
     'startAgent',
     'ignoreUnplug',
     'prepareRestart',

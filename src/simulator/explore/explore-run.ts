@@ -257,6 +257,7 @@ function recover(
   while (world.nowMs() < endMs) {
     advance(world, world.nowMs() + lookEachMs, isBroken);
     switchOffRemoved(world);
+    confirmOff(world, plan);
     endUnheardHangs(world, plan.scenario);
     if (isBroken()) return [];
     if (problems().length === 0) {
@@ -318,6 +319,14 @@ function hasPause(world: World): boolean {
 /** An administrator switches off hosts that were removed; the last removal may end after the faults have stopped. */
 function switchOffRemoved(world: World): void {
   for (const machine of world.machines) if (isRemoved(world, machine)) machine.cutPower();
+}
+
+/** The VMs on shared storage would otherwise wait for hosts that never return. */
+function confirmOff(world: World, { scenario }: Plan): void {
+  if (scenario.vms.every(({ storage }) => storage !== 'shared')) return;
+  const off = world.machines.filter(({ isPowered }) => !isPowered);
+  for (const { name: host } of off)
+    void applyUnannounced(world, { kind: 'confirmOff', host, via: null });
 }
 
 function isRemoved({ machines }: World, { name }: Machine): boolean {

@@ -73,6 +73,8 @@ export class Faults implements Observer {
   }
 
   apply(step: StepKind, struckAt: FaultPoint['point'] | null = null): void {
+    // The administrator has looked at the machine.
+    if (step.kind === 'confirmOff' && this.#world.machine(step.host).isPowered) return;
     const admitted = this.#budget.admit(this.#aimed(step));
     if (admitted === null) return;
     this.done.push({ atMs: this.#world.nowMs(), step: admitted, struckAt });

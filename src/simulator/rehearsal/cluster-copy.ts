@@ -3,6 +3,7 @@
 import { isBroken } from '../../ha/capacity/failure-model.ts';
 import { haLimits } from '../../ha/limits.ts';
 import { isError } from '../../model/errors.ts';
+import { fenceTimings } from '../../model/ha/fence-agent.ts';
 import type { HostId } from '../../model/ids.ts';
 import { majority } from '../../model/record.ts';
 import type { Scenario, Step, StepKind } from '../../scenario/scenario.ts';
@@ -92,6 +93,10 @@ export class ClusterCopy implements Observer {
     const forMs = this.model.vms.some(hasRetreated) ? 1.5 * retreatDelayMs : 0;
     if (scenario.steps.length > 0) yield* this.run(scenario.steps, forMs);
     yield* advance(world.time, haLimits.placementKeptMs);
+    // A daemon that has just started agrees to no fence.
+    const usesAgents =
+      this.model.hosts.some((it) => it.hasFenceAgent) && this.vms.some((it) => it.fencedPath);
+    if (usesAgents) yield* advance(world.time, fenceTimings.promiseMs);
   }
 
   get problems(): string[] {
@@ -189,7 +194,8 @@ export class ClusterCopy implements Observer {
     const { time, machines } = this.world;
     const isMigrating = machines.some(({ incoming }) => incoming.size > 0);
     if (this.stuck().length === 0 && !isMigrating) return true;
-    if (time.now() - this.#changedAtMs < quietMs) return false;
+    const fenceMs = this.stuck().some(({ fencedPath }) => fencedPath) ? haLimits.nfsLockWaitMs : 0;
+    if (time.now() - this.#changedAtMs < quietMs + fenceMs) return false;
     // The wait for a VM that stays down has a time limit.
     const waiting = machines.flatMap(({ host }) => host?.manager.status().waiting ?? []);
     if (waiting.every(({ reason }) => reason !== 'dependency')) return true;

@@ -6,6 +6,7 @@ import { byHand, run } from '../../model/facts/advice.ts';
 import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
 import type { HostId } from '../../model/ids.ts';
 import { requiredDevices } from '../../model/passthrough/counts.ts';
+import { fenceRemedies } from '../../model/storage/path-writers.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { ModelVm } from '../../schema/cluster/model.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
@@ -188,6 +189,9 @@ function* explain(copy: ClusterCopy, vm: ModelVm): Script<Weakness> {
   if (cause === 'requirement')
     return { cause, text: 'no suitable host would be left', cures: [provide] };
   const text = why?.findings[0]?.obstacle ?? summary.replace(/\.$/, '');
+  const [host] = why?.findings[0]?.hosts ?? [];
+  if (cause === 'fence' && host !== undefined && vm.fencedPath)
+    return { cause, text, cures: fenceRemedies(vm.name, vm.fencedPath.disk, host) };
   return { cause, text, cures: cause === 'capacity' || cause === 'rule' ? [provide] : [] };
 }
 

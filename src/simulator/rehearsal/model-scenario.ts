@@ -72,6 +72,8 @@ function reserveOf({ siteFailure, ...rest }: Reserve, { hosts }: ClusterModel): 
 function initialSteps({ hosts, vms, isDisarmed, timingProfile }: ClusterModel): StepKind[] {
   const steps: StepKind[] = [];
   const via = null;
+  for (const { name: host, hasFenceAgent } of hosts)
+    if (hasFenceAgent) steps.push({ kind: 'fenceAgent', host });
   for (const { name: host, isUp } of hosts) if (!isUp) steps.push({ kind: 'crash', host });
   for (const { name: host, isUp, isDraining } of hosts) {
     if (isUp && isDraining) steps.push({ kind: 'maintenance', host, on: true, force: true, via });
@@ -147,6 +149,7 @@ function vmOf(vm: ModelVm, hosts: readonly ModelHost[], names: ReadonlySet<strin
     ...(vm.pci && { pci: vm.pci }),
     ...(vm.usb && { usb: vm.usb }),
     ...storageOf(vm, hosts),
+    ...(vm.fencedPath ? { mount: vm.fencedPath.hasLock ? 'nfs4' : 'san' } : { unfenced: true }),
   };
 }
 
@@ -163,7 +166,7 @@ function storageOf(
   const all = objects.filter(({ disk }) => disk !== null).map((it) => layoutOf(it, hosts));
   const layouts = [...new Map(all.map((it) => [JSON.stringify(it), it])).values()];
   const disks = layouts
-    .slice(0, limits.maxDisks - 1)
+    .slice(0, limits.maxDisks - 2)
     .map((it, index) => ({ ...it, name: `disk${index}` }));
   const failuresToTolerate = Math.max(...objects.map((it) => it.failuresToTolerate));
   const namespace = objects

@@ -236,14 +236,20 @@ export function requestOf(vm: ScenarioVm): VmRequest {
   // Without disk objects, the namespace object always has three voters.
   const hosts = isOnlyOnCeph(vm) && vm.components?.length !== 3 ? null : vm.components;
   const named = Object.entries(vm.objects).map(([object, hosts]) => [object, hosts.map(hostId)]);
-  const shared = vm.disksBytes.map((_, index) => ({ path: `/shared/${vm.name}/disk${index}` }));
+  const atPath = (name: string) => ({
+    path: `/${vm.mount ?? 'shared'}/${vm.name}/${name}`,
+    ...(vm.unfenced && { unfenced: true }),
+  });
+  const shared = vm.disksBytes.map((_, index) => atPath(`disk${index}`));
+  const own = ownDisksOf(vm);
+  const mixed = { ...own, disks: [...own.disks, ...(vm.mount ? [atPath('extra')] : [])] };
   const nics = [
     ...(vm.networks ?? []).map(({ bridge, vlan }) => (vlan === 0 ? { bridge } : { bridge, vlan })),
     ...(vm.suitableHosts ? [{ bridge: bridgeOf(vm.suitableHosts) }] : []),
   ];
   return {
     ...basicRequestOf(vm),
-    ...(vm.storage === 'shared' ? { disks: shared } : ownDisksOf(vm)),
+    ...(vm.storage === 'shared' ? { disks: shared } : mixed),
     ...(nics.length > 0 && { nics }),
     ...(vm.pci && { pci: [...vm.pci] }),
     ...(vm.usb && { usb: [...vm.usb] }),

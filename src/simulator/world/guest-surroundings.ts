@@ -1,6 +1,7 @@
 // Connects the guests of a simulated machine, and other users of its disks, to that machine and to the world.
 
 import type { GuestLaunch } from '../../ports/guests.ts';
+import { FileClient } from './disk/file-client.ts';
 import type { GuestSurroundings, VirtualGuest } from './guest/guest.ts';
 import type { DisksOfVm, ProgramSurroundings } from './guest/program.ts';
 import type { Machine, Surroundings } from './machine.ts';
@@ -12,8 +13,13 @@ export function guestSurroundings(
   clock: MachineClock,
   launch: GuestLaunch,
 ): GuestSurroundings {
+  const { boots } = machine;
   return {
     ...programSurroundings(world, machine, launch),
+    fileClient: new FileClient(world.time, {
+      hasEnded: () => !machine.isPowered || machine.boots !== boots,
+      reachesStorage: () => world.reachesSharedStorage(machine.name),
+    }),
     host: machine.name,
     ceph: world.ceph,
     passthrough: machine.passthrough,

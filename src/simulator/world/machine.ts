@@ -124,7 +124,8 @@ export interface Surroundings {
   };
   load(name: string): GuestLoad;
   /** The shared disk at this path, for a guest of the VM; created when it is first asked for. */
-  sharedDisk(path: string, vm: VmId): SharedDisk;
+  sharedDisk(path: string, vm?: VmId): SharedDisk;
+  reachesSharedStorage(host: HostId): boolean;
   notify<Event extends keyof Observer>(event: Event, ...news: News<Event>): void;
   logged(machine: Machine, room: string, message: string): void;
   tell(message: string): void;
@@ -295,6 +296,7 @@ export class Machine {
       streams: this.streams,
       surroundings: (launch) => world.wiring.guestSurroundings(world, this, this.#clock, launch),
       machine: (name) => world.machine(name),
+      pathLock: (path) => world.sharedDisk(path).lockState,
       usedBlocks: (disk) => world.usedBlocks(disk),
       streamTo: (target) => world.streamBetween(this.name, target),
     });
@@ -354,6 +356,20 @@ export class Machine {
       hasExited: (vm) => (this.guests.get(vm)?.state ?? 'exited') === 'exited',
       killDaemon: () => this.#failed('is killed by its keeper'),
     });
+  }
+
+  /** Does nothing without a daemon. */
+  addFenceAgent(): void {
+    const { name } = this;
+    const agent = {
+      id: name,
+      agent: 'fence_redfish' as const,
+      address: name,
+      username: 'admin',
+      password: 'secret',
+      options: {},
+    };
+    void this.host?.settings.set('fenceAgent', agent, name).catch(() => undefined);
   }
 
   killKeeper(): void {

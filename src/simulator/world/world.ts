@@ -215,13 +215,21 @@ export class World implements Surroundings {
     this.#truths.get(record.vm)?.noteInstant(false);
   }
 
-  sharedDisk(path: string, vm: VmId): SharedDisk {
+  sharedDisk(path: string, vm?: VmId): SharedDisk {
     const disk = this.#sharedDisks.getOrInsertComputed(path, () => {
       const random = this.random.stream(`shared disk ${path}`);
-      return new SharedDisk(this.time, random, (text) => this.notify('staleWrite', path, text));
+      const onStaleWrite = (text: string) => this.notify('staleWrite', path, text);
+      return new SharedDisk(this.time, random, onStaleWrite, path);
     });
-    disk.passTo(vm);
+    if (vm !== undefined) disk.passTo(vm);
     return disk;
+  }
+
+  /** The cable of the storage network also leads to the shared storage. It counts as pulled if it reaches no other host. */
+  reachesSharedStorage(host: HostId): boolean {
+    const others = this.machines.filter(({ name }) => name !== host);
+    const isPulled = others.every(({ name }) => !this.#hasCable('storage', host, name));
+    return this.machine(host).isPowered && (others.length === 0 || !isPulled);
   }
 
   /** Marks time 0: the set-up is complete. */

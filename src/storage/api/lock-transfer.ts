@@ -3,6 +3,7 @@
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { OpenDisks, OpenDisksOptions } from './disks.ts';
+import type { LockOptions } from './locks.ts';
 
 /** The right of one host to take over one lock, until its holder revokes it. */
 export interface TransferTicket {
@@ -40,7 +41,11 @@ export interface StorageLockTransfer {
   yieldLock(vm: VmId, epoch: Epoch): Promise<void>;
   /** On the target: takes the lock if the record still has the ticket, and calls `onTaken` once that is committed.
    * Resolves when the lease is valid. Rejects as `lock` does. */
-  takeOverLock(ticket: TransferTicket, onTaken: (epoch: Epoch) => void): Promise<void>;
+  takeOverLock(
+    ticket: TransferTicket,
+    onTaken: (epoch: Epoch) => void,
+    set?: LockOptions['set'],
+  ): Promise<void>;
   /** On the source: removes any ticket from the record, and then requests the lease again. Once this has resolved, no
    * target can take the lock with a ticket that it has used so far. Rejects with `fenced` if the lock is lost. */
   revokeTicket(vm: VmId, epoch: Epoch): Promise<void>;

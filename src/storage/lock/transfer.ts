@@ -8,6 +8,7 @@ import type { JsonValue } from '../../model/json.ts';
 import { isQuorum, type NamespaceRecord, votersOf } from '../../model/record.ts';
 import { detachedKey, runnerService, startedWithKey } from '../../model/vm/vm.ts';
 import type { TransferTicket } from '../api/lock-transfer.ts';
+import type { LockOptions } from '../api/locks.ts';
 import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
 import type { LockParts } from './parts.ts';
@@ -74,14 +75,19 @@ export class LockTransfer {
     });
   }
 
-  async takeOver(ticket: TransferTicket, onTaken: (epoch: Epoch) => void): Promise<void> {
+  async takeOver(
+    ticket: TransferTicket,
+    onTaken: (epoch: Epoch) => void,
+    set?: LockOptions['set'],
+  ): Promise<void> {
     const { self, log, probe, records, holder, locks } = this.#parts;
     const { vm } = ticket;
     await locks.whileTaking(vm, async () => {
       try {
-        const record = await records.changeNamespace(vm, (current) =>
-          transferred(current, ticket, self),
-        );
+        const record = await records.changeNamespace(vm, (current) => {
+          const taken = transferred(current, ticket, self);
+          return set === undefined ? taken : withMetadata(taken, set.service, set.key, set.value);
+        });
         const { epoch } = record.lock;
         probe.reached({ at: 'lock.taken', vm, epoch, byHa: false });
         onTaken(epoch);

@@ -92,6 +92,11 @@ const cases: Record<IrreversibleCommand, () => Promise<Case>> = {
     await host.crash('host-3');
     return [host, 'host remove host-3', /may only be rebooting.*reinstallation/];
   },
+  async 'host confirm-off'() {
+    const host = await served();
+    await host.crash('host-3');
+    return [host, 'host confirm-off host-3', /host-3 is off.*late writes/];
+  },
   'host remove-device': async () => [
     await served(new Cluster({ hosts: 3, devices: fastDevices })),
     'host remove-device host-1 nvme --force',

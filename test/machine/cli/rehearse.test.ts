@@ -195,7 +195,7 @@ it('copies the master, settings, missing hosts and external disks, and no secret
   await api.runVm('rbd', 'host-2', {
     disks: [{ sizeBytes: 4 * MiB, storage: 'ceph' }, { sizeBytes: 4 * MiB }],
   });
-  await api.runVm('nfs', 'host-2', { disks: [{ path: '/shared/nfs' }] });
+  await api.runVm('nfs', 'host-2', { disks: [{ path: '/shared/nfs', unfenced: true }] });
   await api.manager.ha.setTimingProfile('fast');
   await api.manager.maintenance.set('host-4', { on: true });
   await api.crash('host-5');
@@ -220,6 +220,22 @@ it('copies the master, settings, missing hosts and external disks, and no secret
     cause: 'disarmed',
     cures: [{ command: 'holdfast ha arm' }],
   });
+});
+
+it('knows which VMs on shared storage restart by themselves, and when', async () => {
+  const api = await served();
+  await api.runVm('lun', 'host-2', { disks: [{ sizeBytes: 4 * MiB }, { path: '/dev/lun' }] });
+  await api.runVm('nfs', 'host-2', { disks: [{ path: '/nfs4/a.img' }] });
+  const [lun, nfs] = (await rehearsed(api, 'host:host-2')).vms;
+  expect(lun).toMatchObject({ outcome: 'down', weakness: { cause: 'fence' } });
+  expect(lun?.weakness?.cures[0]?.command).toContain('holdfast host fence-agent set host-2');
+  expect(nfs?.runsAfterMs).toBeGreaterThan(85_000);
+
+  api.cluster.machine('host-2').virtual.addFenceAgent();
+  await api.cluster.run(5000);
+  const [fenced] = (await rehearsed(api, 'host:host-2')).vms;
+  expect(fenced?.outcome).toBe('restarted');
+  expect(fenced?.runsAfterMs).toBeLessThan(30_000);
 });
 
 it('finds that faults of the storage network interrupt guests, and cures that with the second path', async () => {

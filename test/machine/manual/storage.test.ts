@@ -41,7 +41,14 @@ it('operating/disk-identity.md', async () => {
 });
 
 it('operating/shared-storage.md', async () => {
-  await (await manual('operating/shared-storage.md')).rest();
+  const { prepare, next, rest, crash, cluster } = await manual('operating/shared-storage.md');
+  await next('vm create');
+  await next('disk list');
+  await prepare('vm start old --on h3');
+  await cluster.run(5000);
+  await crash('h3');
+  await cluster.run(20_000);
+  await rest();
 });
 
 it('operating/recovery.md', async () => {

@@ -135,8 +135,8 @@ name: Disks at a path, one host cut off, then one dead
 duration: 30s
 cluster: {hosts: 3, guest: process}
 vms:
-  - {name: cut, on: h1, storage: shared, memory: 32MiB, disks: [4MiB], affinity: {hosts: [h1, h3], required: true}}
-  - {name: dead, on: h2, storage: shared, memory: 32MiB, disks: [4MiB], affinity: {hosts: [h2, h3], required: true}}
+  - {name: cut, on: h1, storage: shared, unfenced: true, memory: 32MiB, disks: [4MiB], affinity: {hosts: [h1, h3], required: true}}
+  - {name: dead, on: h2, storage: shared, unfenced: true, memory: 32MiB, disks: [4MiB], affinity: {hosts: [h2, h3], required: true}}
 steps:
   - {at: 1s, isolate: h1, network: both}
   - {at: 13s, heal: all}

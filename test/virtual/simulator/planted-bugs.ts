@@ -217,6 +217,14 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     seed: 3,
   },
   {
+    name: 'silent host that counts as a proof',
+    why: 'its kernel sends a write to shared storage after the next guest has started',
+    file: 'runner/path-fence.ts',
+    find: ".catch(() => 'ending');",
+    replace: ".catch(() => 'ended');",
+    foundBy: lateWrites,
+  },
+  {
     name: 'take-over that skips the disks epoch',
     why: 'a component lets an older epoch in again',
     file: 'storage/component/component.ts',

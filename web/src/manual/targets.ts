@@ -140,6 +140,7 @@ export const problemTargets: Readonly<Record<WarningCode | 'no-failover', string
   'vm-not-redundant': 'operating/storage.md#storage-policies-the-number-of-copies',
   'vm-out-of-space': 'operating/devices.md#full-devices',
   'vm-panicked': 'reference/failures.md#guest-panics',
+  'vm-needs-fence': 'operating/shared-storage.md#restart-after-a-host-failure',
   'vm-path-lost': 'operating/shared-storage.md#failures',
   'vm-path-unshared': 'operating/disk-identity.md',
   'vm-paused': 'operating/why.md#why-is-a-vm-down',

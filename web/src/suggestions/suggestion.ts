@@ -89,6 +89,11 @@ const offers: Partial<Record<ActionRoute, Offer>> = {
     'End the maintenance',
     'The hosts of site :site take VMs again, and those that they gave away return.',
   ),
+  'POST /v1/hosts/:host/confirm-off': offer(
+    'Confirm that :host is off',
+    'The VMs of :host that have disks on NFS or a SAN can start on other hosts.',
+    { warning: lossText('host confirm-off'), typeToConfirm: ':host' },
+  ),
   'DELETE /v1/hosts/:host': offer('Remove :host', ':host leaves the cluster for good.', {
     warning: lossText('host remove'),
     typeToConfirm: ':host',

@@ -13,6 +13,7 @@ import {
 } from '../../../schema/cluster/certificate.ts';
 import {
   HostInfoSchema,
+  HostOffSchema,
   HostQuerySchema,
   HostRemovalSchema,
   TokenSchema,
@@ -109,6 +110,14 @@ export const hostRoutes = {
     body: RestartRequestSchema,
     reply: RestartPreparationSchema,
     auditAs: "prepare a restart of this host's daemon",
+  },
+  'POST /v1/hosts/:host/confirm-off': {
+    role: 'admin',
+    summary: 'State that a host is off.',
+    details:
+      'Its VMs with disks at paths can then start on other hosts. If the host is only cut off, late writes of its guests can damage those disks. A host that answers is refused.',
+    operationId: 'confirmHostOff',
+    reply: HostOffSchema,
   },
   'DELETE /v1/hosts/:host': {
     role: 'admin',

@@ -57,6 +57,7 @@ export function hostHandlers(
       commands.rotateCertificate(params.host),
     'POST /v1/host/prepare-restart': ({ body }) =>
       manager.prepareRestart(body.forMs ?? limits.defaultRestartMs),
+    'POST /v1/hosts/:host/confirm-off': ({ params }) => manager.confirmOff(params.host),
     'DELETE /v1/hosts/:host': ({ params, query }, reply) =>
       replyAfterTask(manager, reply, (user) =>
         removeHostTask(manager, user, params.host, { force: query.force === 'true' }),

@@ -19,9 +19,10 @@ import {
 import { timingProfileOf } from '../../../model/settings/timing-profile.ts';
 import { unmetRequirement } from '../../../model/vm/capabilities.ts';
 import { settingValue } from '../../../model/vm/settings/values.ts';
-import { objectDisks, rulesOf } from '../../../model/vm/vm.ts';
+import { objectDisks, pathDisks, rulesOf } from '../../../model/vm/vm.ts';
 import { forEachOf, type Work } from '../../../ports/slices.ts';
 import type { ClusterModel, ModelHost, ModelVm } from '../../../schema/cluster/model.ts';
+import { diskWithoutLock } from '../../../storage/api/path-writer-lists.ts';
 import { sortedByName } from '../../name-order.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 import { isOnHaNetwork } from '../../services/vm/views.ts';
@@ -89,7 +90,7 @@ function poolDevicesOf({ offer, running }: HaHostView): PoolCounts | undefined {
     .reduce((counts, { pool }) => added(counts, { [pool]: 1 }), offer?.poolDevices);
 }
 
-function hostsOf({ ha, storage, timings, isWitness }: VmContext): ModelHost[] {
+function hostsOf({ ha, storage, timings, isWitness, fenceAgents }: VmContext): ModelHost[] {
   const stores = new Map(storage.hosts().map((it) => [it.host, it]));
   return ha.hosts().map((view) => {
     const { host, cpus } = view;
@@ -104,6 +105,7 @@ function hostsOf({ ha, storage, timings, isWitness }: VmContext): ModelHost[] {
       capacity: { cpus, memoryBytes: totalBytes(roomOf(view)) },
       accelerator: view.offer?.accelerator ?? null,
       ...(poolDevices && { poolDevices }),
+      ...(fenceAgents.has(host) && { hasFenceAgent: true }),
     };
   });
 }
@@ -127,6 +129,8 @@ function vmOf(
   const networks = networksOf(view.activeSpec.nics)
     .filter(({ bridge }) => !isPrivateBridge(bridge))
     .map(({ bridge, vlan }) => ({ bridge, vlan }));
+  const unlocked = host && diskWithoutLock(storage, vm, view.spec, host);
+  const path = unlocked ?? pathDisks(view.spec.disks).find(({ unfenced }) => !unfenced);
   const disks = objectDisks(view.spec.disks);
   const objects = storage.objects(vm).map((object) => ({
     disk: object.kind === 'disk' ? object.name : null,
@@ -154,6 +158,7 @@ function vmOf(
     ...(pci.join() !== nextPci.join() && { nextPci: [...nextPci] }),
     ...(usb && { usb: [...usb] }),
     usesCeph: requires?.images !== undefined,
+    ...(path && { fencedPath: { disk: path.name, hasLock: !unlocked } }),
     objects: objects.filter(({ disk }) => quorums.some((it) => it.disk === disk)),
     quorums,
   };

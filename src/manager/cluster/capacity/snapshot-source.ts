@@ -5,8 +5,16 @@ import type { HostId, VmId } from '../../../model/ids.ts';
 import type { HostContext } from '../../context/host.ts';
 
 export function snapshotSource(
-  { storage, ha, hostSites }: HostContext,
+  { storage, ha, hostSites, fenceAgents }: HostContext,
   starts: ReadonlyMap<VmId, HostId> = new Map(),
 ): SnapshotSource {
-  return { storage, hosts: ha.hosts(), targets: ha.targets(), sites: hostSites(), starts };
+  const hasFenceAgent = (host: HostId) => fenceAgents.has(host);
+  return {
+    storage,
+    hosts: ha.hosts(),
+    targets: ha.targets(),
+    sites: hostSites(),
+    starts,
+    hasFenceAgent,
+  };
 }

@@ -150,6 +150,7 @@ const lacks: Readonly<Record<Exclude<Loss, 'unprotected'>, string>> = {
   cpus: 'no other host has enough CPUs for it',
   rules: 'its rules or its hardware allow no other host',
   storage: 'no other host can use its Ceph storage',
+  fence: 'it waits until an admin states that the host is off, because the host has no fence agent',
 };
 
 function lackOf({ host, liveRestore }: VmInfo, loss: keyof typeof lacks): string {
@@ -188,7 +189,7 @@ function survivalOf(vm: VmInfo, ha: HaState, loss: Loss | undefined): Survival {
   // A restart that lacks a host outlasts the repair of a copy, so it is named first.
   const isByHost = fragile === null || (loss !== 'storage' && redundancy.state === 'degraded');
   if (loss !== undefined && loss !== 'unprotected' && loss !== 'contested' && isByHost)
-    return no('no-host', `if ${host} fails, ${lackOf(vm, loss)}`);
+    return no(loss === 'fence' ? loss : 'no-host', `if ${host} fails, ${lackOf(vm, loss)}`);
   if (fragile !== null) return fragile;
   if (protection.status !== 'protected') return no('pending', 'HA has not recorded its start yet');
   if (!ha.hasMaster) return no('pending', 'HA is electing a master, and restarts no VM until then');

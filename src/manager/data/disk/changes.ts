@@ -29,6 +29,7 @@ import type { DiskRequest } from '../../requests.ts';
 import { assertMayLock } from '../../services/dispatch/placement.ts';
 import { externalDisksOf } from '../../services/identity/identity.ts';
 import { knownFacts, sizedDisk } from '../../services/images/lookup.ts';
+import { assertNoFormerWriter } from '../../services/vm/former-guests.ts';
 import type { VmImport } from '../../services/vm/import.ts';
 import { assertAccessible } from '../../services/vm/in-use.ts';
 import { type Keeping, keepingFor, outcomeOf } from '../../services/vm/keeping.ts';
@@ -82,7 +83,10 @@ export function createDiskChanges(context: ManagerContext) {
     variant: 'remove',
     describe: ({ name }, { change }) => ({ title: `Remove ${name}/${change.remove}` }),
     async work({ vm }, { change }, { control }) {
-      const check = () => assertAsAsked(context, views.find(vm), change);
+      const check = () => {
+        assertAsAsked(context, views.find(vm), change);
+        assertNoFormerWriter(context, views.find(vm), change.remove);
+      };
       await runner.diskChanges.remove(vm, change.remove, control, check, change.bin);
       return { disk: change.remove, ...outcomeOf(context, vm, change.bin) };
     },

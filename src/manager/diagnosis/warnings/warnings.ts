@@ -49,6 +49,7 @@ import { projectWarnings } from './projects.ts';
 import { qemuWarnings } from './qemu.ts';
 import { ruleWarnings } from './rules.ts';
 import { settingWarnings } from './settings.ts';
+import { sharedDiskWarnings } from './shared-disks.ts';
 import { standbyWarnings, supersededWarnings } from './standbys.ts';
 import { storageWarnings } from './storages.ts';
 import { unreadableWarnings } from './unreadable.ts';
@@ -140,6 +141,7 @@ function sourcesOf(
         countHosts(context.members(), context.isWitness),
         hostsInService(context),
       ),
+    'shared disk': ({ vms }) => sharedDiskWarnings(context, vms),
     identity: ({ vms }) =>
       duplicateWarnings(storage, only ? [...vms, ...clashingWith(context, only)] : vms),
     project: ({ vms }) => projectWarnings(settings, vms),

@@ -13,10 +13,12 @@ import type { Timings } from '../../../model/limits.ts';
 import type { MemberFault } from '../../../model/passthrough/pool.ts';
 import { isDisarmed, type SettingValues } from '../../../model/settings/settings.ts';
 import { nextStartSpec } from '../../../model/snapshots/saved-memory.ts';
+import { type PathWriter, unproven } from '../../../model/storage/path-writers.ts';
 import { countHosts, type HostCount } from '../../../model/storage/shrinking.ts';
 import { type Warning } from '../../../model/warnings.ts';
 import { inSlices } from '../../../ports/slices.ts';
 import type { VmOutlook } from '../../../storage/api/inventory.ts';
+import { pathWritersOf } from '../../../storage/api/path-writer-lists.ts';
 import type { ObjectView, VmView } from '../../../storage/api/storage.ts';
 import type { AdmissionPreview } from '../../cluster/capacity/admission.ts';
 import type { Survivals } from '../../cluster/capacity/survival.ts';
@@ -61,6 +63,8 @@ export interface VmFacts {
   readonly hasLostVotes: boolean;
   /** What the requirement of encryption excludes, and those of these hosts that have a part of the VM on such a device. */
   readonly exclusion: { readonly text: string; readonly hosts: readonly HostId[] } | null;
+  /** Its former guests that may still write to its disks at paths. `agent`: a sentence on the fence agent. */
+  readonly writers: readonly (PathWriter & { readonly agent: string | null })[];
   readonly servedBy: string | null;
   /** By `disk serve`, which unlike a backup does not give way to a start. */
   readonly isExported: boolean;
@@ -148,6 +152,7 @@ export async function vmFacts(
     hasFoundReplicas: storage.hosts().some((it) => it.reachable && it.foundReplicas !== undefined),
     hasLostVotes: storage.lostVoters(view.vm).length > 0,
     exclusion: exclusionOf(context, view),
+    writers: formerWriters(context, view),
     servedBy: views.servedBy(view),
     isExported: noteOf(storage, view)?.disk !== undefined,
     failover: failoverOf(ha, view, survey),
@@ -168,6 +173,16 @@ export async function vmFacts(
     disarmed: isDisarmed(settings, at) ? settings.get('disarmed') : null,
     shutdown: settings.get('shutdown'),
   };
+}
+
+function formerWriters(context: ManagerContext, { vm, spec }: VmView): VmFacts['writers'] {
+  const { storage, fenceAgents } = context;
+  return unproven(pathWritersOf(storage, vm), spec).map((writer) => {
+    const { host, installation } = writer;
+    const hasAgent = fenceAgents.has(host) && context.installationOf(host) === installation;
+    const plan = `HA has the fence agent of ${host} switch it off, if no host hears it and most hosts agree`;
+    return { ...writer, agent: hasAgent ? (fenceAgents.problemOf(host) ?? plan) : null };
+  });
 }
 
 function exclusionOf({ storage }: ManagerContext, { vm }: VmView): VmFacts['exclusion'] {

@@ -16,6 +16,7 @@ import { finding, findingOf, inspectHosts, named, type Obstacle } from './findin
 import type { Failover, VmFacts } from './vm-facts.ts';
 import { about, hostObstacle, shutdownObstacle, storageObstacle } from './vm-obstacles.ts';
 import type { Verdict } from './vm-with-guest.ts';
+import { writerObstacle } from './writer-obstacle.ts';
 
 export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId } {
   const { view, info, servedBy, leaseLeftMs, survey } = facts;
@@ -176,6 +177,8 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
     case 'capacity':
       return waitsFor(hostObstacle(facts, wait.text));
     case 'storage': {
+      const writer = writerObstacle(facts);
+      if (writer !== null) return waitsFor(writer);
       const ceph = "Check Ceph's monitors, and that the storage's key may use `osd blocklist`";
       const actions = [
         ...(facts.need.requires?.images === undefined ? [] : [byHand(ceph)]),
@@ -309,6 +312,7 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
     shutdownObstacle(facts) ??
     storageObstacle(facts) ??
     cephObstacle(facts) ??
+    writerObstacle(facts) ??
     reserveObstacle(facts);
   if (obstacle !== null || start === null) {
     const what = obstacle ?? hostObstacle(facts, null);

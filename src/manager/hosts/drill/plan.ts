@@ -11,6 +11,7 @@ import { capitalised } from '../../../model/text/state-words.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import { atOnce } from '../../../ports/slices.ts';
 import type { DrillPlan, DrillSubject } from '../../../schema/cluster/drills.ts';
+import { diskWithoutLock } from '../../../storage/api/path-writer-lists.ts';
 import type { Capacity } from '../../cluster/capacity/capacity.ts';
 import { findHost, stopBlockers } from '../../cluster/maintenance/stop-check.ts';
 import { clusterStatus } from '../../diagnosis/status.ts';
@@ -143,6 +144,11 @@ async function hostRefusals(
   const lost = failures.flatMap((it) => it.lost).filter(({ cause }) => cause !== 'unprotected');
   if (lost.length > 0)
     return lost.map(({ name, text }) => `VM ${name} would not come back: ${text}`);
+  const fenced = context.storage
+    .vms()
+    .filter(({ vm, spec }) => spec.protected && diskWithoutLock(context.storage, vm, spec, host));
+  if (fenced.length > 0)
+    return fenced.map(({ name }) => `VM ${name} would restart only after ${host} is switched off`);
   // A stopped VM may be out of reach for a while, unless somebody is working on it.
   const inUse = context.storage
     .vms()

@@ -108,7 +108,7 @@ async function toStoredDisk(
   common: StoragePolicy,
   policies: PolicyResolver,
 ): Promise<DiskSpec> {
-  const { sizeBytes, policy, required, path, format, storage, image } = request;
+  const { sizeBytes, policy, required, path, format, unfenced, storage, image } = request;
   const key = `disks[${index}]`;
   const name = `disk${index}`;
   if (path !== undefined) {
@@ -126,8 +126,9 @@ async function toStoredDisk(
         `expected an absolute path of at most ${limits.maxPathLength} characters without \`.\`, \`..\`, empty segments or control characters, found ${JSON.stringify(path)}`,
       );
     }
-    return { name, path, format: format ?? formatOf(path) };
+    return { name, path, format: format ?? formatOf(path), ...(unfenced && { unfenced }) };
   }
+  if (unfenced) throw refused(`${key}.unfenced`, 'only a disk with a `path` can be unfenced');
   if (format !== undefined) throw refused(`${key}.format`, 'only a disk with a `path` has one');
   if (image !== undefined || (storage ?? builtInStorage) !== builtInStorage) {
     return toRbdDisk(request, key, name);

@@ -17,6 +17,7 @@ import type { VmRequest } from '../../requests.ts';
 import { runThere } from '../../services/forward/forwarding.ts';
 import type { ImageTask } from '../../services/images/sources.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
+import { fenceWarningOf } from '../../services/vm/former-guests.ts';
 import { finishedImport } from '../../services/vm/import.ts';
 import type { VmInfo } from '../../services/vm/info.ts';
 import { warned } from '../../services/vm/info.ts';
@@ -89,13 +90,19 @@ export function createVmRequests(context: ManagerContext) {
 function creationRequests(context: ManagerContext) {
   const { storage, views, forwarding } = context;
   const keys = new IdempotentCreation(storage);
-  function again(vm: VmId): VmInfo {
-    const texts = [sizeWarningOf(storage, vm), tooManyVmsText(storage.vmIds().length)];
+  function again(vm: VmId, fenceWarning: string | null = null): VmInfo {
+    const texts = [
+      sizeWarningOf(storage, vm),
+      tooManyVmsText(storage.vmIds().length),
+      fenceWarning,
+    ];
     return texts.reduce(
       (info, text) => (text === null ? info : warned(info, text, [])),
       views.again(vm),
     );
   }
+  const created = async (vm: VmId): Promise<VmInfo> =>
+    again(vm, await fenceWarningOf(context, views.find(vm).spec));
   /** A retry does not follow its VM into another project. */
   function replayed({ project }: VmRequest, vm: VmId): VmId {
     if (project !== undefined && project !== storage.vm(vm)?.spec.project) throw keyReused();
@@ -104,7 +111,7 @@ function creationRequests(context: ManagerContext) {
   const create = (request: VmRequest) =>
     keys.once(
       request.idempotency,
-      async () => again(await createVm(context, requested(request))),
+      async () => created(await createVm(context, requested(request))),
       (vm) => again(replayed(request, vm)),
     );
   const createOn = forwarding.offer('createVm', create);
@@ -124,7 +131,7 @@ function creationRequests(context: ManagerContext) {
   async function createWithImages(request: VmRequest, task?: ImageTask): Promise<VmInfo> {
     const work = await importVm(request, task);
     await complete(work, task);
-    return again(work.vm);
+    return created(work.vm);
   }
   return {
     createVm(request: VmRequest, task?: ImageTask) {

@@ -12,6 +12,7 @@ import { knownValue } from '../../../storage/api/metadata.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { binItemOf } from '../../services/vm/bin-items.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
+import { assertNoFormerWriter } from '../../services/vm/former-guests.ts';
 import { assertBinTakes, whyNoBin } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { routedRemove } from './routing.ts';
@@ -113,7 +114,8 @@ function assertUnlocked({ spec, lifecycle }: VmView, isLost: boolean, mayBeLost:
   });
 }
 
-async function assertIdle({ storage, views, inUse }: ManagerContext, view: VmView): Promise<void> {
+async function assertIdle(context: ManagerContext, view: VmView): Promise<void> {
+  const { storage, views, inUse } = context;
   const at = views.running(view);
   // A power-off that cannot be recorded now may never be: the store decides whether the VM can be removed.
   const isOff = at?.guest.state === 'stopping' && !view.accessible.accessible;
@@ -125,6 +127,8 @@ async function assertIdle({ storage, views, inUse }: ManagerContext, view: VmVie
   await inUse.assertNotExported(view);
   inUse.assertNotProtected(view);
   assertNoFormerImages(storage, view);
+  // Nothing can be recorded for a VM whose votes are lost.
+  if (view.accessible.accessible) assertNoFormerWriter(context, view);
 }
 
 /** A removal deletes all objects of the VM, but only the images that its definition names. */

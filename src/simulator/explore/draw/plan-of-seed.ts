@@ -60,6 +60,7 @@ import { drawHostRemovals, drawRemovals } from './removals.ts';
 import { withPlannedRestarts } from './restarts.ts';
 import { withRetreats } from './retreats.ts';
 import { withSecondFailure } from './second-failures.ts';
+import { withSharedDisks } from './shared-disks.ts';
 import { withSiteRules } from './site-rules.ts';
 import { withLostSpread } from './site-spread.ts';
 import { withSites } from './sites.ts';
@@ -86,6 +87,7 @@ export function planOf(seed: number, drives: DrawDrives = drawServers): Plan {
   plan = withQualification(random.stream('qualification'), plan);
   plan = withFillingDrives(random.stream('filling drives'), plan);
   plan = withOutgrownDisks(random.stream('refits'), plan);
+  plan = withSharedDisks(random.stream('shared disks'), plan);
   plan = withWrongClocks(random.stream('clocks'), plan);
   plan = withLiveRestore(random.stream('live restore'), plan);
   plan = withLiveReplacement(random.stream('live replacements'), plan);

@@ -172,13 +172,28 @@ export class GuestHandle implements Guest {
 
   async powerOff(): Promise<void> {
     if (this.#daemon.isAlive) this.#stoppable().switchOff();
+    if (this.#guest.paths.client.hasKeptRequests) await this.#requestsEnded();
   }
 
   async kill(): Promise<void> {
     if (!this.#daemon.isAlive) return;
     const guest = this.#stoppable();
     if (guest.state !== 'exited' && !guest.isIncoming) guest.killedWhile = guest.state;
+    if (guest.paths.client.hasKeptRequests) {
+      guest.beginKill();
+      await this.#requestsEnded();
+    }
     guest.kill();
+  }
+
+  #requestsEnded(): Promise<void> {
+    return new Promise((resolve) =>
+      this.#guest.paths.client.afterRequests(() => this.#daemon.receive(resolve)),
+    );
+  }
+
+  get fencedDisks(): readonly string[] {
+    return this.#guest.paths.fencedDisks;
   }
 
   #stoppable(): VirtualGuest {

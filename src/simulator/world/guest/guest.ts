@@ -20,6 +20,7 @@ import type { VirtualCeph } from '../ceph/ceph.ts';
 import { GuestImage } from '../ceph/guest-image.ts';
 import { VirtualBitmaps } from '../copies/bitmaps.ts';
 import { VirtualFilters } from '../copies/copy-before-write.ts';
+import type { FileClient } from '../disk/file-client.ts';
 import { VirtualLayers } from '../layers/guest-layers.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
@@ -31,6 +32,7 @@ import type { GuestLoad } from './load.ts';
 import { VirtualOs } from './os.ts';
 import { PassedDevices } from './passed-devices.ts';
 import type { DeviceSlot, VirtualPassthrough } from './passthrough.ts';
+import { PathLocks } from './path-locks.ts';
 import {
   type AttachedDisk,
   type DiskWriter,
@@ -50,6 +52,7 @@ export interface GuestSurroundings extends ProgramSurroundings {
   readonly slots?: readonly DeviceSlot[];
   readonly clock: MachineClock;
   readonly load: GuestLoad;
+  readonly fileClient: FileClient;
   /** Called after each change of the guest's state. */
   changed(guest: VirtualGuest): void;
 }
@@ -61,6 +64,7 @@ export class VirtualGuest implements DiskWriter {
   epoch: Epoch;
   readonly devices: VirtualDevices;
   readonly passed: PassedDevices;
+  readonly paths: PathLocks;
   /** The VM's CPU time before this process. */
   readonly #busyBeforeMs: number;
   /** It came from another host and did not boot here. */
@@ -156,6 +160,9 @@ export class VirtualGuest implements DiskWriter {
       );
     }
     this.os = new VirtualOs(surroundings.time, (event) => this.#tell(event));
+    const tell = (event: GuestEvent) => this.#tell(event);
+    this.paths = new PathLocks({ ...surroundings, state: () => this.#state, tell }, launch);
+    if (!isIncoming) this.paths.take();
     this.#program = this.#newProgram();
     const inside = { ...surroundings, guest: this, process: this.#process, program: this.#program };
     this.layers = new VirtualLayers(inside, launch.layers);
@@ -265,6 +272,7 @@ export class VirtualGuest implements DiskWriter {
     this.#isIncoming = false;
     this.#deadlineMs = deadlineMs;
     this.#useImages();
+    this.paths.take();
     this.#program.resumeFrom(memory);
     for (const number of memory.releasing ?? []) this.hotplug.continueRelease(`disk${number}`);
     this.#enter('running');
@@ -442,7 +450,7 @@ export class VirtualGuest implements DiskWriter {
     const exit = (): void => {
       if (this.#state !== 'exited') this.exit(!this.restarts, 'the guest powered itself off');
     };
-    if (this.#images.size === 0) return exit();
+    if (this.#images.size === 0) return this.paths.client.afterRequests(exit);
     // QEMU waits for its requests before it exits.
     if ([...this.#images.values()].some(({ session }) => session.isWriting)) {
       this.#isOff = true;
@@ -450,7 +458,7 @@ export class VirtualGuest implements DiskWriter {
     }
     for (const { session } of this.#images.values()) session.close();
     // A Ceph that answers has released the images' locks by then.
-    this.#with.time.after(10, exit);
+    this.#with.time.after(10, () => this.paths.client.afterRequests(exit));
   }
 
   /** Its daemon cannot end it. Its guard still pauses it at the deadline. */
@@ -461,6 +469,11 @@ export class VirtualGuest implements DiskWriter {
   /** Kills the guest. Only the next daemon gets an event for that, because this one asked for it. */
   switchOff(): void {
     this.#end({ type: 'exited', clean: true, detail: 'a user powered it off' });
+  }
+
+  /** Sends the signal. The process stays, also for a later daemon, while the kernel keeps a request of it. */
+  beginKill(): void {
+    this.#end({ type: 'exited', clean: false, detail: 'it was killed' });
   }
 
   kill(): void {

@@ -4,8 +4,15 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
+import { type PathDisk, unusableText } from '../../../model/vm/path-disk.ts';
 import type { RuleCounts } from '../../../model/vm/port-rules.ts';
-import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../../../ports/guests.ts';
+import type {
+  Guest,
+  GuestDriver,
+  GuestLaunch,
+  PathLock,
+  ServedDisk,
+} from '../../../ports/guests.ts';
 import { layersOfDisks } from '../../../ports/hypervisor/disk-layers.ts';
 import type { IncomingRequest, OutgoingRequest } from '../../../ports/hypervisor/migration.ts';
 import { virtualLayerFormat } from '../layers/format.ts';
@@ -16,6 +23,7 @@ import { type GuestSurroundings, VirtualGuest } from './guest.ts';
 import { GuestHandle } from './guest-handle.ts';
 import { StreamReceiver, StreamSender } from './migration.ts';
 import type { VirtualPassthrough } from './passthrough.ts';
+import { lockingDisks } from './path-locks.ts';
 import { loadMs, MemorySaver, readSavedMemory } from './saved-memory.ts';
 
 /** The part of `Machine` that the driver reads. Tests change it at any time. */
@@ -45,6 +53,7 @@ interface HypervisorWorld {
   machine(name: string): GuestHost;
   streamTo(target: HostId): () => boolean;
   usedBlocks(disk: number): number[];
+  pathLock(path: string): PathLock;
 }
 
 /** From the order to start a guest until its process runs. */
@@ -85,7 +94,7 @@ export class Hypervisor {
       bootProblem: async () => host.bootProblem,
       ruleCounts: async () => host.ruleCounts,
       pathHead: async () => null,
-      pathLock: async () => ({ fences: false, isHeld: false }),
+      pathLock: async (path) => this.#world.pathLock(path),
       pathIdentity: async (path) =>
         host.sharedStorageProblem === null ? [host.pathIds.get(path) ?? `nfs:${path}`] : null,
       pathProblem: async () => {
@@ -153,6 +162,12 @@ export class Hypervisor {
     const all = [...guests.values(), ...incoming.keys()];
     if (all.some(({ vm, state }) => vm === launch.vm && state !== 'exited')) {
       return failure(launch, 'has a guest here already');
+    }
+    const isLocked = ({ path }: PathDisk) => this.#world.pathLock(path).isHeld;
+    const locked = request === null ? lockingDisks(launch).find(isLocked) : undefined;
+    if (locked !== undefined) {
+      const text = unusableText(launch.name, locked, this.#host.name, 'it is locked');
+      return new HoldfastError('path-unusable', text, { details: { kind: 'disk-locked' } });
     }
     const surroundings = this.#world.surroundings(launch);
     // The guard refuses a guest that it would have to stop at once.

@@ -6,6 +6,7 @@ import type { Timer } from '../../../ports/clock.ts';
 import type { DiskActivity, GuestDisk, GuestLaunch } from '../../../ports/guests.ts';
 import type { ScenarioWorkload } from '../../../scenario/cluster.ts';
 import type { GuestImage } from '../ceph/guest-image.ts';
+import type { FileClient } from '../disk/file-client.ts';
 import type { DiskClient, SharedDisk } from '../disk/shared-disk.ts';
 import type { Process } from '../process.ts';
 import type { SeededRandom } from '../random.ts';
@@ -53,6 +54,7 @@ export interface ProgramSurroundings {
   readonly diskBytes: readonly number[];
   /** The disk at this path, on storage that all hosts see. */
   sharedDisk(path: string): SharedDisk;
+  readonly fileClient?: FileClient;
   /** The reader was given data that it cannot have been given if the disk is correct. */
   misread(reader: DiskWriter, problem: string, read?: CopiedBlock): void;
   resumedStale(guest: DiskWriter, problem: string): void;
@@ -291,7 +293,9 @@ export class Program {
     if ('socket' in disk) return new NbdClient(time, streams, disk.socket, this.#process);
     const client =
       'path' in disk
-        ? this.#with.sharedDisk(disk.path).open(this.#writer.epoch, this.#process)
+        ? this.#with
+            .sharedDisk(disk.path)
+            .open(this.#writer.epoch, this.#process, this.#with.fileClient)
         : this.#images.get(disk.name);
     if (client === undefined) throw new Error(`${disk.name} is not open`);
     this.#paths.push(client.activity);

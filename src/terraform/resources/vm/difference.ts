@@ -113,7 +113,12 @@ function diskSettings({ prior, planned }: Update, label: string): Values | undef
   const limits = Object.fromEntries(
     limitKeys.map((it) => [it, valueAt(after['limits'], it) ?? null]),
   );
-  const values: Values = { bus: after['bus'], serial: after['serial'] ?? null, limits };
+  const values: Values = {
+    bus: after['bus'],
+    serial: after['serial'] ?? null,
+    unfenced: after['unfenced'] ?? false,
+    limits,
+  };
   const keys = changedKeys(before, after, Object.keys(values));
   return someOf(Object.fromEntries(keys.map((key) => [key, values[key]])));
 }

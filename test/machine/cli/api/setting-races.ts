@@ -242,6 +242,7 @@ export const otherRoutes: readonly RouteKey[] = [
   'POST /v1/cluster/ca-key/share',
   'POST /v1/hosts/:host/certificate/rotate',
   'POST /v1/host/prepare-restart',
+  'POST /v1/hosts/:host/confirm-off',
   'DELETE /v1/hosts/:host',
   'POST /v1/host/shutdown',
   'DELETE /v1/host/shutdown',

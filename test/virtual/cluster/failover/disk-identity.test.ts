@@ -62,6 +62,8 @@ it('restarts a VM only on a host that has its disk', async () => {
     1000,
   );
   cluster.machine('host-1').crash();
+  await cluster.run(10_000);
+  await cluster.wait(manager().confirmOff('host-1'));
   await cluster.run(90_000);
   expect(cluster.running('web')).toEqual([]);
   expect(JSON.stringify(await cluster.wait(manager().why.vm('web')))).toContain(otherDisk);

@@ -1,5 +1,5 @@
 // VMs with disks on storage that all hosts see: what they are accessible for, where they are started, and
-// that the guests of two epochs never write at the same time.
+// that the guests of two epochs never write at the same time. shared-fencing.test.ts has the proofs that a restart needs.
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
@@ -24,7 +24,7 @@ beforeEach(async () => {
 });
 
 async function run(request: Partial<VmRequest> = {}): Promise<void> {
-  await cluster.runWeb({ disks: [{ path: '/mnt/nfs/web.img' }], ...request });
+  await cluster.runWeb({ disks: [{ path: '/mnt/nfs/web.img', unfenced: true }], ...request });
   await cluster.until(() => web().protection.status === 'protected', 10_000);
 }
 
@@ -132,9 +132,9 @@ describe('a VM whose only disk is a path', () => {
   });
 
   it('stands still on a host that is cut off before another one starts it', async () => {
-    await run();
+    await run({ disks: [{ path: '/nfs4/web.img' }] });
     cluster.world.isolate('both', 'host-1');
-    await cluster.until(() => cluster.running('web').includes(hostId('host-2')), 30_000);
+    await cluster.until(() => cluster.running('web').includes(hostId('host-2')), 120_000);
     expect(cluster.machine('host-1').guest('web').state).toBe('paused');
     cluster.world.heal('both');
     await cluster.until(() => cluster.machine('host-1').virtual.guest('web') === null, 10_000);
@@ -152,6 +152,8 @@ describe('a VM with disks of both kinds', () => {
     expect(web().objects.map(({ name }) => name)).toEqual(['web', 'disk0', 'disk2']);
     expect(cluster.machine('host-1').guest('web').diskNames).toEqual(['disk0', 'disk1', 'disk2']);
     cluster.machine('host-1').crash();
+    await cluster.run(10_000);
+    await cluster.wait(manager().confirmOff('host-1'));
     await writesOn('host-2');
     expect(cluster.machine('host-2').guest('web').diskNames).toEqual(['disk0', 'disk1', 'disk2']);
   });

@@ -413,7 +413,9 @@ it('can be switched off though HA has taken its lock before the end of its prote
 it.each(firstOf(1, [10, 0, 30]))(
   'runs as its host knows when it is started while it is switched off (after %i ms)',
   async (ms) => {
-    const cluster = await clusterWithGuest(4, 'host-4', { disks: [{ path: '/mnt/nfs/web.img' }] });
+    const cluster = await clusterWithGuest(4, 'host-4', {
+      disks: [{ path: '/mnt/nfs/web.img', unfenced: true }],
+    });
     const { manager } = cluster.machine('host-2');
     for (const { virtual } of cluster.machines) virtual.startFailure = broken;
     cluster.machine('host-4').crash();

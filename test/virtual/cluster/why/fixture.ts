@@ -48,6 +48,7 @@ function expectKnownCommands(answer: Answer): void {
 type Call = (manager: Manager, first: string, second: string) => Promise<unknown>;
 
 const calls: readonly (readonly [RegExp, Call])[] = [
+  [/^host confirm-off (\S+)$/, (manager, host) => manager.confirmOff(host)],
   [/^vm start (\S+)$/, (it, vm) => it.startVm(vm, {})],
   [/^vm stop (\S+)$/, (it, vm) => it.stopVm(vm, { force: false })],
   [/^vm stop (\S+) --force$/, (it, vm) => it.stopVm(vm, { force: true })],

@@ -23,7 +23,7 @@ it('answers for each kind of VM in a healthy cluster, and with HA disarmed', asy
   await cluster.addVm('bare', 1, { protected: false });
   await cluster.addVm('single', 1, { policy: 'single', hosts: [hostId('host-2')] });
   await cluster.addVm('pinned', 1, { affinity: { hosts: ['host-1'], required: true } });
-  await cluster.addVm('shared', 1, { disks: [{ path: '/nfs/a.img', format: 'raw' }] });
+  await cluster.addVm('shared', 1, { disks: [{ path: '/nfs4/a.img', format: 'raw' }] });
   await cluster.addVm('idle', null);
   await cluster.addVm('gold', null);
   await cluster.wait(cluster.at().changeVm('gold', { template: true }));

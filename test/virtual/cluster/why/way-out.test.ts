@@ -67,6 +67,11 @@ const states = [
     vm: { memoryBytes: 2 * GiB },
     fault: fillOtherHosts,
   },
+  {
+    name: 'its former guest may write',
+    reason: 'fence',
+    vm: { disks: [{ path: '/dev/lun' }], hosts: undefined },
+  },
   { name: 'its only host is down', reason: 'rule', vm: onlyOn(4) },
   {
     name: 'it is suspended, and its only host is down',
@@ -118,6 +123,7 @@ const remediesIn = (answer) =>
 /** vm.test.ts follows the advice for the reasons of the other states. */
 const sampled = [
   'it is suspended',
+  'its former guest may write',
   'a disk with a snapshot is lost',
   'it has a snapshot, and no quorum',
 ];
@@ -151,7 +157,7 @@ it.each(isLongRun ? states : sample)('when $name', async (state) => {
 it('covers every reason for which a VM stays down', () => {
   const notDown = `running migrating hung image-missing other-partition unprotected protection-pending degraded not-redundant no-failover
     unreadable backup-failing live-restore disk-detached nic-detached panicked frozen out-of-space path-lost path-unshared watchdog-off cpu-unlimited device-absent basic-cpu unencrypted network-faulty storage-link-lost service-starting service-failing service-unknown
-    breaks-project disk-too-large duplicate-identity firewall-behind host-lacks-cpu qemu-defect repair-lacks-space report-failed`;
+    breaks-project disk-too-large duplicate-identity firewall-behind host-lacks-cpu qemu-defect repair-lacks-space report-failed needs-fence`;
   const besideMain = 'pool-empty votes-lost standby-failed standby-incomplete standby-late';
   const passing =
     'starting stopping restarting creating removing host-silent daemon-silent lock no-master';

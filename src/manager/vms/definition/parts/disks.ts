@@ -123,7 +123,10 @@ function withChangedDisks(spec: VmSpec, { disks: changes = {} }: VmChangeBody): 
   return { ...spec, disks };
 }
 
-function changedDisk(disk: DiskSpec, { limits, identity, ...plain }: DiskSettingsChange): DiskSpec {
+function changedDisk(
+  disk: DiskSpec,
+  { limits, identity, unfenced, ...plain }: DiskSettingsChange,
+): DiskSpec {
   const settings = withoutNulls({
     ...diskSettingsOf(disk),
     ...plain,
@@ -131,9 +134,16 @@ function changedDisk(disk: DiskSpec, { limits, identity, ...plain }: DiskSetting
   }) as DiskSettings;
   assertDiskSettings(disk.name, settings);
   const changed = withDiskSettings(disk, settings);
-  if (!isPathDisk(changed) || identity !== null) return changed;
-  const { identity: _forgotten, ...rest } = changed;
-  return rest;
+  if (!isPathDisk(changed)) {
+    if (unfenced) throw refused(disk.name, 'only a disk with a `path` can be unfenced');
+    return changed;
+  }
+  const { identity: known, unfenced: was, ...rest } = changed;
+  return {
+    ...rest,
+    ...(known && identity !== null && { identity: known }),
+    ...((unfenced ?? was) && { unfenced: true }),
+  };
 }
 
 /** Throws for a file that has another format than it would be opened with. Only for a new VM: afterwards its guest may

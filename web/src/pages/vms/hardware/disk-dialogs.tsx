@@ -188,10 +188,16 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   const [form, bind] = useForm(old);
   const [policy, setPolicy] = useState('');
   const [isReplaced, setReplaced] = useState(false);
+  const wasUnfenced = 'path' in disk && disk.unfenced === true;
+  const [unfenced, setUnfenced] = useState(wasUnfenced);
   const ofPolicy = 'policy' in disk && ratesText(disk.policy.limits);
   const name = `${vm.name}/${disk.name}`;
   async function save(): Promise<void> {
-    const change = { ...diskChange(old, form), ...(isReplaced && { identity: null }) };
+    const change = {
+      ...diskChange(old, form),
+      ...(unfenced !== wasUnfenced && { unfenced }),
+      ...(isReplaced && { identity: null }),
+    };
     if (Object.keys(change).length > 0) {
       const body = { disks: { [disk.name]: change } };
       reportChange(`Changed ${name}`, await call('PATCH /v1/vms/:vm', { vm: vm.id, body }));
@@ -220,6 +226,14 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
           hint={`The VM then uses whatever ${disk.path} names now.`}
           value={isReplaced}
           onChange={setReplaced}
+        />
+      )}
+      {'path' in disk && (
+        <CheckField
+          label="Unfenced: restart the VM without a proof that its former guest has ended"
+          hint="A host that was cut off can then overwrite newer data with its late writes."
+          value={unfenced}
+          onChange={setUnfenced}
         />
       )}
     </Dialog>

@@ -31,7 +31,7 @@ export const isScratch = (disk: Disk): boolean => 'scratch' in disk && disk.scra
 export const diskBytes = (bytes: number): number => Math.ceil(bytes / mebibyte) * mebibyte;
 
 export function storageText(disk: Disk): string {
-  if ('path' in disk) return `${disk.path} (${disk.format})`;
+  if ('path' in disk) return `${disk.path} (${disk.format}${disk.unfenced ? ', unfenced' : ''})`;
   if ('storage' in disk) return `${disk.storage}/${disk.image}`;
   if (isScratch(disk)) return 'Scratch: empty at each start';
   return `Tolerates ${plural(disk.policy.failuresToTolerate, 'host failure')}`;

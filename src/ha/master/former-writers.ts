@@ -1,0 +1,95 @@
+// Finds out for the master whether a VM's former guests can still write to its disks at paths, and has their hosts
+// switched off if nothing else will prove that they cannot. See docs/internals/protocols/shared-disks.md.
+
+import type { HostId, VmId } from '../../model/ids.ts';
+import {
+  type PathWriter,
+  unlockedDisks,
+  unproven,
+  type WriterObstacle,
+} from '../../model/storage/path-writers.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { allPathWriters, markOff, pathWritersOf } from '../../storage/api/path-writer-lists.ts';
+import type { StorageCatalog, StorageMetadata } from '../../storage/api/storage.ts';
+import { haLimits } from '../limits.ts';
+import type { HaMessages } from '../messages.ts';
+import type { HaOptions } from '../options.ts';
+
+interface Options extends Pick<HaOptions, 'fenceAgents' | 'installationOf' | 'peer'> {
+  readonly storage: StorageCatalog & StorageMetadata;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export class FormerWriters {
+  readonly #options: Options;
+  readonly #peer: TypedPeer<HaMessages>;
+  readonly #switchingOff = new Set<HostId>();
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#peer = typedPeer(options.peer);
+  }
+
+  /** By this host's directory. If that lags, the start finds out. */
+  of(vm: VmId): PathWriter[] {
+    const { storage } = this.#options;
+    const listed = pathWritersOf(storage, vm);
+    return listed.length === 0 ? [] : unproven(listed, storage.vm(vm)?.spec ?? { disks: [] });
+  }
+
+  /** Resolves with null as soon as one of the targets has a proof in sight. Never rejects. */
+  ask(vm: VmId, targets: readonly HostId[]): Promise<WriterObstacle | null> {
+    if (this.of(vm).length === 0) return Promise.resolve(null);
+    const { promise, resolve } = Promise.withResolvers<WriterObstacle | null>();
+    const answers = targets.map(async (host) => {
+      const answer = await this.#peer.ask(host, 'ha.writers', { vm }, haLimits.writersTimeoutMs);
+      if (answer === null) resolve(null);
+      return answer;
+    });
+    void Promise.allSettled(answers).then((all) => {
+      const first = all.find((one) => one.status === 'fulfilled')?.value;
+      resolve(
+        first ?? { writers: [], text: 'no host can tell whether its former guest has ended' },
+      );
+    });
+    return promise;
+  }
+
+  /** Uses the fence agents of the hosts that keep the VM waiting. An NFS 4 server gets time to do without that. */
+  fence(vm: VmId, { writers }: WriterObstacle, waitedMs: number): void {
+    const { storage, fenceAgents } = this.#options;
+    const spec = storage.vm(vm)?.spec ?? { disks: [] };
+    for (const writer of writers) {
+      const { host } = writer;
+      const isDue = unlockedDisks(writer, spec).length > 0 || waitedMs >= haLimits.nfsLockWaitMs;
+      const isListed = this.of(vm).some((it) => it.host === host && this.#isPresent(it));
+      if (isDue && isListed && fenceAgents?.has(host) && !this.#switchingOff.has(host))
+        void this.#switchOff(host);
+    }
+  }
+
+  async #switchOff(host: HostId): Promise<void> {
+    const { storage, fenceAgents, log } = this.#options;
+    // Only a writer that is listed before the agent runs is known to have lost its power.
+    const listed = allPathWriters(storage).filter(
+      ({ writer }) => writer.host === host && this.#isPresent(writer),
+    );
+    this.#switchingOff.add(host);
+    try {
+      await fenceAgents?.switchOff(host);
+      await Promise.allSettled(listed.map((one) => markOff(this.#options, one)));
+    } catch (error) {
+      log.debug(`${host} is not switched off: ${String(error)}`);
+    } finally {
+      this.#switchingOff.delete(host);
+    }
+  }
+
+  /** The agent of a name does not reach the machine that had the name before. */
+  #isPresent({ host, installation }: PathWriter): boolean {
+    return this.#options.installationOf?.(host) === installation;
+  }
+}
