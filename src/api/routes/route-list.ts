@@ -2,11 +2,17 @@
 // read this.
 
 import { type TObject, Type } from 'typebox';
+import { UserParamsSchema } from '../../schema/access/access.ts';
+import { BackupParamsSchema } from '../../schema/backup/backups.ts';
+import { RepositoryParamsSchema } from '../../schema/backup/repositories.ts';
+import { BackupScheduleParamsSchema } from '../../schema/backup/schedules.ts';
 import { HostParamsSchema } from '../../schema/cluster/cluster.ts';
 import { DeviceParamsSchema } from '../../schema/cluster/devices.ts';
 import { NothingSchema } from '../../schema/common.ts';
 import { pageQuery } from '../../schema/paging.ts';
+import { StorageParamsSchema } from '../../schema/storage/ceph.ts';
 import { DiskParamsSchema } from '../../schema/storage/disk.ts';
+import { PolicyParamsSchema } from '../../schema/storage/storage.ts';
 import { TaskSchema } from '../../schema/tasks.ts';
 import { VmParamsSchema } from '../../schema/vm/vm-request.ts';
 import type { Convention, RouteDefinition } from './route.ts';
@@ -26,7 +32,13 @@ const defaultParams: Readonly<Record<string, TObject>> = {
   ':vm': VmParamsSchema,
   ':vm:disk': DiskParamsSchema,
   ':host': HostParamsSchema,
+  ':vm:schedule': BackupScheduleParamsSchema,
   ':host:device': DeviceParamsSchema,
+  ':backup': BackupParamsSchema,
+  ':policy': PolicyParamsSchema,
+  ':repository': RepositoryParamsSchema,
+  ':storage': StorageParamsSchema,
+  ':user': UserParamsSchema,
 };
 
 export const routeList: readonly Route[] = Object.entries<RouteDefinition>({

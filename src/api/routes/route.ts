@@ -39,7 +39,7 @@ export interface RouteDefinition {
   /** For OpenAPI, where the path has no verb, or has it in the middle. */
   readonly operationId?: string;
 
-  /** Only for a path with other parameters than `:vm`, `:disk` and `:host`. */
+  /** Only for a path whose parameters are not in `defaultParams` (route-list.ts). */
   readonly params?: TObject;
   readonly query?: TObject;
   /** Absent: a POST takes only `{}`. */

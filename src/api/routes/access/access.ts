@@ -15,7 +15,6 @@ import {
   TokenParamsSchema,
   TokenRequestSchema,
   UserChangeSchema,
-  UserParamsSchema,
   UserRequestSchema,
   UserSchema,
 } from '../../../schema/access/access.ts';
@@ -92,7 +91,6 @@ export const accessRoutes = {
   'PUT /v1/users/:user/role': {
     role: 'admin',
     summary: "Set a user's role.",
-    params: UserParamsSchema,
     body: RoleRequestSchema,
     reply: UserChangeSchema,
     revokes: true,
@@ -100,7 +98,6 @@ export const accessRoutes = {
   'PUT /v1/users/:user/password': {
     role: 'admin',
     summary: "Set a user's password, which ends all logins of that user.",
-    params: UserParamsSchema,
     body: PasswordRequestSchema,
     secretBody: 'a user, and the text `password`',
     reply: UserChangeSchema,
@@ -109,7 +106,6 @@ export const accessRoutes = {
   'DELETE /v1/users/:user': {
     role: 'admin',
     summary: 'Remove a user, and end all tokens of that user.',
-    params: UserParamsSchema,
     reply: UserChangeSchema,
     revokes: true,
   },

@@ -1,6 +1,6 @@
 // Routes for single sign-on and second factors.
 
-import { UserChangeSchema, UserParamsSchema } from '../../../schema/access/access.ts';
+import { UserChangeSchema } from '../../../schema/access/access.ts';
 import {
   BrowserFlowSchema,
   DeviceFlowSchema,
@@ -125,7 +125,6 @@ export const signInRoutes = {
   'DELETE /v1/users/:user/second-factor': {
     role: 'admin',
     summary: "Reset a user's second factor, which ends all logins of that user.",
-    params: UserParamsSchema,
     reply: UserChangeSchema,
   },
 } satisfies RouteTable;

@@ -1,6 +1,5 @@
 // Routes for the files in a backup.
 
-import { BackupParamsSchema } from '../../../schema/backup/backups.ts';
 import {
   DownloadQuerySchema,
   FileListQuerySchema,
@@ -15,7 +14,6 @@ export const backupFileRoutes = {
     summary: 'List the file systems of a backup, or a folder in one.',
     details: 'The first request for a backup waits while the host boots a small VM to read it.',
     operationId: 'listBackupFiles',
-    params: BackupParamsSchema,
     query: FileListQuerySchema,
     reply: FileListSchema,
     isSlow: true,
@@ -27,7 +25,6 @@ export const backupFileRoutes = {
     details:
       'If something cannot be read, the reply breaks off. With `TE: trailers`, an archive ends instead with the trailer `Holdfast-Error`: the error as JSON in base64.',
     operationId: 'downloadBackupFile',
-    params: BackupParamsSchema,
     query: DownloadQuerySchema,
     reply: '`application/octet-stream`',
     isSlow: true,

@@ -3,7 +3,6 @@
 
 import {
   BackupListSchema,
-  BackupParamsSchema,
   BackupQuerySchema,
   PruneRequestSchema,
   VerifyRequestSchema,
@@ -18,7 +17,6 @@ import {
 import { BackupRequestSchema, CreatedBackupSchema } from '../../../schema/backup/create.ts';
 import { PruneResultSchema, VerifyResultSchema } from '../../../schema/backup/results.ts';
 import {
-  BackupScheduleParamsSchema,
   BackupScheduleQuerySchema,
   BackupScheduleRequestSchema,
   BackupScheduleSchema,
@@ -87,7 +85,6 @@ export const backupRoutes = {
     role: 'admin',
     members: 'checked',
     summary: "Get the display at the end of a backup's last test.",
-    params: BackupParamsSchema,
     query: ScreenshotQuerySchema,
     reply: ScreenshotSchema,
   },
@@ -104,7 +101,6 @@ export const backupRoutes = {
     summary: 'Create or replace a backup schedule of a VM.',
     details:
       'An empty or missing directory becomes a repository, unless the cluster had one there.',
-    params: BackupScheduleParamsSchema,
     body: BackupScheduleRequestSchema,
     reply: BackupScheduleSchema,
   },
@@ -112,7 +108,6 @@ export const backupRoutes = {
     role: 'admin',
     members: 'checked',
     summary: 'Make a run of a backup schedule due now. The reply does not wait for it.',
-    params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
     auditAs: 'run a backup schedule of a VM',
   },
@@ -120,14 +115,12 @@ export const backupRoutes = {
     role: 'admin',
     members: 'checked',
     summary: 'Pause a backup schedule. A backup that has begun goes on.',
-    params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
   },
   'POST /v1/vms/:vm/backup-schedules/:schedule/resume': {
     role: 'admin',
     members: 'checked',
     summary: 'Resume a backup schedule at its next time.',
-    params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
     auditAs: 'resume a backup schedule of a VM',
   },
@@ -136,7 +129,6 @@ export const backupRoutes = {
     members: 'checked',
     checks: { standby: 'skip' },
     summary: 'Remove a backup schedule. Its backups stay.',
-    params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
   },
 } satisfies RouteTable;

@@ -5,7 +5,6 @@ import {
   KeyChangeSchema,
   RepositoryChangeSchema,
   RepositoryCheckSchema,
-  RepositoryParamsSchema,
   RepositoryRequestSchema,
   RepositorySavedSchema,
   RepositorySchema,
@@ -39,7 +38,6 @@ export const repositoryRoutes = {
     summary: 'Change how the cluster reaches a repository.',
     details:
       'What is left out stays, and null removes a setting. Nothing is saved unless the result opens the same repository.',
-    params: RepositoryParamsSchema,
     body: RepositoryChangeSchema,
     secretBody: `any of \`location\`, ${settings}`,
     maxBodyBytes,
@@ -48,7 +46,6 @@ export const repositoryRoutes = {
   'PUT /v1/backup-repositories/:repository/key': {
     role: 'admin',
     summary: 'Give an encrypted repository a new key, without rewriting its data.',
-    params: RepositoryParamsSchema,
     body: KeyChangeSchema,
     secretBody: '`key`, in base64',
     maxBodyBytes,
@@ -57,14 +54,12 @@ export const repositoryRoutes = {
   'POST /v1/backup-repositories/:repository/check': {
     role: 'admin',
     summary: 'Try to read and write a repository from every host.',
-    params: RepositoryParamsSchema,
     reply: RepositoryCheckSchema,
     auditAs: 'check a repository',
   },
   'DELETE /v1/backup-repositories/:repository': {
     role: 'admin',
     summary: 'Forget a repository that no schedule or job uses, with its key. Its backups stay.',
-    params: RepositoryParamsSchema,
     reply: RepositorySavedSchema,
   },
   'POST /v1/backups/copy': {

@@ -1,6 +1,6 @@
 // Routes that restore backups.
 
-import { BackupParamsSchema, RestoreRequestSchema } from '../../../schema/backup/backups.ts';
+import { RestoreRequestSchema } from '../../../schema/backup/backups.ts';
 import {
   BackupCardsQuerySchema,
   BackupCardsSchema,
@@ -21,7 +21,6 @@ export const restoreRoutes = {
     role: 'admin',
     members: 'checked',
     summary: 'Get the network cards in a backup, to choose the `addresses` of a restore.',
-    params: BackupParamsSchema,
     query: BackupCardsQuerySchema,
     reply: BackupCardsSchema,
   },
@@ -31,7 +30,6 @@ export const restoreRoutes = {
     summary: 'Create a VM from a backup, powered off unless the restore is live.',
     details:
       'The reply is the task that does it. Its result is `{vm, name, backup, notes}`; the notes say how the VM differs from the one that was backed up. After a salvage, `lost` has `{bytes, ranges}`. If it fails, there is no VM.',
-    params: BackupParamsSchema,
     body: RestoreRequestSchema,
     taskResult: RestoreResultSchema,
     auditAs: 'restore a backup',

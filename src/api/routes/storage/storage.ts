@@ -9,7 +9,6 @@ import {
   ObjectParamsSchema,
   ObjectQuerySchema,
   PolicyInfoSchema,
-  PolicyParamsSchema,
   PolicyRequestSchema,
 } from '../../../schema/storage/storage.ts';
 import type { RouteTable } from '../route.ts';
@@ -56,7 +55,6 @@ export const storageRoutes = {
   'GET /v1/policies/:policy': {
     role: 'viewer',
     summary: 'Get a storage policy; `default` names the default one.',
-    params: PolicyParamsSchema,
     reply: PolicyInfoSchema,
   },
   'POST /v1/policies': {
@@ -71,12 +69,10 @@ export const storageRoutes = {
     role: 'admin',
     summary: 'Set the default storage policy.',
     operationId: 'setDefaultPolicy',
-    params: PolicyParamsSchema,
     reply: PolicyInfoSchema,
   },
   'DELETE /v1/policies/:policy': {
     role: 'admin',
     summary: 'Remove a storage policy. Existing objects keep its settings.',
-    params: PolicyParamsSchema,
   },
 } satisfies RouteTable;
