@@ -9,10 +9,12 @@ export interface CardProps {
   readonly actions?: ComponentChildren;
   /** No padding, for a table. */
   readonly flush?: boolean;
+  /** Its children are one below the other, with gaps. */
+  readonly stacked?: boolean;
   readonly children: ComponentChildren;
 }
 
-export function Card({ title, badge, actions, flush = false, children }: CardProps) {
+export function Card({ title, badge, actions, flush, stacked, children }: CardProps) {
   return (
     <section class="card">
       {title !== undefined && (
@@ -22,7 +24,9 @@ export function Card({ title, badge, actions, flush = false, children }: CardPro
           {actions && <div class="row">{actions}</div>}
         </header>
       )}
-      <div class={flush ? undefined : 'card-body'}>{children}</div>
+      <div class={flush ? undefined : 'card-body'}>
+        {stacked ? <div class="stack">{children}</div> : children}
+      </div>
     </section>
   );
 }

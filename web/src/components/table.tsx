@@ -33,6 +33,10 @@ export function fieldColumn<
   return { header, cell: (row) => show(row[key]), sortBy: (row) => row[key] ?? '' };
 }
 
+export function actionsColumn<Row>(cell: Column<Row>['cell']): Column<Row> {
+  return { header: 'Actions', align: 'end', cell };
+}
+
 type FieldValue = string | number | null | undefined;
 
 export interface Sort {

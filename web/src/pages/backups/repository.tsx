@@ -28,7 +28,7 @@ import { Card } from '../../components/card.tsx';
 import { openDialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { actionsColumn, type Column, Table } from '../../components/table.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { askToRemoveBackup, OpenDialog, PruneDialog } from './backup-dialogs.tsx';
@@ -123,7 +123,7 @@ function Backups(props: {
     <>
       <Table
         label={props.label}
-        columns={[...factColumns, { header: 'Actions', align: 'end', cell: actions }]}
+        columns={[...factColumns, actionsColumn(actions)]}
         rows={rows}
         empty={<EmptyState icon={Archive} title="No backups" />}
       />

@@ -9,7 +9,7 @@ import { Card } from '../../components/card.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
 import { TextField, useForm } from '../../components/fields.tsx';
 import { EmptyState, Notice } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { actionsColumn, type Column, Table } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime, timeOrDash } from '../../format.ts';
 import { type ScheduleForm, scheduleFormOf, scheduleRequest } from './backup-values.ts';
@@ -118,7 +118,7 @@ const columns: readonly Column<Schedule>[] = [
     cell: ({ nextAt, paused }) => timeOrDash(paused ? null : nextAt),
   },
   ...targetColumns,
-  { header: 'Actions', align: 'end', cell: (schedule) => <Actions schedule={schedule} /> },
+  actionsColumn((schedule) => <Actions schedule={schedule} />),
 ];
 
 function Failures({ schedules }: { schedules: readonly Schedule[] }) {

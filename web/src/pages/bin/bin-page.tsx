@@ -15,7 +15,7 @@ import { TextField, useForm } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
 import { toastSaved } from '../../components/saved.ts';
 import { EmptyState } from '../../components/states.tsx';
-import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
+import { actionsColumn, type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime } from '../../format.ts';
 import { restoreItem, undoItem } from './bin-actions.tsx';
@@ -120,29 +120,25 @@ const columns: readonly Column<BinItem>[] = [
     secondary: true,
     cell: ({ state }) => <Badge tone={states[state].tone}>{states[state].text}</Badge>,
   },
-  {
-    header: 'Actions',
-    align: 'end',
-    cell: (item) => (
-      <span style={{ display: 'inline-flex' }}>
-        <RestoreButton item={item} />
-        <DialogButton
-          variant="quiet"
-          needs="POST /v1/vms/:vm/disks"
-          icon={Copy}
-          label={`Copy a disk of ${item.name}`}
-          disabledReason={item.disks.length === 0 ? 'It has no hard disk to copy.' : purging(item)}
-          dialog={<CopyDialog item={item} />}
-        />
-        <Button
-          needs="DELETE /v1/recycle-bin/:item"
-          icon={Trash2}
-          label={`Purge ${item.name}`}
-          onClick={() => askToPurge(item)}
-        />
-      </span>
-    ),
-  },
+  actionsColumn((item) => (
+    <span style={{ display: 'inline-flex' }}>
+      <RestoreButton item={item} />
+      <DialogButton
+        variant="quiet"
+        needs="POST /v1/vms/:vm/disks"
+        icon={Copy}
+        label={`Copy a disk of ${item.name}`}
+        disabledReason={item.disks.length === 0 ? 'It has no hard disk to copy.' : purging(item)}
+        dialog={<CopyDialog item={item} />}
+      />
+      <Button
+        needs="DELETE /v1/recycle-bin/:item"
+        icon={Trash2}
+        label={`Purge ${item.name}`}
+        onClick={() => askToPurge(item)}
+      />
+    </span>
+  )),
 ];
 
 export function BinPage() {

@@ -8,7 +8,7 @@ import { Card } from '../../components/card.tsx';
 import { Dialog, openDialog } from '../../components/dialog.tsx';
 import { TextField, useForm } from '../../components/fields.tsx';
 import { ErrorState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { actionsColumn, type Column, Table } from '../../components/table.tsx';
 import { given } from '../../given.ts';
 import { editRefusal, type Group, reportGroup } from './group/group-changes.ts';
 import { ruleWords } from './group/rule-values.ts';
@@ -77,19 +77,15 @@ const columns: readonly Column<Orphan>[] = [
   { header: 'Group', cell: ({ group }) => group },
   { header: 'Cards', secondary: true, cell: ({ cards }) => cards.join(', ') },
   { header: 'Rules', secondary: true, cell: ({ rules }) => rules.length },
-  {
-    header: 'Actions',
-    align: 'end',
-    cell: (orphan) => (
-      <Button
-        variant="quiet"
-        label={`Review ${orphan.group} of ${orphan.name}`}
-        onClick={() => openDialog(<OrphanDialog orphan={orphan} />)}
-      >
-        Review
-      </Button>
-    ),
-  },
+  actionsColumn((orphan) => (
+    <Button
+      variant="quiet"
+      label={`Review ${orphan.group} of ${orphan.name}`}
+      onClick={() => openDialog(<OrphanDialog orphan={orphan} />)}
+    >
+      Review
+    </Button>
+  )),
 ];
 
 export function Orphans() {

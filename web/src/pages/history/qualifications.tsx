@@ -86,15 +86,13 @@ function Report({ run: { id, report, legend } }: { run: Qualification }) {
   ));
   return (
     <>
-      <Card title={`Run ${id}`} actions={report.outcome !== 'running' && downloads}>
-        <div class="stack">
-          {report.outcome === 'running' && <RunningTask id={id} />}
-          <Folded summary={legendTitle}>
-            <div>
-              <Paragraphs texts={legendLines(legend)} />
-            </div>
-          </Folded>
-        </div>
+      <Card stacked title={`Run ${id}`} actions={report.outcome !== 'running' && downloads}>
+        {report.outcome === 'running' && <RunningTask id={id} />}
+        <Folded summary={legendTitle}>
+          <div>
+            <Paragraphs texts={legendLines(legend)} />
+          </div>
+        </Folded>
       </Card>
       <style>{reportStyles}</style>
       {body}

@@ -13,22 +13,20 @@ export function Conversion() {
   if (conversion === undefined || conversion.disksLeft === 0) return null;
   const { disksConverted, disksLeft, obstacles } = conversion;
   return (
-    <Card title="Conversion of disks">
-      <div class="stack">
-        <p class="muted">
-          Disks from before the upgrade get the new format of replicas, while their guests run.
-        </p>
-        <Progress
-          label="Converted disks"
-          fraction={disksConverted / (disksConverted + disksLeft)}
-          text={conversionText(conversion)}
-        />
-        {obstacles.map(({ reason, text, fix, actions }) => (
-          <Notice key={text} tone={reason === 'resyncing' ? 'info' : 'warning'} title={text}>
-            <Advice text={fix} actions={actions} />
-          </Notice>
-        ))}
-      </div>
+    <Card stacked title="Conversion of disks">
+      <p class="muted">
+        Disks from before the upgrade get the new format of replicas, while their guests run.
+      </p>
+      <Progress
+        label="Converted disks"
+        fraction={disksConverted / (disksConverted + disksLeft)}
+        text={conversionText(conversion)}
+      />
+      {obstacles.map(({ reason, text, fix, actions }) => (
+        <Notice key={text} tone={reason === 'resyncing' ? 'info' : 'warning'} title={text}>
+          <Advice text={fix} actions={actions} />
+        </Notice>
+      ))}
     </Card>
   );
 }

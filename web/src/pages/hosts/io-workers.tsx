@@ -2,9 +2,8 @@
 
 import type { IoWorkerReply } from '../../../../src/schema/monitoring/io-workers.ts';
 import { useResource } from '../../api/resource.ts';
-import { Card } from '../../components/card.tsx';
-import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, fieldColumn, Table } from '../../components/table.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 
 /** The host measures the load this often. */
 const pollMs = 5000;
@@ -34,18 +33,12 @@ export function IoWorkers({ host }: { host: string }) {
     when: () => false,
   });
   return (
-    <Card flush title="I/O workers">
-      <Loaded resource={resource}>
-        {(workers) => (
-          <Table
-            label="I/O workers"
-            columns={columns}
-            rows={workers}
-            rowKey={({ index }) => String(index)}
-            empty={<EmptyState title="No I/O workers" />}
-          />
-        )}
-      </Loaded>
-    </Card>
+    <TableCard
+      title="I/O workers"
+      columns={columns}
+      rows={resource}
+      rowKey={({ index }) => String(index)}
+      empty={<EmptyState title="No I/O workers" />}
+    />
   );
 }

@@ -11,11 +11,12 @@ import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card, Facts } from '../../components/card.tsx';
+import { Facts } from '../../components/card.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
 import { CheckField, TextField, useForm } from '../../components/fields.tsx';
 import { Loaded, LoadedCard, Notice, Paragraphs } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import type { Column } from '../../components/table.tsx';
+import { actionsColumn, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { plural } from '../../format.ts';
 import { Blockers, Leaving } from './maintenance.tsx';
@@ -167,12 +168,12 @@ const siteColumns: Column<SiteReply>[] = [
     secondary: true,
     cell: ({ memoryBytes }) => (memoryBytes === 0 ? '–' : roundSize(memoryBytes)),
   },
-  { header: 'Actions', align: 'end', cell: (site) => <MaintenanceButton site={site} /> },
+  actionsColumn((site) => <MaintenanceButton site={site} />),
 ];
 
 const hostColumns: Column<HostReply>[] = [
   { header: 'Host', cell: ({ name }) => hostLink(name) },
-  { header: 'Actions', align: 'end', cell: (host) => <SetSiteButton host={host} /> },
+  actionsColumn((host) => <SetSiteButton host={host} />),
 ];
 
 export function Sites({ hosts }: { hosts: readonly HostReply[] }) {
@@ -182,16 +183,10 @@ export function Sites({ hosts }: { hosts: readonly HostReply[] }) {
     <Loaded resource={sites}>
       {(all) => (
         <>
-          {all.length > 0 && (
-            <Card flush>
-              <Table label="Sites" columns={siteColumns} rows={all} />
-            </Card>
-          )}
+          {all.length > 0 && <TableCard label="Sites" columns={siteColumns} rows={all} />}
           {all.map((it) => it.maintenance && <MaintenanceCard key={it.name} site={it.name} />)}
           {without.length > 0 && (
-            <Card flush title="Hosts without a site">
-              <Table label="Hosts without a site" columns={hostColumns} rows={without} />
-            </Card>
+            <TableCard title="Hosts without a site" columns={hostColumns} rows={without} />
           )}
         </>
       )}

@@ -11,7 +11,7 @@ import { confirm, openDialog } from '../../components/dialog.tsx';
 import { CreateButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState } from '../../components/states.tsx';
-import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
+import { actionsColumn, type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime } from '../../format.ts';
@@ -65,29 +65,25 @@ const columns: readonly Column<ImageReply>[] = [
     ),
   },
   { ...fieldColumn('Added', 'addedAt', formatTime), secondary: true },
-  {
-    header: 'Actions',
-    align: 'end',
-    cell: (image) => (
-      <span style={{ display: 'inline-flex' }}>
-        <Button
-          variant="quiet"
-          needs="POST /v1/vms"
-          icon={Plus}
-          label={`Create VM from ${image.name}`}
-          onClick={() => openDialog(<CreateDialog image={image} />)}
-        >
-          Create VM
-        </Button>
-        <Button
-          needs="DELETE /v1/images/:image"
-          icon={Trash2}
-          label={`Remove ${image.name}`}
-          onClick={() => askToRemove(image)}
-        />
-      </span>
-    ),
-  },
+  actionsColumn((image) => (
+    <span style={{ display: 'inline-flex' }}>
+      <Button
+        variant="quiet"
+        needs="POST /v1/vms"
+        icon={Plus}
+        label={`Create VM from ${image.name}`}
+        onClick={() => openDialog(<CreateDialog image={image} />)}
+      >
+        Create VM
+      </Button>
+      <Button
+        needs="DELETE /v1/images/:image"
+        icon={Trash2}
+        label={`Remove ${image.name}`}
+        onClick={() => askToRemove(image)}
+      />
+    </span>
+  )),
 ];
 
 export function ImagesPage() {

@@ -114,32 +114,28 @@ function MappingCards(props: ReturnType<typeof useMappings> & { children: Compon
   return (
     <>
       {cards.length > 0 && (
-        <Card title="Networks">
-          <div class="stack">
-            {cards.map((card, at) => (
-              <CardMapping
-                key={card.label}
-                value={card}
-                onChange={(changed) => setCards(cards.with(at, changed))}
-              />
-            ))}
-            {children}
-          </div>
+        <Card stacked title="Networks">
+          {cards.map((card, at) => (
+            <CardMapping
+              key={card.label}
+              value={card}
+              onChange={(changed) => setCards(cards.with(at, changed))}
+            />
+          ))}
+          {children}
         </Card>
       )}
       {files.length > 0 && (
-        <Card title="Files to upload">
-          <div class="stack">
-            {files.map((file, at) => (
-              <FileMapping
-                key={file.needed.label}
-                value={file}
-                onChange={(change) =>
-                  setFiles((all) => all.map((one, i) => (i === at ? { ...one, ...change } : one)))
-                }
-              />
-            ))}
-          </div>
+        <Card stacked title="Files to upload">
+          {files.map((file, at) => (
+            <FileMapping
+              key={file.needed.label}
+              value={file}
+              onChange={(change) =>
+                setFiles((all) => all.map((one, i) => (i === at ? { ...one, ...change } : one)))
+              }
+            />
+          ))}
         </Card>
       )}
     </>

@@ -55,30 +55,28 @@ export function TrialCard({
   isBusy,
 }: ReturnType<typeof useTrial> & { isBusy: boolean }) {
   return (
-    <Card title="Try it first">
-      <div class="stack">
-        <p>
-          A trial boots a temporary copy that reaches no network, so the old VM can keep running.
-          Leaving this page removes the copy.
-        </p>
-        <fieldset class="grid fields vm-group" disabled={isBusy}>
-          <TextField
-            label="Ports that must answer"
-            hint="With the guest's static address, such as 192.0.2.10:22. If empty, its agent or a usual port must answer."
-            {...bind('checks')}
-          />
-          <NumberField label="Minutes to wait for an answer" min={1} max={1440} {...bind('wait')} />
-          <NumberField
-            label="Minutes to keep the copy"
-            hint="To use its console."
-            min={0}
-            max={1440}
-            {...bind('hold')}
-          />
-        </fieldset>
-        <div role="status">
-          {news && ('tried' in news ? <Outcome {...news} isHeld={isHeld} /> : `${news.progress}…`)}
-        </div>
+    <Card stacked title="Try it first">
+      <p>
+        A trial boots a temporary copy that reaches no network, so the old VM can keep running.
+        Leaving this page removes the copy.
+      </p>
+      <fieldset class="grid fields vm-group" disabled={isBusy}>
+        <TextField
+          label="Ports that must answer"
+          hint="With the guest's static address, such as 192.0.2.10:22. If empty, its agent or a usual port must answer."
+          {...bind('checks')}
+        />
+        <NumberField label="Minutes to wait for an answer" min={1} max={1440} {...bind('wait')} />
+        <NumberField
+          label="Minutes to keep the copy"
+          hint="To use its console."
+          min={0}
+          max={1440}
+          {...bind('hold')}
+        />
+      </fieldset>
+      <div role="status">
+        {news && ('tried' in news ? <Outcome {...news} isHeld={isHeld} /> : `${news.progress}…`)}
       </div>
     </Card>
   );

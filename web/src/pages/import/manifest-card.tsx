@@ -19,17 +19,15 @@ export function useManifest(descriptor: File, format: string) {
       await assertManifest(manifest, new Map([[descriptor.name, descriptor], ...files]), signal);
     },
     card: isAsked && (
-      <Card title="Manifest">
-        <div class="stack">
-          <FileField
-            label="Manifest (.mf)"
-            hint="The descriptor, and each file that has its name from the package, are checked before the upload."
-            onChoose={async (file) => setManifest(file)}
-          />
-          {manifest === undefined && (
-            <CheckField label="The package has no manifest" value={hasNone} onChange={setHasNone} />
-          )}
-        </div>
+      <Card stacked title="Manifest">
+        <FileField
+          label="Manifest (.mf)"
+          hint="The descriptor, and each file that has its name from the package, are checked before the upload."
+          onChoose={async (file) => setManifest(file)}
+        />
+        {manifest === undefined && (
+          <CheckField label="The package has no manifest" value={hasNone} onChange={setHasNone} />
+        )}
       </Card>
     ),
   };

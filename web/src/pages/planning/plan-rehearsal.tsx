@@ -42,16 +42,14 @@ export function PlanRehearsal({ model }: { model: ClusterModel }) {
   );
   return (
     <>
-      <Card title="Rehearsal" actions={action}>
-        <div class="stack">
-          <CaseFields
-            model={model}
-            hint={!isQuick(model) && 'Rehearsing so large a cluster can take many minutes.'}
-            value={choice}
-            onChange={choose}
-          />
-          {running && <Progress label="Rehearsal" fraction={null} text={`Rehearsing ${running}`} />}
-        </div>
+      <Card stacked title="Rehearsal" actions={action}>
+        <CaseFields
+          model={model}
+          hint={!isQuick(model) && 'Rehearsing so large a cluster can take many minutes.'}
+          value={choice}
+          onChange={choose}
+        />
+        {running && <Progress label="Rehearsal" fraction={null} text={`Rehearsing ${running}`} />}
       </Card>
       {error !== null && <Alert title="The rehearsal failed">{error}</Alert>}
       {results.length > 0 && <CaseTable cases={results} onPlay={show} />}

@@ -69,11 +69,9 @@ export function Size({ plan }: { plan: MovePlan }) {
   const { size } = plan;
   if (size === null) return <Notice tone="warning" title="No VM is left to size a cluster for" />;
   return (
-    <Card title="The new cluster">
-      <div class="stack">
-        <Notice tone={size.problem === null ? 'good' : 'danger'} title={sizeHeadline(size)} />
-        <Facts items={sizeFacts(plan, size)} />
-      </div>
+    <Card stacked title="The new cluster">
+      <Notice tone={size.problem === null ? 'good' : 'danger'} title={sizeHeadline(size)} />
+      <Facts items={sizeFacts(plan, size)} />
     </Card>
   );
 }
@@ -99,15 +97,13 @@ export function Verdicts({ plan }: { plan: MovePlan }) {
         const findings = plan.findings.filter((it) => it.verdict === verdict);
         return (
           findings.length > 0 && (
-            <Card key={verdict} title={heading}>
-              <div class="stack">
-                {findings.map(({ code, title, advice }) => (
-                  <div key={code}>
-                    <strong>{title}:</strong> {namesText(vmsWith(plan, code))}
-                    <Paragraph text={advice} isMuted />
-                  </div>
-                ))}
-              </div>
+            <Card stacked key={verdict} title={heading}>
+              {findings.map(({ code, title, advice }) => (
+                <div key={code}>
+                  <strong>{title}:</strong> {namesText(vmsWith(plan, code))}
+                  <Paragraph text={advice} isMuted />
+                </div>
+              ))}
             </Card>
           )
         );

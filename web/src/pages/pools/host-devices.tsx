@@ -9,10 +9,10 @@ import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { openDialog } from '../../components/dialog.tsx';
-import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import type { Column } from '../../components/table.tsx';
+import { TableCard } from '../../components/table.tsx';
 import { ChoosePoolDialog, canJoin } from './pool-dialogs.tsx';
 
 /** Each answer costs the host a scan of its buses. */
@@ -101,18 +101,13 @@ export function PassthroughDevices({ host }: { host: string }) {
     </Button>
   );
   return (
-    <Card flush title="PCI and USB devices" actions={toggle}>
-      <Loaded resource={resource}>
-        {() => (
-          <Table
-            label="PCI and USB devices"
-            columns={columnsOf(host, all)}
-            rows={shown}
-            rowKey={(device) => `${device.address} ${idsText(device)} ${device.serial}`}
-            empty={<EmptyState title="No PCI or USB devices" />}
-          />
-        )}
-      </Loaded>
-    </Card>
+    <TableCard
+      title="PCI and USB devices"
+      actions={toggle}
+      columns={columnsOf(host, all)}
+      rows={{ ...resource, data: resource.data && shown }}
+      rowKey={(device) => `${device.address} ${idsText(device)} ${device.serial}`}
+      empty={<EmptyState title="No PCI or USB devices" />}
+    />
   );
 }

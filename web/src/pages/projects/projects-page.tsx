@@ -87,25 +87,23 @@ function ProjectCard({ project }: { project: ProjectReply }) {
     </>
   );
   return (
-    <Card title={name} actions={actions}>
-      <div class="stack">
-        <Violations {...project} />
-        <Facts
-          items={[
-            ['VMs', vms],
-            ...quotaKinds.map((kind) => [labels[kind], usageText(kind, project)] as const),
-            ...allowanceKinds.map(
-              (kind) => [labels[kind], project[kind].join(', ') || 'None'] as const,
-            ),
-            ['Required address filter', filterLabels[project.filter ?? '']],
-            ['Address ranges', project.addresses.join(', ') || 'None'],
-            grants.length > 0 && [
-              'Members',
-              grants.map((grant) => <Member project={name} {...grant} />),
-            ],
-          ]}
-        />
-      </div>
+    <Card stacked title={name} actions={actions}>
+      <Violations {...project} />
+      <Facts
+        items={[
+          ['VMs', vms],
+          ...quotaKinds.map((kind) => [labels[kind], usageText(kind, project)] as const),
+          ...allowanceKinds.map(
+            (kind) => [labels[kind], project[kind].join(', ') || 'None'] as const,
+          ),
+          ['Required address filter', filterLabels[project.filter ?? '']],
+          ['Address ranges', project.addresses.join(', ') || 'None'],
+          grants.length > 0 && [
+            'Members',
+            grants.map((grant) => <Member project={name} {...grant} />),
+          ],
+        ]}
+      />
     </Card>
   );
 }

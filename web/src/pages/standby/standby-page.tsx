@@ -11,7 +11,7 @@ import { openDialog } from '../../components/dialog.tsx';
 import { CreateButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState } from '../../components/states.tsx';
-import { type Column, TableCard } from '../../components/table.tsx';
+import { actionsColumn, type Column, TableCard } from '../../components/table.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
@@ -119,11 +119,7 @@ function Actions({ subject }: { subject: Subject }) {
   );
 }
 
-const actions: Column<Subject> = {
-  header: 'Actions',
-  align: 'end',
-  cell: (subject) => <Actions subject={subject} />,
-};
+const actions: Column<Subject> = actionsColumn((subject) => <Actions subject={subject} />);
 
 export function StandbyPage() {
   const standbys = useResource('GET /v1/standbys', { everyMs: 5000 });

@@ -16,7 +16,7 @@ import { Dialog } from '../../components/dialog.tsx';
 import { SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { confirmChange } from '../../components/saved.ts';
 import { EmptyState, Notice, Paragraph } from '../../components/states.tsx';
-import { type Column, fieldColumn, TableCard } from '../../components/table.tsx';
+import { actionsColumn, type Column, fieldColumn, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { RoleField } from './user-dialogs.tsx';
@@ -139,11 +139,7 @@ const columns: readonly Column<ApiTokenReply>[] = [
   fieldColumn('User', 'user'),
   { header: 'Role', secondary: true, cell: ({ role }) => role },
   { ...fieldColumn('Expires', 'expiresAt', formatTime), secondary: true },
-  {
-    header: 'Actions',
-    align: 'end',
-    cell: (token) => <Button onClick={() => askToRevoke(token)}>Revoke</Button>,
-  },
+  actionsColumn((token) => <Button onClick={() => askToRevoke(token)}>Revoke</Button>),
 ];
 
 /** `users` is empty unless the caller is an admin. */

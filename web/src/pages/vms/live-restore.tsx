@@ -83,32 +83,30 @@ export function LiveRestoreCard(props: Props) {
     </>
   );
   return (
-    <Card title="Live restore" actions={isCopied ? undefined : actions}>
-      <div class="stack">
-        <Progress
-          label="Restored"
-          fraction={isCopied ? null : percent / 100}
-          text={isCopied ? 'Merging' : `${percent}%`}
-        />
-        <p class="muted">
-          {isCopied
-            ? `${mergingText}.`
-            : `${roundSize(missingBytes)} still come from backup ${backup} in ${repository}. What the guest writes is kept.`}
-          {props.restore.keepsFormerDisks &&
-            ' The former disks go to the recycle bin, if that is on, when all is restored.'}
-        </p>
-        {problem !== null && (
-          <Notice tone="danger" title="The restore is stalled">
-            {problem}. {remedy ?? patience}.
-          </Notice>
-        )}
-        {damage !== null && (
-          <Notice tone="danger" title="The backup is damaged">
-            The guest gets I/O errors for {damage}. Put an intact copy of that file into the
-            repository.
-          </Notice>
-        )}
-      </div>
+    <Card stacked title="Live restore" actions={isCopied ? undefined : actions}>
+      <Progress
+        label="Restored"
+        fraction={isCopied ? null : percent / 100}
+        text={isCopied ? 'Merging' : `${percent}%`}
+      />
+      <p class="muted">
+        {isCopied
+          ? `${mergingText}.`
+          : `${roundSize(missingBytes)} still come from backup ${backup} in ${repository}. What the guest writes is kept.`}
+        {props.restore.keepsFormerDisks &&
+          ' The former disks go to the recycle bin, if that is on, when all is restored.'}
+      </p>
+      {problem !== null && (
+        <Notice tone="danger" title="The restore is stalled">
+          {problem}. {remedy ?? patience}.
+        </Notice>
+      )}
+      {damage !== null && (
+        <Notice tone="danger" title="The backup is damaged">
+          The guest gets I/O errors for {damage}. Put an intact copy of that file into the
+          repository.
+        </Notice>
+      )}
     </Card>
   );
 }

@@ -35,22 +35,20 @@ export function WhyFindings({ why }: { why: VmExplanationReply }) {
   );
   if (findings.length === 0) return null;
   return (
-    <Card title="What happens next, and what you can do">
-      <div class="stack">
-        {findings.map(({ text, details, since, next }, index) => (
-          <div key={text} class="finding">
-            {text !== why.summary && <strong>{text}</strong>}
-            {(since !== null || next !== null) && (
-              <p>
-                {since !== null && <span class="muted">Since {formatTime(since)}. </span>}
-                {next !== null && <Sentence text={next} />}
-              </p>
-            )}
-            <AdviceList actions={freshAdvice(findings, index)} />
-            <Evidence details={details} />
-          </div>
-        ))}
-      </div>
+    <Card stacked title="What happens next, and what you can do">
+      {findings.map(({ text, details, since, next }, index) => (
+        <div key={text} class="finding">
+          {text !== why.summary && <strong>{text}</strong>}
+          {(since !== null || next !== null) && (
+            <p>
+              {since !== null && <span class="muted">Since {formatTime(since)}. </span>}
+              {next !== null && <Sentence text={next} />}
+            </p>
+          )}
+          <AdviceList actions={freshAdvice(findings, index)} />
+          <Evidence details={details} />
+        </div>
+      ))}
     </Card>
   );
 }

@@ -11,7 +11,7 @@ import { Button } from '../../../components/button.tsx';
 import { confirm } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { EmptyState } from '../../../components/states.tsx';
-import { type Column, TableCard } from '../../../components/table.tsx';
+import { actionsColumn, type Column, TableCard } from '../../../components/table.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { formatTime, timeOrDash } from '../../../format.ts';
 import {
@@ -100,7 +100,7 @@ const memberColumns: readonly Column<Member>[] = [
     secondary: true,
     cell: (vm) => (vm.state === 'paused' ? '–' : nextBackupText(vm.job, vm, formatTime)),
   },
-  { header: 'Actions', align: 'end', cell: (member) => <RunOne member={member} /> },
+  actionsColumn((member) => <RunOne member={member} />),
 ];
 
 /** Those in trouble come first. */
@@ -144,7 +144,7 @@ export function Jobs({ jobs }: { jobs: readonly Job[] }) {
       cell: ({ state, nextAt }) => timeOrDash(state === 'paused' ? null : nextAt),
     },
     ...targetColumns,
-    { header: 'Actions', align: 'end', cell: (job) => <Actions job={job} /> },
+    actionsColumn((job) => <Actions job={job} />),
   ];
   const add = (
     <DialogButton icon={Plus} needs="PUT /v1/backup-jobs/:job" dialog={<JobDialog others={jobs} />}>

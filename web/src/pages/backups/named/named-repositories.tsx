@@ -10,7 +10,7 @@ import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { confirm, openDialog } from '../../../components/dialog.tsx';
 import { EmptyState } from '../../../components/states.tsx';
-import { type Column, TableCard } from '../../../components/table.tsx';
+import { actionsColumn, type Column, TableCard } from '../../../components/table.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { plural } from '../../../format.ts';
 import { chooseRepository, forgetRepository } from '../chosen-repository.ts';
@@ -128,11 +128,7 @@ export function NamedRepositories(props: {
       <TableCard
         title="Repositories"
         actions={add}
-        columns={[
-          nameColumn(failures),
-          ...factColumns,
-          { header: 'Actions', align: 'end', cell: actions },
-        ]}
+        columns={[nameColumn(failures), ...factColumns, actionsColumn(actions)]}
         rows={named}
         empty={
           <EmptyState icon={Archive} title="No named repositories">

@@ -135,35 +135,33 @@ export function CardSecurity({ vm }: { vm: VmReply }) {
     project?.violations.filter((one) => one.vm === vm.name && one.nic === name) ?? [];
   if (nics.length === 0) return null;
   return (
-    <Card title="Address filters and firewalls">
-      <div class="stack">
-        {nics.map((nic) => (
-          <div key={nic.name} class="card-security">
-            <header class="row">
-              <h3>
-                {nic.name} <span class="muted">{nic.label}</span>
-              </h3>
-              <Button
-                variant="quiet"
-                icon={Pencil}
-                needs="PATCH /v1/vms/:vm"
-                label={`Edit the filter and firewall of ${nic.name}`}
-                onClick={() => openDialog(<SecurityDialog vm={vm} nic={nic} />)}
-              >
-                Edit
-              </Button>
-            </header>
-            <div class="stack">
-              {problemsOf(nic).map(({ problem }) => (
-                <Notice tone="warning">
-                  This card does not comply with project {project?.name}: it {problem}.
-                </Notice>
-              ))}
-              <CardFacts vm={vm} nic={nic} context={context} />
-            </div>
+    <Card stacked title="Address filters and firewalls">
+      {nics.map((nic) => (
+        <div key={nic.name} class="card-security">
+          <header class="row">
+            <h3>
+              {nic.name} <span class="muted">{nic.label}</span>
+            </h3>
+            <Button
+              variant="quiet"
+              icon={Pencil}
+              needs="PATCH /v1/vms/:vm"
+              label={`Edit the filter and firewall of ${nic.name}`}
+              onClick={() => openDialog(<SecurityDialog vm={vm} nic={nic} />)}
+            >
+              Edit
+            </Button>
+          </header>
+          <div class="stack">
+            {problemsOf(nic).map(({ problem }) => (
+              <Notice tone="warning">
+                This card does not comply with project {project?.name}: it {problem}.
+              </Notice>
+            ))}
+            <CardFacts vm={vm} nic={nic} context={context} />
           </div>
-        ))}
-      </div>
+        </div>
+      ))}
     </Card>
   );
 }

@@ -53,23 +53,21 @@ export function AgentTab({ vm }: { vm: string }) {
   );
   return (
     <div class="stack">
-      <Card title="Guest agent">
-        <div class="stack">
-          <p class="muted">The guest must run qemu-guest-agent. It needs no network.</p>
-          <div class="row">
-            <Button needs="POST /v1/vms/:vm/agent/ping" onClick={ping}>
-              Ping
-            </Button>
-            <DialogButton needs="POST /v1/vms/:vm/agent/exec" dialog={execDialog}>
-              Run a program
-            </DialogButton>
-            <DialogButton
-              needs="POST /v1/vms/:vm/agent/set-password"
-              dialog={<PasswordDialog vm={vm} />}
-            >
-              Set a password
-            </DialogButton>
-          </div>
+      <Card stacked title="Guest agent">
+        <p class="muted">The guest must run qemu-guest-agent. It needs no network.</p>
+        <div class="row">
+          <Button needs="POST /v1/vms/:vm/agent/ping" onClick={ping}>
+            Ping
+          </Button>
+          <DialogButton needs="POST /v1/vms/:vm/agent/exec" dialog={execDialog}>
+            Run a program
+          </DialogButton>
+          <DialogButton
+            needs="POST /v1/vms/:vm/agent/set-password"
+            dialog={<PasswordDialog vm={vm} />}
+          >
+            Set a password
+          </DialogButton>
         </div>
       </Card>
       {end && <Result end={end} />}
@@ -80,12 +78,11 @@ export function AgentTab({ vm }: { vm: string }) {
 function Result({ end }: { end: ExecReply }) {
   return (
     <Card
+      stacked
       title={end.exitCode === null ? `Ended by signal ${end.signal}` : `Exit code ${end.exitCode}`}
     >
-      <div class="stack">
-        <Output name="Standard output" text={end.stdout} isTruncated={end.stdoutTruncated} />
-        <Output name="Standard error" text={end.stderr} isTruncated={end.stderrTruncated} />
-      </div>
+      <Output name="Standard output" text={end.stdout} isTruncated={end.stdoutTruncated} />
+      <Output name="Standard error" text={end.stderr} isTruncated={end.stderrTruncated} />
     </Card>
   );
 }

@@ -8,7 +8,7 @@ import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { openDialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
-import { type Column, TableCard } from '../../../components/table.tsx';
+import { actionsColumn, type Column, TableCard } from '../../../components/table.tsx';
 import { DriveButton, InsertDialog } from '../../images/insert-dialog.tsx';
 import { lockReason } from '../removal-lock.tsx';
 import {
@@ -84,7 +84,7 @@ export function Disks({ vm }: { vm: VmReply }) {
     },
     { header: 'Storage', secondary: true, cell: storageText },
     { header: 'I/O limits', secondary: true, cell: (disk) => limitsText(disk) || '–' },
-    { header: 'Actions', align: 'end', cell: (disk) => <Actions vm={vm} disk={disk} /> },
+    actionsColumn((disk) => <Actions vm={vm} disk={disk} />),
   ];
   const add = (
     <div class="row">

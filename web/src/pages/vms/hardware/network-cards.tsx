@@ -9,7 +9,7 @@ import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { SelectField, TextField, useForm } from '../../../components/fields.tsx';
 import { EmptyState } from '../../../components/states.tsx';
-import { type Column, TableCard } from '../../../components/table.tsx';
+import { actionsColumn, type Column, TableCard } from '../../../components/table.tsx';
 import { given } from '../../../given.ts';
 import { useCardContext } from '../../firewall/card/card-context.ts';
 import { FoldedSecurity } from '../../firewall/card/folded-security.tsx';
@@ -151,32 +151,28 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
     },
     { header: 'Model', secondary: true, cell: ({ model }) => model },
     { header: 'MAC address', secondary: true, cell: ({ mac }) => <span class="mono">{mac}</span> },
-    {
-      header: 'Actions',
-      align: 'end',
-      cell: (nic) => (
-        <>
-          <DialogButton
-            variant="quiet"
-            icon={Pencil}
-            needs="PATCH /v1/vms/:vm"
-            label={`Name ${nic.name}`}
-            dialog={<NameDialog vm={vm} nic={nic} />}
-          >
-            Name
-          </DialogButton>
-          <Button
-            variant="quiet"
-            icon={Trash2}
-            needs="PATCH /v1/vms/:vm"
-            label={`Remove ${nic.name}`}
-            onClick={() => askToRemove(vm, nic)}
-          >
-            Remove
-          </Button>
-        </>
-      ),
-    },
+    actionsColumn((nic) => (
+      <>
+        <DialogButton
+          variant="quiet"
+          icon={Pencil}
+          needs="PATCH /v1/vms/:vm"
+          label={`Name ${nic.name}`}
+          dialog={<NameDialog vm={vm} nic={nic} />}
+        >
+          Name
+        </DialogButton>
+        <Button
+          variant="quiet"
+          icon={Trash2}
+          needs="PATCH /v1/vms/:vm"
+          label={`Remove ${nic.name}`}
+          onClick={() => askToRemove(vm, nic)}
+        >
+          Remove
+        </Button>
+      </>
+    )),
   ];
   const add = (
     <DialogButton icon={Plus} needs="PATCH /v1/vms/:vm" dialog={<AddCardDialog vm={vm} />}>

@@ -8,7 +8,7 @@ import { Button } from '../../../components/button.tsx';
 import { openDialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { EmptyState } from '../../../components/states.tsx';
-import { type Column, TableCard } from '../../../components/table.tsx';
+import { actionsColumn, type Column, TableCard } from '../../../components/table.tsx';
 import { ActiveTasks } from '../../../components/task-state.tsx';
 import { formatTime } from '../../../format.ts';
 import { CloneDialog } from '../clone/clone-dialog.tsx';
@@ -87,7 +87,7 @@ export function SnapshotsTab({ vm }: { vm: VmReply }) {
         </span>
       ),
     },
-    { header: 'Actions', align: 'end', cell: (one) => <Actions vm={vm} snapshot={one} /> },
+    actionsColumn((one) => <Actions vm={vm} snapshot={one} />),
   ];
   const take = (
     <DialogButton
