@@ -1,7 +1,13 @@
 // Draws the plans of `sim explore --beyond-policy`: a small cluster goes through a few episodes, each of which causes a copy
 // between replicas and aims further faults at the middle of it. No budget holds a fault back, so data may be lost.
 
-import { defaultVm, gibibyte, mebibyte, numberedHosts } from '../../../scenario/defaults.ts';
+import {
+  defaultCluster,
+  defaultVm,
+  gibibyte,
+  mebibyte,
+  numberedHosts,
+} from '../../../scenario/defaults.ts';
 import {
   productStrategies,
   type ScenarioHost,
@@ -61,13 +67,10 @@ function quietPlan(
       pending: null,
       durationMs: filledMs + episodes * episodeMs,
       cluster: {
+        ...defaultCluster,
         hosts,
         networks: 'shared',
         options: { repairDelay, repairInterval: 1000, bitmapClear: 500, ...scrub },
-        drift: {},
-        loss: { storage: 0, ha: 0 },
-        backend: 'builtin',
-        guest: 'qemu',
       },
       strategies: productStrategies,
       vms: [vm],

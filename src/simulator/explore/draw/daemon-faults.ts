@@ -1,7 +1,7 @@
 // Draws the plans of `sim explore --daemon-faults`: in a small cluster with keepers, daemons crash, stall and restart, and a second
 // fault often strikes during the grace.
 
-import { defaultVm, mebibyte, numberedHosts } from '../../../scenario/defaults.ts';
+import { defaultCluster, defaultVm, mebibyte, numberedHosts } from '../../../scenario/defaults.ts';
 import { productStrategies, type ScenarioVm, type Step } from '../../../scenario/scenario.ts';
 import { SeededRandom } from '../../world/random.ts';
 import { extended, type Plan } from '../plan.ts';
@@ -42,13 +42,10 @@ export function planDaemonFaults(seed: number): Plan {
       pending: null,
       durationMs: atMs,
       cluster: {
+        ...defaultCluster,
         hosts,
         networks: random.pick(['separate', 'separate', 'shared'] as const),
-        options: {},
         drift,
-        loss: { storage: 0, ha: 0 },
-        backend: 'builtin',
-        guest: 'qemu',
         keepers: true,
       },
       strategies: productStrategies,
