@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { valueOr } from '../model/primitives/value-or.ts';
 import { detachLoops } from './infra/devices.ts';
 import { inodeOf, namespacesOf, processesIn, removeNamespaces } from './infra/namespaces.ts';
 import { killAll, readStat } from './infra/processes.ts';
@@ -43,11 +44,7 @@ export function labs(): LabRecord[] {
     return []; // no lab was made since this machine was started
   }
   return names.flatMap((name) => {
-    try {
-      return [JSON.parse(readFileSync(join(registry, name), 'utf8')) as LabRecord];
-    } catch {
-      return []; // it is being written, or was removed just now
-    }
+    return valueOr(() => [JSON.parse(readFileSync(join(registry, name), 'utf8')) as LabRecord], []); // it is being written, or was removed just now
   });
 }
 

@@ -1,6 +1,7 @@
 // Recognises files that are mistaken for a VM's definition, and names the command that takes them.
 
 import { constants, gunzipSync } from 'node:zlib';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import {
   archiveOf,
   hasMagic,
@@ -39,9 +40,5 @@ export async function assertMayBeDefinition(file: string): Promise<void> {
 }
 
 function gunzippedStart(head: Buffer): Buffer | null {
-  try {
-    return gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH });
-  } catch {
-    return null;
-  }
+  return valueOr(() => gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }), null);
 }

@@ -11,6 +11,7 @@ import type { CertificateStore } from '../../host/options.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { type CertificateVersion, isOlder } from '../../model/revocation.ts';
 import { smallFile, syncFolder, writeFileDurably } from '../../platform/disk/durable-file.ts';
 import {
@@ -236,9 +237,8 @@ async function settleKey(tls: Config['tls']): Promise<void> {
 }
 
 function fits(certificate: string, key: string): boolean {
-  try {
-    return new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key));
-  } catch {
-    return false;
-  }
+  return valueOr(
+    () => new X509Certificate(certificate).checkPrivateKey(createPrivateKey(key)),
+    false,
+  );
 }

@@ -9,6 +9,7 @@ import { type CaPhase, type CaStatement, caPhases, isBefore } from '../../model/
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { isOlder, oldestAccepted } from '../../model/revocation.ts';
 import { smallFile } from '../../platform/disk/durable-file.ts';
 import { isOrdinal } from '../../platform/net/identity.ts';
@@ -245,11 +246,7 @@ export class RotationStore implements CaRotationStore {
 
   async #pendingRequest(): Promise<HostRequest | null> {
     const text = await smallFile(this.#requestPath).read();
-    try {
-      return text === null ? null : (JSON.parse(text) as HostRequest);
-    } catch {
-      return null;
-    }
+    return valueOr(() => (text === null ? null : (JSON.parse(text) as HostRequest)), null);
   }
 
   #busy({ ca, phase }: NextCa): HoldfastError {

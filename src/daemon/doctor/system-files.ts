@@ -2,6 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { valueOr } from '../../model/primitives/value-or.ts';
 
 export class SystemFiles {
   readonly root: string;
@@ -16,19 +17,11 @@ export class SystemFiles {
 
   /** Trimmed; null if it cannot be read. */
   text(path: string): string | null {
-    try {
-      return readFileSync(join(this.root, path), 'utf8').trim();
-    } catch {
-      return null;
-    }
+    return valueOr(() => readFileSync(join(this.root, path), 'utf8').trim(), null);
   }
 
   /** Sorted; empty if the folder cannot be read. */
   names(path: string): string[] {
-    try {
-      return readdirSync(join(this.root, path)).sort();
-    } catch {
-      return [];
-    }
+    return valueOr(() => readdirSync(join(this.root, path)).sort(), []);
   }
 }

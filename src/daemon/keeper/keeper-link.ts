@@ -6,6 +6,7 @@ import { connect, type Socket } from 'node:net';
 import type { HoldRequest, Pulse } from '../../model/ha/keeper.ts';
 import type { HostId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { version } from '../../model/version.ts';
 import { type Spawned, spawnDetached } from '../../platform/linux/spawn.ts';
 import type { TlsCredentials } from '../../platform/net/identity.ts';
@@ -182,11 +183,7 @@ export class KeeperLink implements Keepers {
 }
 
 function modifiedAt(file: string): number {
-  try {
-    return statSync(file).mtimeMs;
-  } catch {
-    return 0;
-  }
+  return valueOr(() => statSync(file).mtimeMs, 0);
 }
 
 /** Ends the keeper that an earlier daemon has left, if there is one. Returns at once. */

@@ -16,6 +16,7 @@ import {
   faultShownForMs,
   runRecordName,
 } from '../../model/monitoring/crashes.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { type Ending, endingBy, recordCrashesIn } from '../../platform/crash-exit.ts';
 import { withFile } from '../../platform/disk/open-file.ts';
 import { bootId } from '../../platform/linux/boot-id.ts';
@@ -160,9 +161,5 @@ function killOf(pid: number, hung: Line): Ending {
 const asLine = (value: unknown): Line => (typeof value === 'object' ? { ...value } : {});
 
 function parsed(text: string): Line {
-  try {
-    return asLine(JSON.parse(text));
-  } catch {
-    return {};
-  }
+  return valueOr(() => asLine(JSON.parse(text)), {});
 }

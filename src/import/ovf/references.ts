@@ -1,6 +1,7 @@
 // The files and disks of an OVF package (DMTF DSP0243, sections 7.1 and 9.1). A package is often a download, so it may
 // name only files of its own.
 
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { assertAtMost, type Content, invalid, wholeNumber } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
 import { titleOf } from './items.ts';
@@ -46,11 +47,7 @@ export function packageFiles(envelope: XmlNode): PackageFile[] {
 }
 
 function withoutEscapes(href: string): string {
-  try {
-    return decodeURIComponent(href);
-  } catch {
-    return href;
-  }
+  return valueOr(() => decodeURIComponent(href), href);
 }
 
 /** The number of bytes in a programmatic unit (DSP0004), such as `byte * 2^20`, or in one of its older names. */

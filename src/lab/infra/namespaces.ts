@@ -4,6 +4,7 @@
 // namespace, which tells reliably which host a process belongs to.
 
 import { readdirSync, statSync } from 'node:fs';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import type { Network } from '../../scenario/scenario.ts';
 import { run } from '../program.ts';
 import { isAlive, listPids, networkOf, ownAncestors, readStat } from './processes.ts';
@@ -99,11 +100,7 @@ export function namespacesOf(lab: string): string[] {
 
 /** The inode number by which `/proc` identifies the namespace; null if there is none. */
 export function inodeOf(namespace: string): number | null {
-  try {
-    return statSync(`${namespaceFolder}/${namespace}`).ino;
-  } catch {
-    return null;
-  }
+  return valueOr(() => statSync(`${namespaceFolder}/${namespace}`).ino, null);
 }
 
 /** All living processes in these namespaces, except this one and its ancestors. */

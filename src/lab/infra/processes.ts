@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 
 export interface ProcessStat {
   readonly pid: number;
@@ -51,11 +52,7 @@ export function readArguments(pid: number, root = '/proc'): string[] {
 
 /** The inode of the process's network namespace; null if the process is gone. */
 export function networkOf(pid: number): number | null {
-  try {
-    return Number(/\d+/.exec(readlinkSync(`/proc/${pid}/ns/net`))?.[0]);
-  } catch {
-    return null;
-  }
+  return valueOr(() => Number(/\d+/.exec(readlinkSync(`/proc/${pid}/ns/net`))?.[0]), null);
 }
 
 export function listPids(root = '/proc'): number[] {
@@ -102,11 +99,7 @@ export function ownAncestors(): Set<number> {
 }
 
 export function readOrNull(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return null; // gone, or somebody else's
-  }
+  return valueOr(() => readFileSync(path, 'utf8'), null); // gone, or somebody else's
 }
 
 /** There is no log if the lab is being removed. */

@@ -6,6 +6,7 @@ import type { Access } from '../../../manager/access/access.ts';
 import type { AuditedVm, AuditKind } from '../../../manager/access/audit.ts';
 import type { Manager } from '../../../manager/api.ts';
 import type { AuditRecord } from '../../../model/events.ts';
+import { valueOr } from '../../../model/primitives/value-or.ts';
 import type { App } from '../app.ts';
 import { workAfterReply } from '../conventions/task-replies.ts';
 import { errorReply } from '../error-replies.ts';
@@ -102,11 +103,7 @@ export function addAuditHooks(
 
 /** The daemon's user. Nobody else but root can open the socket. */
 function socketOwner(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return `uid ${process.getuid?.()}`;
-  }
+  return valueOr(() => userInfo().username, `uid ${process.getuid?.()}`);
 }
 
 /** A user may give a whole token where its id is expected. */

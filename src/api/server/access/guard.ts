@@ -6,6 +6,7 @@ import type { Access } from '../../../manager/access/access.ts';
 import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { valueOr } from '../../../model/primitives/value-or.ts';
 import { includesRole, type Role } from '../../../model/settings/access.ts';
 import { inSlices } from '../../../ports/slices.ts';
 import type { Route } from '../../routes/route-list.ts';
@@ -147,11 +148,10 @@ function credentialsOf(request: FastifyRequest) {
 /** The id of the user whose valid token the request carries. It only chooses the request's place in the queue. */
 export function claimedUser(access: Access, request: FastifyRequest): string | null {
   const { secret } = credentialsOf(request);
-  try {
-    return secret === undefined ? null : access.tokens.authenticate(secret).userId;
-  } catch {
-    return null; // the guard says why, in the request's turn
-  }
+  return valueOr(
+    () => (secret === undefined ? null : access.tokens.authenticate(secret).userId),
+    null,
+  ); // the guard says why, in the request's turn
 }
 
 function assertOpenToHttps(request: FastifyRequest): void {
