@@ -40,11 +40,7 @@ export interface IpLink {
     readonly local: string;
     readonly prefixlen: number;
     readonly scope: string;
-    /** It has a lifetime, as from DHCP. */
     readonly dynamic?: boolean;
-    readonly secondary?: boolean;
-    readonly temporary?: boolean;
-    readonly deprecated?: boolean;
     readonly valid_life_time?: number;
   }[];
 }

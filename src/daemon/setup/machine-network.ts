@@ -4,12 +4,30 @@ import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { runTool } from '../../platform/tool.ts';
-import type { IpLink } from '../network/ports.ts';
 
-export type IpInterface = Pick<
-  IpLink,
-  'ifname' | 'flags' | 'mtu' | 'master' | 'linkinfo' | 'addr_info'
->;
+/** An entry of `ip -json -details address`. */
+export interface IpInterface {
+  readonly ifname: string;
+  readonly flags: readonly string[];
+  readonly mtu: number;
+  readonly master?: string;
+  readonly linkinfo?: {
+    readonly info_kind?: string;
+    readonly info_data?: { readonly stp_state?: number };
+  };
+  readonly addr_info?: readonly IpAddress[];
+}
+
+interface IpAddress {
+  readonly family: string;
+  readonly local: string;
+  readonly scope: string;
+  /** It has a lifetime, as from DHCP. */
+  readonly dynamic?: boolean;
+  readonly secondary?: boolean;
+  readonly temporary?: boolean;
+  readonly deprecated?: boolean;
+}
 
 /** An entry of `ip -json route`. */
 interface IpRoute {
@@ -95,10 +113,7 @@ function usableAddresses(interfaces: readonly IpInterface[], family: Family): Ow
     );
 }
 
-function ownAddress(
-  device: string,
-  { local, dynamic }: { local: string; dynamic?: boolean },
-): OwnAddress {
+function ownAddress(device: string, { local, dynamic }: IpAddress): OwnAddress {
   return { address: local, device, isDynamic: dynamic === true };
 }
 
