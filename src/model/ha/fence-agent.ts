@@ -66,7 +66,7 @@ export const fenceTimings = {
   /** For how long most hosts must agree that a host is silent. Hosts return from a network outage some seconds apart. */
   agreementMs: 10_000,
   /** A run of the agent is ended after this time. */
-  runMs: { status: 20_000, off: 50_000 },
+  runMs: { status: 30_000, off: 50_000 },
   /** For how long a host that has agreed keeps from siding with the silent host. It outlasts the run. */
   promiseMs: 60_000,
   /** Each host checks one agent in this time. */
