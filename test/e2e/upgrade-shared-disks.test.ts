@@ -13,7 +13,8 @@ const ask = (...args: string[]) => cluster.ask('host-1', ...args);
 const says = async (words: string, ...args: string[]) =>
   (await ask(...args).catch(String)).includes(words);
 const ids = new Map<string, string>();
-const writesOn = (host: string, vm: string) => cluster.untilGuestWrites(host, ids.get(vm) as string);
+const writesOn = (host: string, vm: string) =>
+  cluster.untilGuestWrites(host, ids.get(vm) as string);
 
 beforeAll(async () => {
   await cluster.startWith(await buildRelease('fb666b244', true), '', withSlowGuests);
@@ -21,7 +22,17 @@ beforeAll(async () => {
     const path = join(cluster.folder, `${name}.img`);
     writeFileSync(path, '');
     truncateSync(path, 16 * 2 ** 20);
-    await ask('vm', 'create', name, '--memory', '96M', '--boot', 'counter', '--disk', `path=${path}`);
+    await ask(
+      'vm',
+      'create',
+      name,
+      '--memory',
+      '96M',
+      '--boot',
+      'counter',
+      '--disk',
+      `path=${path}`,
+    );
     await ask('vm', 'start', name, '--on', 'host-3');
     ids.set(name, (await cluster.api('host-1').vm(name)).id);
     await writesOn('host-3', name);
