@@ -13,7 +13,7 @@ BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo manual package iso apt-repository check test bench lint format golden examples reference screenshots clean
 .PHONY: explore failure-matrix fuzz soak planted-bugs release-check rotation test-affected crash-test packages minio tofu terraform guest debian-image package-root
-.PHONY: test-rest test-long test-qemu test-ceph-trixie list-tests quick-files ansible-root kvm-root
+.PHONY: test-rest test-long test-qemu test-ceph-trixie list-tests quick-files ansible-root kvm-root shared-disks-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -187,6 +187,9 @@ ansible-root: package packages-test-package
 
 kvm-root: packages-kvm package
 	@test/suites/kvm/debian-root.sh
+
+shared-disks-root: packages-debian
+	@test/suites/shared-disks/debian-root.sh
 
 build/file-disks/built: test/suites/files/disks.sh | packages-files
 	@$< $(@D)

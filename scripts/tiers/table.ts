@@ -448,6 +448,19 @@ export const suites: readonly Suite[] = [
     rotation: [{ minutes: 15 }],
   },
   {
+    name: 'shared-disks',
+    needs: also('shared-disks-root'),
+    limitMinutes: { test: 30, hook: 20 },
+    options: ['--disableConsoleIntercept', '--bail=1', oneWorker],
+    env: { REPORTER: 'verbose' },
+    paths: [
+      ...under('src/qemu', 'disk-locks.ts', 'path-', 'devices/disks.ts'),
+      ...under('src', 'runner/path-', 'model/storage/path-writers.ts'),
+      ...under('native', 'guard/', 'launcher/image-lock.c'),
+    ],
+    rotation: [fileOf('shared-disks', 'nfs', 20)],
+  },
+  {
     name: 'postgres',
     needs: also('build/debian-postgres/debian.qcow2', 'minio'),
     limitMinutes: { test: 60, hook: 2 },

@@ -15,9 +15,11 @@ mountpoint -q /dev || mount -t devtmpfs dev /dev
 mount -t sysfs sys /sys
 mount -t tmpfs run /run
 mkdir -p /run/lock /data
-ln -s /proc/self/fd /dev/fd
+ln -sfn /proc/self/fd /dev/fd
 mount /dev/vdc /data
 hostname "$name" # NFS 4 tells its clients apart by it
+printf "%032d\n" "$number" >/etc/machine-id
+rm /usr/sbin/nft # the daemon's test of it takes half a minute
 modprobe -a virtio_net virtio_rng
 ip -batch - <<END
 link set lo up

@@ -8,6 +8,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { Ran } from '../../e2e/support/real-cluster.ts';
 import { patienceMs } from '../../machine/patience.ts';
 import { execute, here, Machine } from '../package/support/machine.ts';
@@ -16,17 +17,16 @@ const checkout = join(import.meta.dirname, '../../..');
 const built = join(checkout, 'build/shared-disks');
 
 export const namespace = `holdfast-san-${process.pid}`;
-export const leaseSeconds = 30;
 
 /** Emulated hosts stall for seconds. */
-const timings = `{heartbeatInterval: 3s, leaseDuration: ${leaseSeconds}s, safetyMargin: 5s, suspectAfter: 20s, failAfter: 25s,
+const timings = `{heartbeatInterval: 3s, leaseDuration: 30s, safetyMargin: 5s, suspectAfter: 20s, failAfter: 25s,
   componentTimeout: 60s, registerTimeout: 20s, commitTimeout: 10s, changeTimeout: 90s, directorySync: 30s, repairInterval: 20s,
   resyncRetry: 5s, bitmapClear: 60s, retreatDelay: 30m}`;
 
 /** Without `tsc=reliable` the kernel takes its time from the emulated HPET, which slows everything. */
 const kernelLine =
   'root=/dev/vda rootfstype=ext4 rw console=ttyS0 quiet net.ifnames=0 tsc=reliable no_timer_check mitigations=off ' +
-  'cryptomgr.notests init_on_alloc=0 audit=0 nowatchdog init=/bin/sh';
+  'cryptomgr.notests init_on_alloc=0 audit=0 nowatchdog panic=-1 init=/bin/sh';
 
 /** Repeats the attempt while it rejects or gives false. */
 export async function until<T>(what: string, attempt: () => Promise<T | false>): Promise<T> {
@@ -98,7 +98,7 @@ export class EmulatedMachine extends Machine {
       -drive file=program.drive,format=raw,if=virtio,readonly=on
       -drive file=${name}.drive,format=raw,if=virtio,cache=unsafe
       -kernel ${built}/vmlinuz -initrd ${built}/initrd.img`;
-    const init = '-- -c "mount -o ro /dev/vdb /machine && exec /machine/init.sh"';
+    const init = '-- -c "mount -r /dev/vdb /machine && exec /machine/init.sh"';
     const line = `${kernelLine} name=${name} number=${this.#number} ${init}`;
     const command = ['qemu-system-x86_64', ...options.split(/\s+/), '-append', line];
     this.#qemu = spawn('ip', ['netns', 'exec', namespace, ...command], {
@@ -165,6 +165,13 @@ export class Rig {
 
   async untilHealthy(): Promise<void> {
     await until('the cluster is healthy', () => this.witness.untilHealthy(3));
+  }
+
+  async untilProtected(...vms: string[]): Promise<void> {
+    for (const vm of vms) {
+      const show = () => this.witness.json<VmReply>(`vm show ${vm}`);
+      await until(`${vm} is protected`, async () => (await show()).protection.status === 'protected');
+    }
   }
 
   async #buildSwitches(): Promise<void> {

@@ -21,9 +21,10 @@ start:
 again:
 	incl counter
 	call write
+	mov $9, %cx
+sleep:
 	hlt
-	hlt
-	hlt
+	loop sleep
 	jmp again
 
 write:
