@@ -113,8 +113,8 @@ export interface GuestLaunch {
   readonly isHeld?: true;
   /** Time until which the guest may run, by the host's `Clock.now()`. */
   readonly deadlineMs: number;
-  /** The deadline as it is now; null: the lease has lapsed. For a guest with PCI or USB devices, whose start takes longer
-   * than a lease, and which a deadline may kill. */
+  /** The deadline as it is now; null: the lease has lapsed. For a guest whose start can take longer than a lease,
+   * and fails at a deadline: one with PCI or USB devices, or with disks at paths. */
   readonly leaseDeadline?: () => number | null;
 }
 

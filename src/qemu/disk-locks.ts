@@ -54,10 +54,10 @@ export async function locksAtStart(
 /** Calls `open`, which gives the running guest the file. The guest may write to the file once this has resolved. */
 export async function openLocked(
   guest: GuestAccess,
-  path: string,
+  { path, unfenced }: Pick<PathDisk, 'path' | 'unfenced'>,
   open: (isLocked: boolean) => Promise<unknown>,
 ): Promise<DiskLock | undefined> {
-  if (guest.record()?.diskLocks === undefined) return void (await open(false));
+  if (unfenced || guest.record()?.diskLocks === undefined) return void (await open(false));
   let test = await testLock(guest, path);
   if (test.fences && test.state === 'free') test = await testLock(guest, path, '--try-lock');
   if (test.state === 'held') throw guestFailed(`${path}: ${lockedByOther}`);

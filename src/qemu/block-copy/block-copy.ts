@@ -86,7 +86,7 @@ export class QemuBlockCopy implements BlockCopy {
     const thin = detectsZeros ? { 'detect-zeroes': 'unmap' } : {};
     if ('path' in target) {
       const add = (isLocked: boolean) => this.#addFile(node, target.path, isLocked, thin);
-      const targetLock = await openLocked(this.#options, target.path, add);
+      const targetLock = await openLocked(this.#options, target, add);
       await save({ mirror: { ...mirror, targetLock } });
     } else {
       const served = await importDisk(record()?.jail, target);

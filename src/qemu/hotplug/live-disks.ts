@@ -224,7 +224,7 @@ export class LiveDisks implements DiskHotplug {
 
   async #addLockedFile(disk: PathDisk): Promise<void> {
     const { record, save } = this.#options;
-    const lock = await openLocked(this.#options, disk.path, (it) => this.#addFile(disk, it));
+    const lock = await openLocked(this.#options, disk, (it) => this.#addFile(disk, it));
     const locks = record()?.diskLocks;
     if (locks !== undefined) await save({ diskLocks: withLock(locks, disk.name, lock) });
   }

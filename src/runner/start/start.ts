@@ -267,7 +267,9 @@ export class Starter {
     const leaseDeadline = () => (start.entry.isLost ? null : storage.leaseDeadline(launch.vm));
     const hasDevices = requestsOf(spec).length > 0;
     const forDevices = hasDevices && { leaseDeadline, reservations: start.reservations };
-    if (!start.resume) return guests.start({ ...launch, ...forDevices, ...(isHeld && { isHeld }) });
+    const forPaths = start.paths && { leaseDeadline };
+    if (!start.resume)
+      return guests.start({ ...launch, ...forPaths, ...forDevices, ...(isHeld && { isHeld }) });
     // `spec` is as the guest was suspended, and its rules may have changed since. A removed card keeps its last ones.
     const present = presentRules(storage.vm(launch.vm) ?? start.view);
     const portRules = { ...launch.portRules, ...present };

@@ -36,7 +36,9 @@ const insist = (command: string) => until(command, () => rig.holdfast(command));
 async function start(vm: string, host: EmulatedMachine, mount: 'v4' | 'v3', settings = '') {
   const disk = new WriterDisk(nas, `/data/${mount}/${vm}`);
   await disk.create();
-  await insist(`vm create ${vm} --memory 32MiB --boot disk --disk path=/mnt/${mount}/${vm}${settings}`);
+  await insist(
+    `vm create ${vm} --memory 32MiB --boot disk --disk path=/mnt/${mount}/${vm}${settings}`,
+  );
   await insist(`vm start ${vm} --on ${host.name}`);
   await disk.untilWrites(1);
   return disk;
@@ -81,7 +83,9 @@ test('after a pulled cable the VMs restart by themselves, and only the disk with
   }
   await h1.sh(`kill -KILL ${pidOf('killed')}`);
   const [withoutLock, ...withLock] = await Promise.all(restarts);
-  console.log(`The failover took ${withoutLock} s without a lock, and ${Math.min(...withLock)} s with one.`);
+  console.log(
+    `The failover took ${withoutLock} s without a lock, and ${Math.min(...withLock)} s with one.`,
+  );
   for (const disk of [locked, killed, lockless]) await disk.untilWrites(2);
   expect(await lockless.isIntact()).toBe(true);
 

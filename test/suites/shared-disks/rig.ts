@@ -170,7 +170,10 @@ export class Rig {
   async untilProtected(...vms: string[]): Promise<void> {
     for (const vm of vms) {
       const show = () => this.witness.json<VmReply>(`vm show ${vm}`);
-      await until(`${vm} is protected`, async () => (await show()).protection.status === 'protected');
+      await until(
+        `${vm} is protected`,
+        async () => (await show()).protection.status === 'protected',
+      );
     }
   }
 
