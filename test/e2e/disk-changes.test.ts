@@ -48,7 +48,11 @@ it('adds, grows and removes disks under a guest that never restarts', async () =
   await reports('host-1', 'disks disk0 disk2');
 
   await ask('vm', 'migrate', 'db', '--to', 'host-2');
-  await ask('disk', 'add', 'db', `from=${file},format=raw,policy=single`);
+  const copyOf = (path: string) =>
+    ask('disk', 'add', 'db', `from=${path},format=raw,policy=single`);
+  await expect(copyOf(file)).rejects.toThrow('in use by another program');
+  writeFileSync(`${file}.other`, Buffer.alloc(MiB));
+  await copyOf(`${file}.other`);
   await reports('host-2', 'disks disk0 disk3 disk2'); // by device name: disk3 has become vdb
   await ask('disk', 'remove', 'db/disk2');
   await reports('host-2', 'disks disk0 disk3');
