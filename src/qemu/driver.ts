@@ -43,7 +43,7 @@ import { incomingLaunch, layerNamesOf, readMachineState } from './migration/mach
 import { withDevices } from './passthrough/start-attempts.ts';
 import { pathHead } from './path-head.ts';
 import { pathIdentity } from './path-identity.ts';
-import { notResponding, type PathKind } from './path-kind.ts';
+import type { PathKind } from './path-kind.ts';
 import { testLock } from './path-lock.ts';
 import { PathProbes } from './path-probes.ts';
 import { QemuMachine, type QemuMachineOptions } from './qemu-machine.ts';
@@ -173,8 +173,8 @@ class QemuDriver implements GuestDriver {
   async pathLock(path: string): Promise<PathLock> {
     if (!this.#machine.hasAgentPort) return { fences: false, isHeld: false };
     // Storage that hangs gets one probe at a time, and no test.
-    const problem = await this.pathProblem(path);
-    if (problem !== null) return { fences: false, isHeld: problem === notResponding };
+    const kind = await this.#paths.probe(path);
+    if (typeof kind !== 'string') return { fences: false, isHeld: kind.isUnanswered === true };
     const { state, fences } = await testLock(this.#options, path);
     return { fences, isHeld: state === 'held' || state === 'unanswered' };
   }

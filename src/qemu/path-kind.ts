@@ -8,6 +8,13 @@ import { type Clock, settlesWithin } from '../ports/clock.ts';
 export type PathKind = 'file' | 'device';
 
 export const notResponding = 'its storage is not responding';
+
+export interface PathProblem {
+  readonly problem: string;
+  readonly isUnanswered?: true;
+}
+
+export const unanswered: PathProblem = { problem: notResponding, isUnanswered: true };
 /** After this time the `stat` is killed, so that a path that has since been remounted can be probed again. */
 const killedAfterMs = 10_000;
 
@@ -24,17 +31,17 @@ export async function isAnswered(work: Promise<unknown>, clock: Clock, ms = 3000
 }
 
 /** The kind of disk that lies at the path, or why a guest cannot have it as a disk. Symbolic links are followed. */
-export async function pathKind(
-  path: string,
-  clock: Clock,
-): Promise<PathKind | { readonly problem: string }> {
+export async function pathKind(path: string, clock: Clock): Promise<PathKind | PathProblem> {
   try {
     const command = ['stat', '--dereference', '--format=%f %F', '--', path];
     const child = spawnDetached(command, { env: { ...process.env, LC_ALL: 'C' } });
     const timer = clock.after(killedAfterMs, () => child.kill());
     const said = await text(child.output).finally(() => timer.cancel());
     const [, mode, type] = /^([0-9a-f]+) (.+)$/m.exec(said) ?? [];
-    if (mode === undefined) return { problem: reasonOf(said) ?? notResponding };
+    if (mode === undefined) {
+      const problem = reasonOf(said);
+      return problem === null ? unanswered : { problem };
+    }
     const kind = kindOfType[Number.parseInt(mode, 16) & typeMask];
     return kind ?? { problem: `it is a ${type}, not a regular file or block device` };
   } catch (error) {

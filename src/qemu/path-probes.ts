@@ -2,12 +2,12 @@
 // So there is at most one probe per path, and the caller always gets a result in time.
 
 import type { Clock } from '../ports/clock.ts';
-import { isAnswered, notResponding, type PathKind, pathKind } from './path-kind.ts';
+import { isAnswered, type PathKind, type PathProblem, pathKind, unanswered } from './path-kind.ts';
 
 /** How long a found file or device is remembered, because many VMs may be started at once. */
 const freshMs = 1000;
 
-type Answer = PathKind | { readonly problem: string };
+type Answer = PathKind | PathProblem;
 
 export class PathProbes {
   readonly #clock: Clock;
@@ -19,7 +19,7 @@ export class PathProbes {
 
   async probe(path: string): Promise<Answer> {
     const probe = this.#probes.get(path) ?? this.#begin(path);
-    return (await isAnswered(probe, this.#clock)) ? probe : { problem: notResponding };
+    return (await isAnswered(probe, this.#clock)) ? probe : unanswered;
   }
 
   #begin(path: string): Promise<Answer> {

@@ -34,6 +34,7 @@ export function startError(
   for (const disk of launch.disks) {
     const why = 'path' in disk ? (refusalOf(disk, said) ?? refusedOpen(disk, command, said)) : null;
     if ('path' in disk && why !== null) {
+      // oxlint-disable-next-line holdfast/no-message-matching -- QEMU's words
       if (/^Failed to (get .*lock|lock byte \d+)$/m.test(why))
         return lockedPath(host, launch.name, disk);
       return unusablePath(host, launch, disk, `${why} (log: ${files.guestLog})`);
