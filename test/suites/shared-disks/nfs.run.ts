@@ -28,7 +28,7 @@ afterEach(async ({ task }) => {
 afterAll(() => rig.remove());
 
 const show = (vm: string) => rig.witness.json<VmReply>(`vm show ${vm}`);
-const pidOf = (vm: string) => `$(pgrep -x holdfast:${vm})`;
+const pidOf = (vm: string) => `$(pgrep -x ${`holdfast:${vm}`.slice(0, 15)})`;
 
 /** Repeats a command for which an emulated host has been too slow. */
 const insist = (command: string) => until(command, () => rig.holdfast(command));
@@ -78,15 +78,18 @@ test('after a pulled cable the VMs restart by themselves, and only the disk with
   const restarts = ['lockless', 'locked', 'killed'].map((vm) => untilRunsOn(vm, h2));
   for (const vm of ['locked', 'killed', 'lockless']) {
     await until(`${vm} has a write pending`, () =>
-      h1.sh(`grep nfs_direct_wait /proc/${pidOf(vm)}/task/*/stack`),
+      h1.sh(`grep nfs_file_direct_write /proc/${pidOf(vm)}/task/*/stack`),
     );
   }
   await h1.sh(`kill -KILL ${pidOf('killed')}`);
+  // An emulated host is slow to start a guest beside one that runs.
+  await restarts[0];
+  await lockless.untilWrites(2);
+  await insist('vm stop lockless --force');
   const [withoutLock, ...withLock] = await Promise.all(restarts);
-  console.log(
-    `The failover took ${withoutLock} s without a lock, and ${Math.min(...withLock)} s with one.`,
-  );
-  for (const disk of [locked, killed, lockless]) await disk.untilWrites(2);
+  const times = `${withoutLock} s without a lock, and ${Math.min(...withLock)} s with one`;
+  console.log(`The failover took ${times}.`);
+  for (const disk of [locked, killed]) await disk.untilWrites(2);
   expect(await lockless.isIntact()).toBe(true);
 
   await h1.plugCable();
@@ -95,7 +98,7 @@ test('after a pulled cable the VMs restart by themselves, and only the disk with
   expect(await locked.isIntact()).toBe(true);
   expect(await killed.isIntact()).toBe(true);
   expect(await lockless.isIntact()).toBe(false);
-  for (const vm of ['killed', 'lockless']) await insist(`vm stop ${vm} --force`);
+  await insist('vm stop killed --force');
   await rig.untilHealthy();
 });
 

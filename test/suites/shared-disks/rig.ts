@@ -31,7 +31,7 @@ const kernelLine =
 /** Repeats the attempt while it rejects or gives false. */
 export async function until<T>(what: string, attempt: () => Promise<T | false>): Promise<T> {
   let problem: unknown;
-  for (const endMs = Date.now() + 3 * patienceMs; Date.now() < endMs; await sleep(2000)) {
+  for (const endMs = Date.now() + 3 * patienceMs; Date.now() < endMs; await sleep(4000)) {
     try {
       const result = await attempt();
       if (result !== false) return result;
@@ -125,7 +125,7 @@ export class EmulatedMachine extends Machine {
   async startDaemon(): Promise<void> {
     const dir = join(this.#folder, this.name);
     await this.sh(`mkdir -p ${dir}; mountpoint -q ${dir} || mount --bind /data ${dir}
-      setsid nice -n -5 holdfast host run --config ${dir}/config.yaml >>/data/log 2>&1 &`);
+      setsid nice -n -1 holdfast host run --config ${dir}/config.yaml >>/data/log 2>&1 &`);
   }
 
   console(): string {
