@@ -148,8 +148,9 @@ function processProblem({ hosts }: Testbed, guestHost: string | null): string | 
     const own = [host.daemon, host.keepers()[0]];
     const others = host.processes().filter((pid) => !own.includes(pid));
     const all = others.map((pid) => basename(readArguments(pid)[0] ?? '')).sort();
-    // A daemon keeps one nft running for the tables that it owns.
-    const names = all.filter((_, index) => index !== all.indexOf('nft'));
+    // A daemon keeps one nft running for the tables that it owns. A guest that has had a disk at a path has a holder.
+    const holder = host.name === guestHost ? all.indexOf(`holdfast-holder ${vmName}`) : -1;
+    const names = all.filter((_, index) => index !== all.indexOf('nft') && index !== holder);
     const wanted =
       host.name === guestHost ? `guard, holdfast-linker ${vmName}, qemu-system-x86_64` : '';
     if (names.join(', ') !== wanted) return `${host.name} has the processes [${names.join(', ')}]`;
