@@ -4,6 +4,7 @@
 import { writeSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { inspect } from 'node:util';
+import { attempt } from 'es-toolkit/util';
 import koffi from 'koffi';
 import type { Crash } from '../model/monitoring/crashes.ts';
 import { printable } from '../model/text/printable.ts';
@@ -69,9 +70,6 @@ const firstLine = (text: string): string =>
   printable(text.split('\n', 1).join()).slice(0, maxChars);
 
 function writeEnding(ending: Ending): void {
-  try {
-    if (record !== null) writeSync(record, `\n${JSON.stringify(ending)}\n`);
-  } catch {
-    // The next daemon reports a crash without this cause.
-  }
+  // If this fails, the next daemon reports a crash without this cause.
+  attempt(() => record !== null && writeSync(record, `\n${JSON.stringify(ending)}\n`));
 }

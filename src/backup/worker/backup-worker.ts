@@ -2,6 +2,7 @@
 
 import { setPriority } from 'node:os';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import { attempt } from 'es-toolkit/util';
 import { errorData, HoldfastError } from '../../model/errors.ts';
 import type { Order, Progress, Reply, Request } from '../calls.ts';
 import { carryOut } from './carry-out.ts';
@@ -89,8 +90,4 @@ process.on('disconnect', () => {
 process.on('error', cancel);
 // Signals to the daemon's process group are for the daemon, which cancels the call.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
-try {
-  setPriority(niceness);
-} catch {
-  // It is lower already.
-}
+attempt(() => setPriority(niceness)); // fails if it is lower already

@@ -12,7 +12,7 @@ import {
   faultTexts,
   type HostFaults,
 } from '../../model/monitoring/host-faults.ts';
-import { withFile } from '../../platform/disk/open-file.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { descriptorLimits } from '../../platform/linux/descriptors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { HostConfig } from '../config.ts';

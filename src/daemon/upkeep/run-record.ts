@@ -17,8 +17,8 @@ import {
   runRecordName,
 } from '../../model/monitoring/crashes.ts';
 import { valueOr } from '../../model/primitives/value-or.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { type Ending, endingBy, recordCrashesIn } from '../../platform/crash-exit.ts';
-import { withFile } from '../../platform/disk/open-file.ts';
 import { bootId } from '../../platform/linux/boot-id.ts';
 import { wasKilledForMemory } from '../../platform/linux/oom-kills.ts';
 import type { Log } from '../../ports/log.ts';

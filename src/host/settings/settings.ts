@@ -7,6 +7,7 @@ import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { clockToleranceMs } from '../../model/monitoring/clocks.ts';
+import { succeeds } from '../../model/primitives/succeeds.ts';
 import { changedMeanwhile, type Fenced, type Precondition } from '../../model/settings/editor.ts';
 import { ancestryAfter, hasLost, reportLoss } from '../../model/settings/lost-changes.ts';
 import { reportEntry } from '../../model/settings/recorded-values.ts';
@@ -238,10 +239,7 @@ export class GossipedSettings implements ClusterSettings {
       );
     }
     const late = () => new HoldfastError('timeout', 'The settings were not saved in time');
-    return inTime(clock, saveTimeoutMs, this.#copy.save(), late).then(
-      () => true,
-      () => false,
-    );
+    return succeeds(inTime(clock, saveTimeoutMs, this.#copy.save(), late));
   }
 
   #valueOf({ kind, version, value }: Entry): JsonValue {
@@ -272,10 +270,7 @@ export class GossipedSettings implements ClusterSettings {
 
   /** Resolves to true at the first success, and to false if the request fails on every network. */
   #onAnyNetwork(host: HostId, ask: (peer: SettingsPeer) => Promise<unknown>): Promise<boolean> {
-    return Promise.any(this.#peers.filter((peer) => peer.isConnected(host)).map(ask)).then(
-      () => true,
-      () => false,
-    );
+    return succeeds(Promise.any(this.#peers.filter((peer) => peer.isConnected(host)).map(ask)));
   }
 
   async #fetch(peer: SettingsPeer, host: HostId): Promise<void> {

@@ -4,8 +4,8 @@
 import { open, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
-import { withFile } from './open-file.ts';
 
 /** Makes the names in a folder durable. */
 export function syncFolder(path: string): Promise<void> {

@@ -3,10 +3,10 @@
 import { mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifMissing } from '../../model/errors.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
 import { CallLimiter } from '../linux/call-limiter.ts';
 import { syncFolder } from './durable-file.ts';
-import { withFile } from './open-file.ts';
 
 export function historyFiles(folder: string): HistoryFiles {
   const limiter = new CallLimiter(2);

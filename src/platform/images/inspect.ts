@@ -3,6 +3,7 @@
 
 import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { LocalFileError, UsageError } from '../../model/text/usage-error.ts';
 import {
@@ -13,7 +14,6 @@ import {
   vmdkProblem,
   volumeOffset,
 } from '../../model/vm/image-signature.ts';
-import { withFile } from '../disk/open-file.ts';
 import { namedFiles, vmdkDescriptorOf } from './named-files.ts';
 import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';

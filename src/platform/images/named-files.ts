@@ -3,7 +3,7 @@
 
 import { open, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { withFile } from '../disk/open-file.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import type { ImageFormat } from './qemu-img.ts';
 
 /** QEMU reads no more of a VMDK descriptor. */

@@ -2,7 +2,7 @@
 // compressed cluster, and reads garbage from it. The format: https://www.qemu.org/docs/master/interop/qcow2.html
 
 import { open } from 'node:fs/promises';
-import { withFile } from '../disk/open-file.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 
 const sectorBytes = 512;
 const offsetMask = 0x00ff_ffff_ffff_fe00n;

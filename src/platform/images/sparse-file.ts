@@ -4,8 +4,8 @@ import { open, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { withFile } from '../disk/open-file.ts';
 
 const zeros = Buffer.alloc(2 ** 20);
 /** Flushing as it goes keeps a large file from delaying the flushes of replicas on the same device. */

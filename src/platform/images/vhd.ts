@@ -2,8 +2,8 @@
 // cuts some to the size of their geometry. The format is in Microsoft's Virtual Hard Disk Image Format Specification.
 
 import { open } from 'node:fs/promises';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { hasMagic } from '../../model/vm/image-signature.ts';
-import { withFile } from '../disk/open-file.ts';
 
 const footerBytes = 512;
 const types: Readonly<Record<number, VhdFooter['type']>> = { 2: 'fixed', 3: 'dynamic' };

@@ -3,6 +3,7 @@
 
 import { close, constants, openSync, readSync, writeSync } from 'node:fs';
 import { promisify } from 'node:util';
+import { attempt } from 'es-toolkit/util';
 import koffi from 'koffi';
 
 const libc = koffi.load('libc.so.6');
@@ -76,11 +77,7 @@ export class OwnTap {
   }
 
   write(frame: Buffer): void {
-    try {
-      writeSync(this.#fd, frame);
-    } catch {
-      // The device is down or gone, so the frame is lost.
-    }
+    attempt(() => writeSync(this.#fd, frame)); // a device that is down or gone loses the frame
   }
 
   /** It must not be used afterwards. */

@@ -3,6 +3,7 @@
 
 import { closeSync, lstatSync, unlinkSync, writeSync } from 'node:fs';
 import { createConnection, createServer, type Server, Socket } from 'node:net';
+import { attempt } from 'es-toolkit/util';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Listener, Stream, Streams } from '../../ports/streams.ts';
 import { bindPrivateSocket, descriptorOf, duplicate } from '../linux/descriptors.ts';
@@ -59,11 +60,7 @@ function makeListener(server: Server, path: string): Listener {
     // Does not wait for the streams, which may live on.
     async close() {
       if (!server.listening) return;
-      try {
-        unlinkSync(path);
-      } catch {
-        // Somebody has removed it, or the next listener will.
-      }
+      attempt(() => unlinkSync(path)); // somebody has removed it, or the next listener will
       server.close();
     },
   };

@@ -1,5 +1,7 @@
 // Creates, opens and removes the two files of a component. `layout.ts` says what they hold.
 
+import { succeeds } from '../../model/primitives/succeeds.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 import { allRegions, bitmapBytes } from '../block/region-set.ts';
@@ -63,13 +65,10 @@ async function createFile(
   name: string,
   fill: (file: DiskFile) => Promise<void>,
 ): Promise<void> {
-  const file = await disk.open(name, { create: true });
-  try {
+  await withFile(disk.open(name, { create: true }), async (file) => {
     await fill(file);
     await syncFile(file);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Gives a closed component a size that its files have durable room for. One write of the header decides. */
@@ -157,11 +156,7 @@ export async function loadIntent(
   if (header.sizeBytes <= offset) return intent;
   // No release without a piece log opens format 2.
   const isCurrent = !bitmap.isDamaged && (isLogCurrent || isProven(meta));
-  const isLoaded = (): Promise<boolean> =>
-    intent.load().then(
-      () => true,
-      () => false,
-    );
+  const isLoaded = (): Promise<boolean> => succeeds(intent.load());
   if (isCurrent && (await isLoaded())) return intent;
   // The bitmap alone is always right. The log must be gone before the next change of the header vouches for it.
   await header.resize(offset);

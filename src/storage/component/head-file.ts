@@ -1,6 +1,7 @@
 // Writes the parts of a `.head` file that follow its header. All of them get their space, zeros too, so that a component can be
 // fenced and written to even if its device is full by then.
 
+import { withFile } from '../../model/primitives/with-file.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
 import { bitmapBytes } from '../block/region-set.ts';
@@ -62,16 +63,13 @@ export async function replaceHead(
   const name = draftPath(meta.component);
   await disk.remove(name);
   try {
-    const draft = await disk.open(name, { create: true });
-    try {
+    await withFile(disk.open(name, { create: true }), async (draft) => {
       await fillHead(draft, meta, intent.marked().bytes, summary);
       const slots = [nextSlot(meta, sequence), nextSlot(meta, sequence + 1)];
       for (const { offset, bytes } of [...intent.encodePieces(new BitmapFormat(meta)), ...slots])
         await writeTo(draft, offset, bytes);
       await syncFile(draft);
-    } finally {
-      await draft.close();
-    }
+    });
   } catch (error) {
     await disk.remove(name).catch(() => undefined);
     throw error;

@@ -4,6 +4,7 @@
 
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 import { comparePositions, type JournalPosition } from '../journal/end-note.ts';
@@ -132,27 +133,21 @@ async function writeInto(
   bytes: Uint8Array,
   create: boolean,
 ): Promise<void> {
-  const file = await disk.open(name, { create });
-  try {
+  await withFile(disk.open(name, { create }), async (file) => {
     if (create || bytes.length > file.sizeBytes) await file.resize(bytes.length);
     await writeTo(file, 0, bytes);
     await syncFile(file);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Null: there is no file. Empty: it cannot be read, even after several attempts. */
 async function readText(disk: LocalDisk, attempts = 10): Promise<string | null> {
   try {
-    const file = await disk.open(generationFile, { create: false });
-    try {
+    return await withFile(disk.open(generationFile, { create: false }), async (file) => {
       const bytes = new Uint8Array(file.sizeBytes);
       await readFrom(file, 0, bytes);
       return new TextDecoder().decode(bytes);
-    } finally {
-      await file.close();
-    }
+    });
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
     if (error.kind === 'missing') return null;

@@ -5,6 +5,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { type HostId, type StoreId, storeId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { identityFile } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
@@ -26,13 +27,8 @@ const slotBytes = 4096;
 
 /** Rejects with `store-damaged`, and with the device's own errors. */
 export async function readIdentity(disk: LocalDisk, name = identityFile): Promise<DeviceIdentity> {
-  const file = await disk.open(name, { create: false });
   const bytes = new Uint8Array(2 * slotBytes);
-  try {
-    await readFrom(file, 0, bytes);
-  } finally {
-    await file.close();
-  }
+  await withFile(disk.open(name, { create: false }), (file) => readFrom(file, 0, bytes));
   const [newest] = [bytes.subarray(0, slotBytes), bytes.subarray(slotBytes)]
     .flatMap((slot) => decode(slot) ?? [])
     .sort((a, b) => b.losses - a.losses);
@@ -44,13 +40,10 @@ export async function readIdentity(disk: LocalDisk, name = identityFile): Promis
 /** Counts one more loss; durable when it resolves. */
 export async function countLoss(disk: LocalDisk, known: DeviceIdentity): Promise<DeviceIdentity> {
   const identity = { ...known, losses: known.losses + 1 };
-  const file = await disk.open(identityFile, { create: false });
-  try {
+  await withFile(disk.open(identityFile, { create: false }), async (file) => {
     await writeTo(file, (identity.losses % 2) * slotBytes, encode(identity));
     await syncFile(file);
-  } finally {
-    await file.close();
-  }
+  });
   return identity;
 }
 
@@ -85,13 +78,10 @@ export async function writeIdentity(
   identity: DeviceIdentity,
   name = identityFile,
 ): Promise<void> {
-  const file = await disk.open(draftFile, { create: true });
-  try {
+  await withFile(disk.open(draftFile, { create: true }), async (file) => {
     await writeTo(file, 0, identityContent(identity));
     await syncFile(file);
-  } finally {
-    await file.close();
-  }
+  });
   await disk.rename(draftFile, name);
 }
 

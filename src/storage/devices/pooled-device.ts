@@ -10,6 +10,7 @@
 // If the idle probes fail before any operation has, the device is reported as failed, so that its replicas are rebuilt.
 // But it stays open for salvage, because it may have the last copy of a block.
 
+import { attempt } from 'es-toolkit/util';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { type ComponentId, componentId, type HostId, type StoreId } from '../../model/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -320,11 +321,8 @@ export class PooledDevice {
     this.#untrack?.();
     this.#untrack = null;
     this.#opened = null;
-    try {
-      opened?.close();
-    } catch {
-      // The descriptor is released all the same: close(2) only reports what the device has refused before.
-    }
+    // The descriptor is released even if this fails: close(2) only reports what the device has refused before.
+    attempt(() => opened?.close());
   }
 
   #setProblem(problem: string | null): void {

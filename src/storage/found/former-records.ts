@@ -1,7 +1,9 @@
 // Reads the records in the journal of a former store, without changing it. They tell a recovery what a VM consists of when no
 // host remembers that. They never reach a register or the directory.
 
+import { attempt } from 'es-toolkit/util';
 import type { ObjectId } from '../../model/ids.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import { storeFolder } from '../devices/open.ts';
@@ -21,21 +23,15 @@ export async function formerRecords(disk: LocalDisk, clock: Clock): Promise<Dire
   forgotten.mixed.shed(); // only the records matter here, and there may be millions of ids
   let count = 0;
   for (const name of (await disk.list(storeFolder)).filter(generationOfFile).sort()) {
-    const file = await disk.open(name, { create: false });
-    try {
+    await withFile(disk.open(name, { create: false }), async (file) => {
       for await (const entries of intactBatches(file, generationOfFile(name))) {
         for (const entry of entries) {
           if (++count % entriesPerTurn === 0) await pause(clock, 0);
-          try {
-            replay(registers, forgotten, entry);
-          } catch {
-            // The record that this change was made from was in a damaged batch.
-          }
+          // This fails if the record that the change was made from was in a damaged batch.
+          attempt(() => replay(registers, forgotten, entry));
         }
       }
-    } finally {
-      await file.close();
-    }
+    });
   }
   return [...registers.values()].flatMap(({ state: { accepted } }) =>
     accepted === null || accepted.record.kind === 'tombstone'

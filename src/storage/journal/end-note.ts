@@ -9,6 +9,7 @@
 import type { StoreId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
@@ -46,12 +47,9 @@ export const endNoteFile = (folder: string): string => `${folder}.end`;
 export async function readEndNote(disk: LocalDisk, folder: string): Promise<NoteSlots> {
   const bytes = new Uint8Array(slotDistanceBytes + slotBytes);
   try {
-    const file = await disk.open(endNoteFile(folder), { create: false });
-    try {
-      await readFrom(file, 0, bytes);
-    } finally {
-      await file.close();
-    }
+    await withFile(disk.open(endNoteFile(folder), { create: false }), (file) =>
+      readFrom(file, 0, bytes),
+    );
   } catch {
     return [null, null];
   }

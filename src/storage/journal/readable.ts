@@ -1,5 +1,6 @@
 // Checks that the files of a store are readable: its device may work except for one bad sector.
 
+import { withFile } from '../../model/primitives/with-file.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import { readFrom } from '../../ports/disk-calls.ts';
 import { slots } from './superblock.ts';
@@ -12,13 +13,10 @@ export async function assertReadable(disk: LocalDisk, folder: string): Promise<v
   const journal = names.filter((name) => name.startsWith(`${folder}/journal.`)).at(-1);
   const needed = [...slots.map((slot) => `${folder}/${slot}`), journal];
   for (const name of names.filter((one) => needed.includes(one))) {
-    const file = await disk.open(name, { create: false });
-    try {
+    await withFile(disk.open(name, { create: false }), async (file) => {
       for (let at = 0; at < file.sizeBytes; at += pieceBytes) {
         await readFrom(file, at, new Uint8Array(Math.min(pieceBytes, file.sizeBytes - at)));
       }
-    } finally {
-      await file.close();
-    }
+    });
   }
 }

@@ -4,6 +4,7 @@
 // ballast, because guests that wait for space would take it otherwise. The ballast is refilled once there is space.
 
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
@@ -59,11 +60,7 @@ export class SpareSpace {
    * Returns false if nothing is left. */
   async give(bytes: number): Promise<boolean> {
     this.#fillLater();
-    try {
-      return await this.#steps.run(() => this.#shorten(bytes));
-    } catch {
-      return false;
-    }
+    return this.#steps.run(() => this.#shorten(bytes)).catch(() => false);
   }
 
   /** Runs an action that needs space on the device. Whenever the device is full, it gives back `bytes` and runs the
@@ -112,13 +109,8 @@ export class SpareSpace {
     return `${this.#name}.${number}`;
   }
 
-  async #with<T>(name: string, action: (file: DiskFile) => Promise<T>, create = false): Promise<T> {
-    const file = await this.#disk.open(name, { create });
-    try {
-      return await action(file);
-    } finally {
-      await file.close();
-    }
+  #with<T>(name: string, action: (file: DiskFile) => Promise<T>, create = false): Promise<T> {
+    return withFile(this.#disk.open(name, { create }), action);
   }
 
   /** An operator who needed space may have removed a file: it counts as empty. */

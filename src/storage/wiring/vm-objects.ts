@@ -24,7 +24,7 @@ import type { WithViews } from './views.ts';
 export type WithVmObjects = ReturnType<typeof addVmObjects>;
 
 export function addVmObjects(parts: WithViews) {
-  const { options, timings, members, isReachable, directory, sync, records } = parts;
+  const { options, timings, members, isReachable, directory, sync } = parts;
   const { accessibleVms, vmViews, hostViews, absence } = parts;
   const components = wireComponents(parts, (...demand) => binSpace.makeRoom(...demand));
   const remover = new VmRemover({
@@ -41,12 +41,7 @@ export function addVmObjects(parts: WithViews) {
     placementHosts: () => hostViews.placementHosts(),
     members: options.members,
   });
-  const janitor = new Janitor({
-    ...parts,
-    creator,
-    remover,
-    intervalMs: timings.directorySyncMs,
-  });
+  const janitor = new Janitor({ ...parts, creator, remover, intervalMs: timings.directorySyncMs });
 
   // Most hosts never need this second index, so it is built on first use.
   let namespaces: AccessibleVms | null = null;
@@ -55,8 +50,7 @@ export function addVmObjects(parts: WithViews) {
     return namespaces;
   }
   const metadata = createMetadata({
-    directory,
-    records,
+    ...parts,
     accessibleVms: (scope) => (scope === 'vm' ? accessibleVms : accessibleNamespaces()),
     accessibility: (vms, scope) => vmViews.accessibilityAmong(vms, scope),
   });

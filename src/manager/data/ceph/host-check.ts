@@ -47,11 +47,9 @@ export class HostCheck {
     if (host === this.#context.peer.self) return this.#checkHere(name, definition);
     const peer = this.#peers.find((one) => one.isConnected(host));
     if (peer === undefined) return { fsid: null, problem: 'the host is unreachable' };
-    try {
-      return await peer.ask(host, 'storages.check', { name, definition }, checkTimeoutMs);
-    } catch {
-      return { fsid: null, problem: 'the host did not answer' };
-    }
+    return peer
+      .ask(host, 'storages.check', { name, definition }, checkTimeoutMs)
+      .catch(() => ({ fsid: null, problem: 'the host did not answer' }));
   }
 
   async #checkHere(name: string, definition: StorageDefinition): Promise<CheckResult> {

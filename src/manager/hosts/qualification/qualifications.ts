@@ -2,6 +2,7 @@
 // docs/internals/protocols/qualification.md.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { succeeds } from '../../../model/primitives/succeeds.ts';
 import { recordKeyOf } from '../../../model/qualification/power-record.ts';
 import { qualificationKind, type StepName } from '../../../model/qualification/steps.ts';
 import type { SettingWrite } from '../../../model/settings/settings.ts';
@@ -196,10 +197,7 @@ export class Qualifications {
   /** A full or hung drive must not end the run that is to find it. */
   async #save(result: Qualification): Promise<boolean> {
     const { clock, timings } = this.#context;
-    const saving = this.#archive.save(result).then(
-      () => true,
-      () => false,
-    );
+    const saving = succeeds(this.#archive.save(result));
     return (await within(clock, silenceMs(timings), saving)) === true;
   }
 }

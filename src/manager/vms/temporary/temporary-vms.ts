@@ -8,6 +8,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { isOnTestNetwork } from '../../../model/network/private-networks.ts';
+import { succeeds } from '../../../model/primitives/succeeds.ts';
 import { formatDuration } from '../../../model/quantities.ts';
 import { isCommandCheck } from '../../../model/vm/service-checks.ts';
 import { hasChecks } from '../../../model/vm/settings/values.ts';
@@ -219,10 +220,7 @@ export class TemporaryVms {
   async answers(vm: VmId): Promise<boolean> {
     const { spec, ready } = this.#context.views.again(vm);
     if (spec.boot !== 'disk' && ready) return true;
-    return this.#guests.guestAgents.ping(vm, pingMs).then(
-      () => true,
-      () => false,
-    );
+    return succeeds(this.#guests.guestAgents.ping(vm, pingMs));
   }
 
   async #removeAll(task: TaskControl): Promise<void> {

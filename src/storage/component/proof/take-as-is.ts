@@ -3,6 +3,7 @@
 
 import type { ComponentId } from '../../../model/ids.ts';
 import { inBlocks } from '../../../model/limits.ts';
+import { withFile } from '../../../model/primitives/with-file.ts';
 import { compareFences, type Fence } from '../../../model/record.ts';
 import type { DiskFile, LocalDisk } from '../../../ports/disk.ts';
 import { syncFile, writeTo } from '../../../ports/disk-calls.ts';
@@ -65,14 +66,11 @@ async function computeTable(
 
 /** Any other replica may differ anywhere, so all regions are marked. */
 async function writeHead(disk: LocalDisk, meta: ProvenMeta, summary: Summary): Promise<void> {
-  const head = await disk.open(headerPath(meta.component), { create: true });
-  try {
+  await withFile(disk.open(headerPath(meta.component), { create: true }), async (head) => {
     const format = new BitmapFormat(meta);
     const stored = await format.read(head, meta.sizeBytes);
     const intent = new WriteIntent(head, format, { ...stored, bits: allRegions(meta.sizeBytes) });
     intent.assumeSynced(intent.marked());
     await replaceHead(disk, { meta, sequence: 0 }, intent, summary);
-  } finally {
-    await head.close();
-  }
+  });
 }

@@ -1,6 +1,7 @@
 // What the workers are told about the other hosts. A poll carries it only after a change, because copying the names of
 // a large cluster to another thread costs more than the rest of the poll.
 
+import { isEqual } from 'es-toolkit/predicate';
 import type { HostId } from '../../../model/ids.ts';
 import type { HostPresence } from '../../export/host-presence.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
@@ -36,7 +37,7 @@ export class HostsViews {
       atOwnSite: members.filter((host) => presence.isAtOwnSite(host)),
       blackHoles: members.filter((host) => ownLink.isBlackHole(host)),
     };
-    if (this.#last === null || !isSame(this.#last, view)) this.invalidate();
+    if (this.#last === null || !isEqual(this.#last, view)) this.invalidate();
     this.#last = view;
     return view;
   }
@@ -52,11 +53,4 @@ export class HostsViews {
   invalidate(): void {
     this.#told.clear();
   }
-}
-
-function isSame(a: HostsView, b: HostsView): boolean {
-  return (Object.keys(a) as (keyof HostsView)[]).every((key) => {
-    const [ofA, ofB] = [a[key], b[key]];
-    return ofA.length === ofB.length && ofA.every((host, index) => host === ofB[index]);
-  });
 }

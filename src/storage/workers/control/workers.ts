@@ -94,8 +94,7 @@ export function createWorkers(options: WorkersOptions): Workers {
   const components = new ComponentsInWorkers({ self, pool, devices, grants, admits });
   const balancer = new WorkerBalancer(options, pool, disks);
   const relay = startRelay({
-    peer,
-    clock: options.clock,
+    ...options,
     pool,
     count: threads.count,
     timeoutMs: timings.componentTimeoutMs,

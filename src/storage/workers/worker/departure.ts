@@ -1,6 +1,7 @@
 // Brings a disk to the point at which it can leave its worker: no request in flight, all writes flushed on all
 // replicas, and no region marked. Until its clients are detached, giving up costs nothing but the wait.
 
+import { succeeds } from '../../../model/primitives/succeeds.ts';
 import { type Clock, pause, settlesWithin } from '../../../ports/clock.ts';
 import { promised } from '../../../ports/disk-calls.ts';
 import type { OpenDisk } from '../../disk/open-disk.ts';
@@ -18,11 +19,7 @@ export async function depart(
   if (!isSteady()) return null;
   const untilMs = clock.now() + maxHoldMs;
   const inTime = async (work: Promise<unknown>): Promise<boolean> =>
-    (await settlesWithin(clock, untilMs - clock.now(), work)) &&
-    work.then(
-      () => true,
-      () => false,
-    );
+    (await settlesWithin(clock, untilMs - clock.now(), work)) && succeeds(work);
   server.hold(true);
   while (!server.isAtRest() && clock.now() < untilMs) await pause(clock, 1);
   const isFlushed =

@@ -1,11 +1,9 @@
 // Files that are open for one piece of work.
 
-import type { FileHandle } from 'node:fs/promises';
-
 /** Closes the file when the work has finished or failed. */
-export async function withFile<Result>(
-  opening: Promise<FileHandle>,
-  work: (file: FileHandle) => Promise<Result>,
+export async function withFile<File extends { close(): Promise<void> }, Result>(
+  opening: Promise<File>,
+  work: (file: File) => Promise<Result>,
 ): Promise<Result> {
   const file = await opening;
   try {
