@@ -3,9 +3,8 @@
 // were lost. The way back keeps it. See docs/internals/protocols/detour.md.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Random } from '../../ports/random.ts';
 import type { SessionEnd, Transport, TransportEvents } from '../../ports/transport.ts';
+import type { Environment } from '../environment.ts';
 import type { TypedPeer } from '../typed-peer.ts';
 import {
   type DetourMessages,
@@ -23,11 +22,9 @@ const pollsForSilence = 3;
 /** A detour that no failure has caused is reported only if it lasts. */
 const lateStartMs = 5000;
 
-export interface RouteContext {
+export interface RouteContext extends Pick<Environment, 'clock' | 'random'> {
   readonly direct: Transport;
   readonly ha: TypedPeer<DetourMessages>;
-  readonly clock: Clock;
-  readonly random: Random;
   readonly events: TransportEvents;
   /** Whether that host or this one is a witness. */
   readonly isFar: (host: HostId) => boolean;

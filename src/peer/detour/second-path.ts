@@ -3,10 +3,10 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Detours } from '../../model/link-health.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
-import type { Random } from '../../ports/random.ts';
+import { atTick, type Timer } from '../../ports/clock.ts';
 import type { Transport, TransportEvents } from '../../ports/transport.ts';
 import type { Peer } from '../api.ts';
+import type { Environment } from '../environment.ts';
 import { type TypedPeer, typedPeer } from '../typed-peer.ts';
 import { aliveMarker, type DetourMessages } from './messages.ts';
 import { Route, type RouteContext } from './route.ts';
@@ -16,11 +16,9 @@ const aloneAfterMs = 2000;
 /** When it returns, neither do its ports. So if the others were cut off too, this host gets so long to follow them. */
 const stragglerMs = 60_000;
 
-export interface SecondPathOptions {
+export interface SecondPathOptions extends Pick<Environment, 'clock' | 'random'> {
   readonly direct: Transport;
   readonly ha: Peer;
-  readonly clock: Clock;
-  readonly random: Random;
   /** Whether this host may open detours. It accepts them in any case, and ends none early. */
   readonly isOn: () => boolean;
   readonly heartbeatIntervalMs: () => number;

@@ -2,15 +2,13 @@
 // its host. See docs/internals/protocols/recycle-bin.md, "Copies".
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { StoreReport } from '../devices/report.ts';
 
 /** A copy that has filled a device and failed must not cost the item while its files are being deleted. */
 const lingerMs = 60_000;
 
-interface HoldsOptions {
-  readonly clock: Clock;
-  readonly members: () => readonly HostId[];
+interface HoldsOptions extends Pick<Environment, 'clock' | 'members'> {
   /** Null: the host is not reachable. */
   readonly reportOf: (host: HostId) => StoreReport | null;
   /** Sends heartbeats now. */

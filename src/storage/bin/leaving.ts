@@ -13,9 +13,8 @@ import type { RecycleBinStore } from '../api/recycle-bin.ts';
 import type { DirectoryParts } from '../directory/parts.ts';
 import { isStranded } from '../directory/stranded-items.ts';
 import type { HostViews } from '../objects/host-views.ts';
-import type { Moves } from '../repair/moves.ts';
 import { isAnyHostAway } from '../repair/relocation/drain-plan.ts';
-import type { Relocations } from '../repair/relocation/relocations.ts';
+import type { ClusterView } from '../repair/targets.ts';
 import type { BinItems } from './items.ts';
 
 const intervalMs = 5000;
@@ -24,13 +23,12 @@ const patienceMs = 30_000;
 
 interface LeavingOptions
   extends Pick<
-    DirectoryParts,
-    'self' | 'clock' | 'jobs' | 'directory' | 'probe' | 'members' | 'isReachable'
-  > {
+      DirectoryParts,
+      'self' | 'clock' | 'jobs' | 'directory' | 'probe' | 'members' | 'isReachable'
+    >,
+    Pick<ClusterView, 'moves' | 'relocations'> {
   readonly binItems: BinItems;
   readonly bin: RecycleBinStore;
-  readonly moves: Moves;
-  readonly relocations: Relocations;
   readonly hostViews: Pick<HostViews, 'placementHosts' | 'workingHosts'>;
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'>;
 }

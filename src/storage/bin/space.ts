@@ -20,7 +20,6 @@ import type { Device, HostDevices } from '../devices/pool.ts';
 import { currentSpace } from '../devices/pooled-device.ts';
 import { type DeviceReport, devicesOf } from '../devices/report.ts';
 import type { DirectoryParts } from '../directory/parts.ts';
-import type { Usage } from '../directory/usage.ts';
 import { availableBytesOn } from '../placement/offers.ts';
 import type { BinHolds } from './holds.ts';
 import { type BinItems, type Item } from './items.ts';
@@ -40,9 +39,8 @@ const maxWaitMs = 60_000;
 interface BinSpaceOptions
   extends Pick<
     DirectoryParts,
-    'self' | 'clock' | 'jobs' | 'log' | 'probe' | 'directory' | 'isReachable'
+    'self' | 'clock' | 'jobs' | 'log' | 'probe' | 'directory' | 'isReachable' | 'usage'
   > {
-  readonly usage: Usage;
   readonly devices: HostDevices;
   readonly binFiles: BinFiles;
   readonly binItems: BinItems;

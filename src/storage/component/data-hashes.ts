@@ -8,15 +8,12 @@ import type { DiskError, LocalDisk } from '../../ports/disk.ts';
 import { GrainHashes, type GrainState, grainsOf } from '../block/grain-hashes.ts';
 import type { HashQuery } from '../block/messages.ts';
 import { isAllZero } from '../block/zero-runs.ts';
-import type { BlockChecksums } from './block-checksums.ts';
-import type { CheckedBlocks } from './checked-blocks.ts';
+import type { Assembly } from './assemble.ts';
 
 const { blockBytes } = limits;
 
-interface Parts {
+interface Parts extends Pick<Assembly, 'blocks' | 'sums'> {
   readonly disk: LocalDisk;
-  readonly blocks: CheckedBlocks;
-  readonly sums: BlockChecksums;
 }
 
 interface Grain {

@@ -4,11 +4,11 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { compareFences } from '../../model/record.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedReply, typedPeer } from '../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
-import type { Log } from '../../ports/log.ts';
 import { type Done } from '../block/block-device.ts';
 import { bytesOf } from '../block/entries.ts';
 import { GrainHashes } from '../block/grain-hashes.ts';
@@ -43,9 +43,7 @@ type Reply = TypedReply<null>;
 /** All resyncs in a queue share the turns of one component, however many hosts send them. */
 const repairFlow = {};
 
-interface ServerOptions {
-  readonly self: HostId;
-  readonly log: Log;
+interface ServerOptions extends Pick<Environment, 'self' | 'log'> {
   readonly pool: ResponderOptions['pool'];
   readonly open: OpenComponents;
   readonly scheduler: DeviceScheduler;

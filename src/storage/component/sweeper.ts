@@ -4,8 +4,7 @@
 
 import type { ObjectId } from '../../model/ids.ts';
 import type { DiskRecord, ObjectRecord } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { componentsOn } from '../devices/pooled-device.ts';
@@ -14,9 +13,7 @@ import type { ComponentInventory } from './inventory.ts';
 /** Delay before a device is scanned again after a failed removal. */
 const retryMs = 60_000;
 
-interface SweeperOptions {
-  readonly clock: Clock;
-  readonly log: Log;
+interface SweeperOptions extends Pick<Environment, 'clock' | 'log'> {
   readonly pool: DevicePool;
   readonly inventory: ComponentInventory;
   readonly isDeleted: (object: ObjectId) => boolean;

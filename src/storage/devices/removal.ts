@@ -4,11 +4,10 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { counted } from '../../model/text/counted.ts';
-import type { Environment } from '../../peer/environment.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { DeviceRemoval, StorageDevices } from '../api/devices.ts';
-import type { Usage } from '../directory/usage.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import type { DeviceMessages } from './messages.ts';
 import type { HostDevices } from './pool.ts';
 import type { PooledDevice } from './pooled-device.ts';
@@ -20,9 +19,8 @@ const deletionMs = 20_000;
 const pollMs = 200;
 const requestTimeoutMs = 60_000;
 
-interface RemovalOptions extends Pick<Environment, 'peer' | 'clock' | 'emit'> {
+interface RemovalOptions extends Pick<DirectoryParts, 'peer' | 'clock' | 'emit' | 'usage'> {
   readonly devices: HostDevices;
-  readonly usage: Usage;
   readonly outlooks: Pick<SpaceOutlooks, 'hasRetired'>;
   readonly foundOn: (device: StoreId | null) => number;
   readonly strandedOn: (device: StoreId) => number;

@@ -6,10 +6,12 @@ import type { StoreReachable } from './accessibility.ts';
 import type { Directory } from './directory.ts';
 import type { Records } from './records.ts';
 import type { DirectorySync } from './sync.ts';
+import type { Usage } from './usage.ts';
 
 export interface DirectoryParts extends Environment {
   readonly registers: Registers;
   readonly directory: Directory;
+  readonly usage: Usage;
   readonly sync: DirectorySync;
   readonly records: Records;
   readonly isReachable: StoreReachable;

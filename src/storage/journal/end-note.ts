@@ -10,10 +10,10 @@ import type { StoreId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { withFile } from '../../model/primitives/with-file.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
+import type { Timer } from '../../ports/clock.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
-import type { Log } from '../../ports/log.ts';
 
 /** The generation of a journal file, and the number of a batch in it. A store's position only grows. */
 export type JournalPosition = readonly [generation: number, sequence: number];
@@ -62,11 +62,9 @@ export function latestEnd(slots: NoteSlots, store: StoreId): NotedEnd | null {
   return own.sort((a, b) => comparePositions(b.position, a.position) || b.age - a.age)[0] ?? null;
 }
 
-interface EndNoteOptions {
+interface EndNoteOptions extends Pick<Environment, 'clock' | 'log'> {
   readonly disk: LocalDisk;
   readonly folder: string;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** Writes the note. A failure costs only evidence, and the next change tries again. */

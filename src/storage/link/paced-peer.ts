@@ -7,17 +7,15 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { Topology } from './topology.ts';
 
 /** The windows of all hosts together: half a second at 2 Mbit/s. */
 const lineWindowBytes = 128 * 1024;
 
-interface PacedPeerOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
+interface PacedPeerOptions extends Pick<Environment, 'peer' | 'clock'> {
   readonly topology: Pick<Topology, 'isFar'>;
   readonly maxWaitMs: number;
   /** The expected size of a request's reply. */

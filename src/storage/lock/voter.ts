@@ -19,8 +19,7 @@ import {
   type ObjectRecord,
   sameVoting,
 } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Probe } from '../../ports/probe.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Admission } from '../register/admission.ts';
 import { Holds } from './holds.ts';
 import type { Heartbeat, VoterNumber } from './messages.ts';
@@ -42,9 +41,7 @@ interface Grant {
 
 const none: ReadonlySet<VmId> = new Set();
 
-interface LeaseVoterOptions {
-  readonly clock: Clock;
-  readonly probe: Probe;
+interface LeaseVoterOptions extends Pick<Environment, 'clock' | 'probe'> {
   /** Distinguishes this start of the daemon from all others. */
   readonly incarnation: number;
   /** The longest lease that was ever granted, as far as that is durable. */

@@ -3,17 +3,14 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { type Marks, noMarks } from './marks.ts';
 import type { Mirror } from './mirror.ts';
 import type { Remedy, Replica } from './replica.ts';
 
-export interface OpenContext {
+export interface OpenContext extends Pick<Environment, 'clock' | 'timings'> {
   /** The name in messages, such as `web-1/disk0`. */
   readonly name: string;
-  readonly clock: Clock;
-  readonly timings: Timings;
   /** Whether the host sent a heartbeat recently, so that it is worth waiting for. */
   readonly isReachable: (host: HostId) => boolean;
   /** Whether it was last seen so recently that it may only be restarting. */

@@ -5,7 +5,6 @@ import { type DiskRecord, type NamespaceRecord, settledMirrors } from '../../mod
 import { objectDisks, specOf } from '../../model/vm/vm.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
 import type { MisplacedDisk } from '../api/inventory.ts';
-import type { Directory } from '../directory/directory.ts';
 import { isSupported } from '../directory/needs.ts';
 import {
   devicesAt,
@@ -16,12 +15,9 @@ import {
 } from '../placement/offers.ts';
 import { hasGoodSpace } from '../placement/placement.ts';
 import { bestLayout, fillableOf, guestDiskOf, hostsForRefit, isGain } from '../placement/refit.ts';
-import type { HostViews } from './host-views.ts';
+import type { ObjectParts } from './parts.ts';
 
-interface Parts {
-  readonly directory: Directory;
-  readonly hostViews: HostViews;
-}
+type Parts = Pick<ObjectParts, 'directory' | 'hostViews'>;
 
 export function* misplacedDisks(parts: Parts, vm?: VmId): Work<MisplacedDisk[]> {
   const { directory, hostViews } = parts;

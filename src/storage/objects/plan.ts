@@ -23,7 +23,7 @@ import {
 } from '../../model/record.ts';
 import { withinRoom } from '../../model/storage/record-room.ts';
 import { isObjectDisk, isScratch, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
-import type { Random } from '../../ports/random.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
 import { devicesAt, isNearlyFull, type ReplicaShape } from '../placement/offers.ts';
 import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
@@ -45,9 +45,7 @@ export interface VmPlan {
 }
 
 /** The cluster as the creating host sees it. */
-export interface PlanContext {
-  readonly self: HostId;
-  readonly random: Random;
+export interface PlanContext extends Pick<Environment, 'self' | 'random'> {
   /** Hosts on which objects can be placed now. */
   readonly hosts: readonly PlacementHost[];
   /** Members that can be named as voters although they are down. */

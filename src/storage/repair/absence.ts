@@ -3,10 +3,9 @@
 // This is the opinion of one host. It guides repair, and safety does not depend on it.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
-import type { Environment } from '../../peer/environment.ts';
 import { fullnessOf } from '../devices/fullness.ts';
 import { devicesOf, deviceWith } from '../devices/report.ts';
-import type { Usage } from '../directory/usage.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 
 /** A host in maintenance is given this many times `repairDelay`. It is expected back, but may die all the same. */
@@ -31,8 +30,7 @@ export interface Absence {
   isAnythingGone(): boolean;
 }
 
-interface AbsenceOptions extends Pick<Environment, 'clock' | 'timings' | 'members'> {
-  readonly usage: Usage;
+interface AbsenceOptions extends Pick<DirectoryParts, 'clock' | 'timings' | 'members' | 'usage'> {
   readonly heartbeats: Pick<Heartbeats, 'lastFrom' | 'isReachable'>;
   /** The host is in maintenance and keeps its data. */
   readonly isExpectedBack?: (host: HostId) => boolean;

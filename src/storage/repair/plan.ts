@@ -1,8 +1,7 @@
 // Decides which repair steps an object needs next. The plan follows from the object's record and this host's view of
 // the cluster, so any host can resume where another one stopped. Nothing here has an effect; `steps.ts` runs the steps.
 
-import type { HostId, ObjectId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
+import type { ObjectId } from '../../model/ids.ts';
 import { hostsNeeded } from '../../model/policy.ts';
 import {
   type Component,
@@ -14,6 +13,7 @@ import {
   stripeMoveOf,
   type Voter,
 } from '../../model/record.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { canSpread, siteCost } from '../placement/sites.ts';
 import { type DiskWork, keepsFailing } from './disk-work.ts';
 import type { LayoutAction, LayoutPlanner } from './layout-plan.ts';
@@ -46,9 +46,7 @@ export type RepairStep =
   | { readonly kind: 'changeVoters' }
   | { readonly kind: 'finishVoterChange' };
 
-export interface PlanView extends ClusterView {
-  readonly self: HostId;
-  readonly timings: Timings;
+export interface PlanView extends ClusterView, Pick<Environment, 'self' | 'timings'> {
   /** Whether this host has the disk open. */
   readonly isOpen: (disk: DiskRecord) => boolean;
   readonly planner: Pick<LayoutPlanner, 'step' | 'wasRefused' | 'isCrowdedOut'>;

@@ -2,9 +2,9 @@
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { Component, DiskRecord } from '../../model/record.ts';
-import type { Peer } from '../../peer/peer.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { ComponentMessages, CreateComponent } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { isDeviceError } from '../mirror/replica-errors.ts';
@@ -13,9 +13,7 @@ import type { DeviceBackoff } from '../placement/device-backoff.ts';
 const timeoutMs = 60_000;
 const abandonRetryMs = 5000;
 
-export interface RemoteComponentsOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
+export interface RemoteComponentsOptions extends Pick<Environment, 'peer' | 'clock'> {
   readonly deviceBackoff: DeviceBackoff;
   /** Null: the disk is not open on this host. */
   readonly openDisk: (record: DiskRecord) => OpenDisk | null;

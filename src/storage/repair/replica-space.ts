@@ -4,10 +4,9 @@
 import { layoutComponents } from '../../model/disk-copies.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { type Component, type DiskRecord } from '../../model/record.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { SpaceDemand, StorageSpace } from '../api/space.ts';
 import { estimateDataBytes } from '../block/data-estimate.ts';
-import type { Directory } from '../directory/directory.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { devicesAt, type PlacementHost } from '../placement/offers.ts';
@@ -16,9 +15,7 @@ import { devicesAt, type PlacementHost } from '../placement/offers.ts';
  * `changeShare` of it. */
 const estimateLife = { minMs: 5000, maxMs: 300_000, changeShare: 0.02 };
 
-interface ReplicaSpaceOptions {
-  readonly clock: Clock;
-  readonly directory: Directory;
+interface ReplicaSpaceOptions extends Pick<DirectoryParts, 'clock' | 'directory'> {
   readonly space: StorageSpace;
   readonly failingReplicas: FailingReplicas;
   readonly placementHosts: (only?: HostId) => PlacementHost[];

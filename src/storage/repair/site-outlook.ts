@@ -6,7 +6,7 @@ import { groupsOf } from '../../model/record.ts';
 import type { SiteRiskReason } from '../../model/redundancy.ts';
 import type { SiteOutlook } from '../api/inventory.ts';
 import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
-import type { Directory } from '../directory/directory.ts';
+import type { DirectoryParts } from '../directory/parts.ts';
 import { stripeMargins } from '../directory/redundancy.ts';
 import type { HostViews } from '../objects/host-views.ts';
 import type { PlacementHost } from '../placement/offers.ts';
@@ -24,9 +24,7 @@ import { hasPolicyLayout } from './layout-step.ts';
 import { type ChooserView, ifRoom, placeSuccessor } from './successor.ts';
 import type { RepairableRecord } from './targets.ts';
 
-interface Sources extends ChooserView {
-  readonly directory: Directory;
-  readonly isReachable: StoreReachable;
+interface Sources extends ChooserView, Pick<DirectoryParts, 'directory' | 'isReachable'> {
   readonly hostViews: Pick<HostViews, 'placementHosts'>;
 }
 

@@ -1,12 +1,10 @@
 // Runs one step of a repair plan, and reports it. Each step ends in a single change of the object's record.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import type { EventType } from '../../model/events.ts';
-import type { VmId } from '../../model/ids.ts';
 import type { Component, DiskRecord, NamespaceRecord, Voter } from '../../model/record.ts';
 import { storedName } from '../../model/storage/kept-spares.ts';
 import { moveReasons } from '../../model/storage/move-reasons.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { LayoutChange } from './layout-change.ts';
 import type { LayoutAction, LayoutPlanner } from './layout-plan.ts';
 import type { RepairStep } from './plan.ts';
@@ -21,17 +19,11 @@ import {
 } from './targets.ts';
 import { type VoterChange, withReplaced } from './voter-change.ts';
 
-export interface StepContext extends ClusterView {
-  readonly log: Log;
+export interface StepContext extends ClusterView, Pick<Environment, 'log' | 'emit'> {
   readonly planner: LayoutPlanner;
   readonly layoutChange: LayoutChange;
   readonly policyChange: PolicyChange;
   readonly voterChange: VoterChange;
-  readonly emit: (
-    type: EventType,
-    text: string,
-    vm: { readonly vm: VmId; readonly name: string },
-  ) => void;
 }
 
 export function runStep(

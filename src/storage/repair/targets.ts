@@ -14,9 +14,8 @@ import {
   type Voter,
   votersOf,
 } from '../../model/record.ts';
-import type { Directory } from '../directory/directory.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
-import type { Exclusions } from '../placement/exclusions.ts';
+import type { ObjectParts } from '../objects/parts.ts';
 import { devicesAt, type PlacementDevice, roomOn } from '../placement/offers.ts';
 import { type PlacementHost, placeAnother } from '../placement/placement.ts';
 import { sitesFor } from '../placement/sites.ts';
@@ -32,10 +31,8 @@ export type RepairableRecord = NamespaceRecord | DiskRecord;
 export type Target = Pick<Component, 'host' | 'store'>;
 
 /** What this host believes about the cluster. */
-export interface ClusterView extends ChooserView {
-  readonly directory: Directory;
+export interface ClusterView extends ChooserView, Pick<ObjectParts, 'directory' | 'exclusions'> {
   readonly absence: Absence;
-  readonly exclusions: Exclusions;
   readonly relocations: Relocations;
   readonly moves: Moves;
   readonly failingReplicas: FailingReplicas;

@@ -3,8 +3,8 @@
 
 import type { HostId } from '../../../model/ids.ts';
 import type { HistoryEvent } from '../../../model/monitoring/history.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import type { Job, Jobs } from '../../../ports/jobs.ts';
+import type { Environment } from '../../../peer/environment.ts';
+import type { Job } from '../../../ports/jobs.ts';
 import type { HistoryGapReply } from '../../../schema/monitoring/history.ts';
 import { historyLimits } from './limits.ts';
 import type { RunPosition } from './messages.ts';
@@ -16,9 +16,7 @@ export interface HistoryListener {
   gaps(gaps: readonly HistoryGapReply[]): void;
 }
 
-interface FollowerOptions {
-  readonly clock: Clock;
-  readonly jobs: Jobs;
+interface FollowerOptions extends Pick<Environment, 'clock' | 'jobs'> {
   readonly network: HistoryNetwork;
   readonly hosts: () => readonly HostId[];
 }

@@ -3,8 +3,8 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { ComponentId, HostId } from '../../../model/ids.ts';
 import { type StoreId } from '../../../model/ids.ts';
+import type { Environment } from '../../../peer/environment.ts';
 import type { TypedPeer, TypedReply } from '../../../peer/typed-peer.ts';
-import type { Log } from '../../../ports/log.ts';
 import type { ComponentMessages, CreateComponent } from '../../block/messages.ts';
 import type { DevicePool } from '../../devices/pool.ts';
 import { componentsOn } from '../../devices/pooled-device.ts';
@@ -16,9 +16,7 @@ type Reply = TypedReply<null>;
 
 export type MakeRoom = (store: StoreId, bytes: number, onProgress: () => void) => Promise<void>;
 
-interface InventoryServerOptions {
-  readonly self: HostId;
-  readonly log: Log;
+interface InventoryServerOptions extends Pick<Environment, 'self' | 'log'> {
   readonly pool: DevicePool;
   readonly inventory: ComponentInventory;
   readonly sweeper: Sweeper;

@@ -2,15 +2,13 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { ComponentId, HostId } from '../../../model/ids.ts';
+import type { Environment } from '../../../peer/environment.ts';
 import type { TypedReply } from '../../../peer/typed-peer.ts';
 import { DiskError } from '../../../ports/disk.ts';
-import type { Log } from '../../../ports/log.ts';
 import type { Device, DevicePool } from '../../devices/pool.ts';
 import { componentError } from '../errors.ts';
 
-export interface ResponderOptions {
-  readonly self: HostId;
-  readonly log: Log;
+export interface ResponderOptions extends Pick<Environment, 'self' | 'log'> {
   readonly pool: Pick<DevicePool, 'devices' | 'holding' | 'isComplete' | 'areAllUsable'>;
 }
 

@@ -4,9 +4,9 @@
 // continues after a restart. It is complete only if it has read them all.
 
 import type { ComponentId } from '../../../model/ids.ts';
-import type { Clock, Timer } from '../../../ports/clock.ts';
+import type { Environment } from '../../../peer/environment.ts';
+import type { Timer } from '../../../ports/clock.ts';
 import type { LocalDisk } from '../../../ports/disk.ts';
-import type { Log } from '../../../ports/log.ts';
 import type { ScrubReport } from '../../api/inventory.ts';
 import { componentsOn } from '../../devices/pooled-device.ts';
 import type { BorrowedComponent } from '../open-components.ts';
@@ -16,9 +16,7 @@ import { maxSkipped, type Pass, PositionFile } from './position.ts';
 
 type Component = BorrowedComponent['component'];
 
-export interface ScrubOptions {
-  readonly clock: Clock;
-  readonly log: Log;
+export interface ScrubOptions extends Pick<Environment, 'clock' | 'log'> {
   /** The device's name, for the log. */
   readonly device: string;
   readonly disk: LocalDisk;

@@ -2,15 +2,12 @@
 // silent host are never lost. docs/internals/protocols/retired-replicas.md, "Releasing a replica".
 
 import type { StoreId } from '../../../model/ids.ts';
-import type { Timings } from '../../../model/limits.ts';
 import type { Seat } from '../../../model/record.ts';
-import type { Clock } from '../../../ports/clock.ts';
+import type { Environment } from '../../../peer/environment.ts';
 import { devicesOf, deviceWith } from '../../devices/report.ts';
 import type { Heartbeats } from '../../lock/heartbeat.ts';
 
-export interface LostDevicesOptions {
-  readonly clock: Clock;
-  readonly timings: Timings;
+export interface LostDevicesOptions extends Pick<Environment, 'clock' | 'timings'> {
   readonly heartbeats: Pick<Heartbeats, 'isReachable' | 'lastFrom'>;
 }
 

@@ -3,18 +3,16 @@
 // may not remember the device, so the daemon also waits for its records.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { HostId } from '../../../model/ids.ts';
 import { isQuorum, type ObjectRecord } from '../../../model/record.ts';
+import type { Environment } from '../../../peer/environment.ts';
 import type { DirectorySync } from '../../directory/sync.ts';
 import type { Heartbeats } from '../../lock/heartbeat.ts';
 import type { LeaseHolder } from '../../lock/holder.ts';
 
-interface LoneVoteOptions {
-  readonly self: HostId;
+interface LoneVoteOptions extends Pick<Environment, 'self' | 'members'> {
   readonly heartbeats: Pick<Heartbeats, 'isReachable'>;
   readonly sync: Pick<DirectorySync, 'hasCompared'>;
   readonly holder: Pick<LeaseHolder, 'isHeld'>;
-  readonly members: () => readonly HostId[];
 }
 
 /** Returns a function that says why an object must not be changed yet; null if it may. */

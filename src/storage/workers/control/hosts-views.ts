@@ -3,15 +3,12 @@
 
 import { isEqual } from 'es-toolkit/predicate';
 import type { HostId } from '../../../model/ids.ts';
-import type { HostPresence } from '../../export/host-presence.ts';
-import type { OwnLink } from '../../link/path-probes.ts';
+import type { DiskOpenerOptions } from '../../export/disk-opener.ts';
 import type { HostsView } from '../procedures.ts';
 import type { Worker } from './worker-pool.ts';
 
-interface Sources {
+interface Sources extends Pick<DiskOpenerOptions, 'presence' | 'ownLink'> {
   readonly members: () => readonly HostId[];
-  readonly presence: HostPresence;
-  readonly ownLink: OwnLink;
 }
 
 export class HostsViews {

@@ -3,19 +3,17 @@
 
 import { errorData, errorFrom, HoldfastError, ifError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
-import type { Peer, Reply } from '../../../peer/peer.ts';
+import type { Environment } from '../../../peer/environment.ts';
+import type { Reply } from '../../../peer/peer.ts';
 import { failing } from '../../../peer/replies.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import type { ComponentMessages } from '../../block/messages.ts';
 import { objectOf } from '../../block/orphans.ts';
 import { type ControlProcedures, type Handle, type Relayed, servedBy } from '../procedures.ts';
 import type { Worker, WorkerPool } from './worker-pool.ts';
 
-interface RelayOptions {
-  readonly peer: Peer;
-  readonly clock: Clock;
+interface RelayOptions extends Pick<Environment, 'peer' | 'clock'> {
   readonly pool: WorkerPool;
   readonly count: number;
   readonly timeoutMs: number;

@@ -4,7 +4,6 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { ObjectId, VmId } from '../../../model/ids.ts';
 import type { WorkerThreads } from '../../../ports/workers.ts';
-import type { Directory } from '../../directory/directory.ts';
 import { stopped } from '../../disk/disk-state.ts';
 import type { DiskRequest, OpenDisk } from '../../disk/open-disk.ts';
 import type {
@@ -15,7 +14,7 @@ import type {
 } from '../../export/data-plane.ts';
 import type { GapSource } from '../../export/disk-gaps.ts';
 import type { NbdServer } from '../../export/nbd/server.ts';
-import type { LeaseHolder } from '../../lock/holder.ts';
+import type { LockParts } from '../../lock/parts.ts';
 import { LeaseCell, leaseCellBytes } from '../lease-cell.ts';
 import type {
   ControlProcedures,
@@ -31,11 +30,9 @@ import { type Opening, RemoteDisk } from './remote-disk.ts';
 import { Seat } from './seat.ts';
 import type { Worker, WorkerPool } from './worker-pool.ts';
 
-export interface RemoteDisksOptions {
+export interface RemoteDisksOptions extends Pick<LockParts, 'holder' | 'directory'> {
   readonly pool: WorkerPool;
   readonly threads: WorkerThreads;
-  readonly holder: LeaseHolder;
-  readonly directory: Directory;
   readonly hosts: () => HostsView;
 }
 

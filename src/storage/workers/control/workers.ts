@@ -4,13 +4,10 @@
 import type { ComponentId, HostId } from '../../../model/ids.ts';
 import type { RepairPriority } from '../../../model/settings/repair-priority.ts';
 import type { IoWorker } from '../../api/devices.ts';
-import type { SpaceGrants } from '../../api/space.ts';
 import type { ComponentOwner } from '../../component/open-components.ts';
 import type { DevicePool } from '../../devices/pool.ts';
-import type { FailingReplicas } from '../../disk/failing-replicas.ts';
 import type { DataPlane } from '../../export/data-plane.ts';
-import type { HostPresence } from '../../export/host-presence.ts';
-import type { OwnLink } from '../../link/path-probes.ts';
+import type { DiskOpenerOptions } from '../../export/disk-opener.ts';
 import type { LockParts } from '../../lock/parts.ts';
 import { type RepairDemand, sumOfDemands } from '../../mirror/copy/repair-demand.ts';
 import { WorkerBalancer } from './balancer.ts';
@@ -23,12 +20,9 @@ import { type Worker, WorkerPool, type WorkerPoolOptions } from './worker-pool.t
 
 export interface WorkersOptions
   extends WorkerPoolOptions,
-    Pick<LockParts, 'peer' | 'directory' | 'holder' | 'members'> {
+    Pick<LockParts, 'peer' | 'directory' | 'holder' | 'members'>,
+    Pick<DiskOpenerOptions, 'failingReplicas' | 'ownLink' | 'space' | 'presence'> {
   readonly devices: DevicePool;
-  readonly failingReplicas: FailingReplicas;
-  readonly ownLink: OwnLink;
-  readonly space: SpaceGrants;
-  readonly presence: HostPresence;
   readonly repairPriority: () => RepairPriority;
   readonly isRemoved: (host: HostId) => boolean;
 }
