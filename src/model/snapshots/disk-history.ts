@@ -18,9 +18,8 @@ import {
 } from '../vm/vm.ts';
 import { coveredDisks, partsOf, withHardwareOf, withoutSnapshots } from './chain.ts';
 
-type Sizes = NonNullable<VmSnapshot['disks']>;
-
-export function presentSizes(spec: Pick<VmSpec, 'disks'>): Sizes {
+/** By name, the sizes of the hard disks whose content is Holdfast's to keep. */
+export function presentSizes(spec: Pick<VmSpec, 'disks'>): Record<string, number> {
   const disks = coveredDisks(spec).flatMap((disk) => (isPathDisk(disk) ? [] : [disk]));
   return Object.fromEntries(disks.map(({ name, sizeBytes }) => [name, sizeBytes]));
 }

@@ -3,9 +3,10 @@
 import { HoldfastError } from '../errors.ts';
 import type { Epoch, ObjectId } from '../ids.ts';
 import type { NamespaceRecord } from '../record.ts';
-import { assertNotReverting, chainOf, coveredDisks, layersOf } from '../snapshots/chain.ts';
+import { assertNotReverting, chainOf, layersOf } from '../snapshots/chain.ts';
+import { presentSizes } from '../snapshots/disk-history.ts';
 import { rbdSnapshotName } from '../vm/snapshot.ts';
-import { type DiskSpec, diskName, isPathDisk, isRbdDisk, specOf, type VmSpec } from '../vm/vm.ts';
+import { type DiskSpec, diskName, isRbdDisk, specOf, type VmSpec } from '../vm/vm.ts';
 import { assertNotWaiting, moveStateOf, requireItem, sparesOf } from './disk-items.ts';
 import type { DiskItem } from './disk-move.ts';
 import { assertItem } from './recycle-bin.ts';
@@ -14,15 +15,9 @@ export type BinnedContent =
   | { readonly objects: readonly { readonly name: string; readonly id: ObjectId }[] }
   | { readonly storage: string; readonly image: string; readonly snapshot?: string };
 
-/** By name, the hard disks whose content is Holdfast's to keep. */
-export function keptSizes(spec: Pick<VmSpec, 'disks'>): Record<string, number> {
-  const own = coveredDisks(spec).flatMap((disk) => (isPathDisk(disk) ? [] : [disk]));
-  return Object.fromEntries(own.map(({ name, sizeBytes }) => [name, sizeBytes]));
-}
-
 export function sizesIn(item: DiskItem): Record<string, number> {
-  if (item.kind === 'disk') return keptSizes({ disks: [item.disk] });
-  if (item.kind === 'restore') return keptSizes(item.former);
+  if (item.kind === 'disk') return presentSizes({ disks: [item.disk] });
+  if (item.kind === 'restore') return presentSizes(item.former);
   const sizes = Object.entries(item.head.disks ?? {});
   return Object.fromEntries(sizes.filter((one): one is [string, number] => one[1] !== null));
 }

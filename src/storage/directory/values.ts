@@ -45,12 +45,8 @@ export class Values {
     }
     this.#kept.delete(name);
     this.#kept.set(name, values);
-    if (this.#kept.size > keysKept) {
-      for (const oldest of this.#kept.keys()) {
-        this.#kept.delete(oldest);
-        break;
-      }
-    }
+    const [oldest = name] = this.#kept.keys();
+    if (this.#kept.size > keysKept) this.#kept.delete(oldest);
     return values.inOrder();
   }
 

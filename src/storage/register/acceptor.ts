@@ -18,8 +18,7 @@ import {
 } from '../../model/record.ts';
 import type { Environment } from '../../peer/environment.ts';
 import { promised as whenDone } from '../../ports/disk-calls.ts';
-import type { Log, LogFields } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
+import type { LogFields } from '../../ports/log.ts';
 import type { Journal } from '../journal/journal.ts';
 import { type Accepted, type AcceptorState, type Dropped, encodeEntry } from './acceptor-state.ts';
 import type { Admission } from './admission.ts';
@@ -115,12 +114,8 @@ export function createAcceptor(options: AcceptorOptions): Acceptor {
 class DurableAcceptor implements Acceptor {
   readonly store: StoreId;
   readonly forgotten = nothingForgotten();
-  readonly #self: HostId;
+  readonly #options: AcceptorOptions;
   readonly #journal: Journal;
-  readonly #admission: Admission;
-  readonly #log: Log;
-  readonly #probe: Probe;
-  readonly #onOpen: (object: ObjectId, open: boolean) => void;
   readonly #registers = new Map<ObjectId, Register>();
   /** Commits that wait for the journal's next batch; null if there are none. */
   #committed: CommittedEntry | null = null;
@@ -131,12 +126,8 @@ class DurableAcceptor implements Acceptor {
 
   constructor(journal: Journal, options: AcceptorOptions) {
     const { onOpen } = options;
-    this.#self = options.self;
+    this.#options = options;
     this.#journal = journal;
-    this.#admission = options.admission;
-    this.#log = options.log;
-    this.#probe = options.probe;
-    this.#onOpen = onOpen;
     this.store = journal.superblock.state.store;
     if (journal.superblock.state.hasShedIds === true) this.forgotten.mixed.shed();
     journal.begin(
@@ -199,7 +190,7 @@ class DurableAcceptor implements Acceptor {
     if (refusal !== null) return answer(null, refusal);
     const tellAndAnswer: Answer = (error, what) => {
       if (error === null)
-        this.#probe.reached({ at: 'acceptor.accepted', object, ballot, record, voter });
+        this.#options.probe.reached({ at: 'acceptor.accepted', object, ballot, record, voter });
       answer(error, what);
     };
     this.#whenDurable(object, register, tellAndAnswer, { answer: 'accepted' });
@@ -238,7 +229,7 @@ class DurableAcceptor implements Acceptor {
       for (const { change, record } of entry.taken) {
         const { object, ballot } = change;
         const { voter } = head;
-        this.#probe.reached({ at: 'acceptor.accepted', object, ballot, record, voter });
+        this.#options.probe.reached({ at: 'acceptor.accepted', object, ballot, record, voter });
       }
       answer(null, refused.length === 0 ? null : refused);
     };
@@ -271,7 +262,7 @@ class DurableAcceptor implements Acceptor {
     if (order === 0 && !committed) this.#commit(object, register, ballot);
     if (order <= 0) return answer(null, { answer: 'accepted' });
     if (record === null) return answer(null, this.#notVoter(object, voter));
-    this.#admission.learned(accepted?.record ?? null, record);
+    this.#options.admission.learned(accepted?.record ?? null, record);
     // This may be below a promise: see docs/internals/protocols/register.md, "Learning ignores promises".
     this.#change(object, register, {
       ...register.state,
@@ -326,7 +317,7 @@ class DurableAcceptor implements Acceptor {
 
   forget(entry: Dropped, done: (error: HoldfastError | null) => void): void {
     drop(this.#registers, this.forgotten, entry);
-    this.#onOpen(entry.object, false);
+    this.#options.onOpen(entry.object, false);
     this.#journal.append(encodeEntry(entry), done);
   }
 
@@ -369,7 +360,7 @@ class DurableAcceptor implements Acceptor {
     if (earlier !== undefined && earlier.voter.joined >= voter.joined) return null;
     // The other voters may not know that the object was abandoned, and would continue it with an empty state here.
     if (earlier?.accepted != null && isAbandoned(earlier.accepted.record)) return null;
-    if (voter.host !== this.#self || voter.store !== this.store) return null;
+    if (voter.host !== this.#options.self || voter.store !== this.store) return null;
     const { vms, mixed } = this.forgotten;
     if (vms.has(object) || mixed.has(object)) return null;
     if (mixed.isShed && voter.level === undefined && !isForTombstone) return null;
@@ -382,7 +373,7 @@ class DurableAcceptor implements Acceptor {
     };
     const register = { state, version: 0, durableVersion: -1, lockVersion: 0, written: null };
     this.#registers.set(object, register);
-    this.#onOpen(object, true);
+    this.#options.onOpen(object, true);
     return register;
   }
 
@@ -397,7 +388,7 @@ class DurableAcceptor implements Acceptor {
     register.version += 1;
     if (!keepsLockAndVoters(before.accepted, next.accepted))
       register.lockVersion = register.version;
-    this.#onOpen(object, !next.committed);
+    this.#options.onOpen(object, !next.committed);
   }
 
   /** Accepts the proposal in memory and returns null, or returns the reason for refusing it and changes nothing. */
@@ -430,7 +421,7 @@ class DurableAcceptor implements Acceptor {
 
   #commit(object: ObjectId, register: Register, ballot: Ballot): void {
     register.state = { ...register.state, committed: true };
-    this.#onOpen(object, false);
+    this.#options.onOpen(object, false);
     if (this.#journal.failure !== null) return;
     if (this.#committed === null) {
       this.#committed = new CommittedEntry(() => {
@@ -457,14 +448,14 @@ class DurableAcceptor implements Acceptor {
   #tellOf(error: HoldfastError | null, what: LogFields): void {
     if (error !== null) {
       const level = this.#isInTrouble ? 'debug' : 'warn';
-      this.#log[level]('registers could not be saved', { ...what, reason: error.message });
+      this.#options.log[level]('registers could not be saved', { ...what, reason: error.message });
     }
     this.#isInTrouble = error !== null;
   }
 
   #leased(accepted: Accepted | null, next: ObjectRecord, proposer: HostId): AcceptorAnswer | null {
     const current = accepted?.record ?? null;
-    const remainingMs = this.#admission.admit(current, next, proposer);
+    const remainingMs = this.#options.admission.admit(current, next, proposer);
     if (remainingMs <= 0) return null;
     return { answer: 'leased', remainingMs, lock: lockOf(current) };
   }
@@ -476,10 +467,10 @@ class DurableAcceptor implements Acceptor {
     const asked = `${voter.host}/${voter.store}/${voter.joined}`;
     const reason =
       voter.store !== this.store
-        ? `${this.#self} has the store ${this.store}, not ${voter.store}`
+        ? `${this.#options.self} has the store ${this.store}, not ${voter.store}`
         : state === undefined
-          ? `${this.#self} has no register of ${object}`
-          : `${this.#self} votes for ${object} as joining ${state.voter.joined}, not as ${asked}`;
+          ? `${this.#options.self} has no register of ${object}`
+          : `${this.#options.self} votes for ${object} as joining ${state.voter.joined}, not as ${asked}`;
     return { answer: 'notVoter', reason };
   }
 

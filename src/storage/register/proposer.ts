@@ -59,6 +59,7 @@ export class Proposer {
   #starting: { readonly object: ObjectId; readonly queue: Queued[] }[] = [];
   #counter = 0;
   #calls = 0;
+  /** Number of changes that are running or queued. */
   #pending = 0;
   #stopped = false;
   readonly #outbox: Outbox | null;
@@ -73,11 +74,6 @@ export class Proposer {
         ? null
         : new Outbox(this.#peer, options.clock, options.incarnation, options.timeouts);
     this.#context = this.#createContext();
-  }
-
-  /** Number of changes that are running or queued. */
-  get pending(): number {
-    return this.#pending;
   }
 
   /** Calls back when all changes have ended that are running or queued now. */

@@ -76,8 +76,8 @@ export class Drainer {
         const delay = this.#restarts.delayOf(vm) ?? { state: 'pending', problem: null };
         return { vm, name, ...delay, to: null, percent: null };
       }
-      const problem =
-        migration?.waitReason ?? this.#attempts.get(vm)?.problem ?? pausedProblem(row);
+      const paused = row.state === 'paused' ? 'it is paused' : null;
+      const problem = migration?.waitReason ?? this.#attempts.get(vm)?.problem ?? paused;
       const where = { to: migration?.to ?? null, percent: percentOf(migration) };
       const moving = migration?.waitReason === undefined ? 'migrating' : 'pending';
       const state = migration === undefined ? this.#stateOf(row) : moving;
@@ -163,10 +163,6 @@ export class Drainer {
       emit('vm.cannotLeave', `VM ${name} cannot leave ${self}: ${problem}`, { vm, name });
     }
   }
-}
-
-function pausedProblem({ state }: RunningVm): string | null {
-  return state === 'paused' ? 'it is paused' : null;
 }
 
 function percentOf(migration: Migration | undefined): number | null {

@@ -83,7 +83,7 @@ function nextStep(levels: Levels, build: Build, members: readonly MemberView[]):
   ];
   const texts = steps.flatMap(([obstacle, text]) => {
     const affected = members.filter((member) => obstacleOf(member, target) === obstacle);
-    return affected.length === 0 ? [] : [text(namesOf(affected))];
+    return affected.length === 0 ? [] : [text(affected.map(({ name }) => name).join(', '))];
   });
   if (hasBegun) return [...texts, 'The upgrade has begun and completes by itself.'].join(' ');
   return [...texts, `${texts.length === 0 ? 'Run' : 'Then run'} \`${commandOf(finish)}\`.`].join(
@@ -120,8 +120,4 @@ export function upgradeRequired(
     `${wanted.feature} needs feature level ${wanted.level}, and the cluster is at level ${levels.level}. ${hosts}`,
     { hint: nextStep(levels, build, members), actions: [finish] },
   );
-}
-
-function namesOf(members: readonly MemberView[]): string {
-  return members.map(({ name }) => name).join(', ');
 }

@@ -4,9 +4,10 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sum } from '../../../model/primitives/totals.ts';
+import { presentSizes } from '../../../model/snapshots/disk-history.ts';
 import { quotaBytesOf } from '../../../model/snapshots/quota-bytes.ts';
 import { diskItemName, itemText } from '../../../model/storage/bin-text.ts';
-import { keptSizes, sizesIn } from '../../../model/storage/binned-content.ts';
+import { sizesIn } from '../../../model/storage/binned-content.ts';
 import type { SpareDisk } from '../../../model/storage/disk-move.ts';
 import { itemsInTheWay } from '../../../model/storage/recycle-bin.ts';
 import type { RbdDisk } from '../../../model/vm/rbd-disk.ts';
@@ -54,7 +55,7 @@ export function binItemOf(context: Context, binned: Binned): BinItem {
 
 /** By name, the sizes of the item's hard disks. */
 export function disksIn(binned: Binned): Record<string, number> {
-  return 'item' in binned ? sizesIn(binned.item) : keptSizes(binned.view.spec);
+  return 'item' in binned ? sizesIn(binned.item) : presentSizes(binned.view.spec);
 }
 
 function sizeOf(binned: Binned): number {
