@@ -48,6 +48,40 @@ export const defaultBounds: JournalBounds = {
   spareAfterMs: 600_000,
 };
 
+export interface Journal {
+  readonly superblock: Superblock;
+  /** Why everything is refused until the restart; null if the journal works. */
+  readonly failure: HoldfastError | null;
+  /** How long a batch has recently taken to become durable. */
+  readonly commitMs: number;
+  /** The last batch that is durable. */
+  readonly position: JournalPosition;
+  /** The device's generation, as the end note has it. */
+  readonly notedAge: number;
+  /** Keeps a generation that is durable in the end note too, as evidence against an older file `age`. */
+  noteAge(age: number): void;
+  /** Sets the one listener that is called whenever `position` has grown. */
+  onAdvance(listener: () => void): void;
+  /**
+   * Must be called once, before the first append. Replays the entries that were found, in order. `live` lists entries
+   * that rebuild the owner's state. The list may be read over many turns. At any time it must reflect every entry that
+   * was handed to `append` before, whether durable or not.
+   */
+  begin(replay: (entry: Uint8Array) => void, live: () => Iterable<Uint8Array>): void;
+  /** Calls back when the entry is durable or has failed, and never before `append` returns. Errors: `disk-full` (later
+   * appends may succeed), `disk-error`, `stopped`. */
+  append(entry: Uint8Array | EntrySource, done: AppendDone): void;
+  /** Appends the entry with the next batch that somebody waits for, after a second at the latest, or at the close. The
+   * entry may get lost. */
+  appendLazily(entry: Uint8Array | EntrySource): void;
+  /** Begins a compaction, whatever the file's size: the owner has dropped much of its state. */
+  compact(): void;
+  /** Rejects if somebody has removed the journal's file, and refuses everything from then on. */
+  assertExists(): Promise<void>;
+  /** Writes what is queued, and closes the journal. */
+  close(): Promise<void>;
+}
+
 const longestIdleMs = 1000;
 /** How much of the journal's own space is given back at a time until a full device takes the superblock again. */
 export const superblockRoomBytes = 256 * 1024;
@@ -74,9 +108,8 @@ export interface OpenedFile {
   readonly found: Recovered;
 }
 
-export class Journal {
+export class GroupCommitJournal implements Journal {
   readonly superblock: Superblock;
-  /** Why everything is refused until the restart; null if the journal works. */
   failure: HoldfastError | null = null;
   readonly #at: StoreLocation;
   readonly #clock: Clock;
@@ -141,46 +174,34 @@ export class Journal {
     this.#offset = found.endOffset;
   }
 
-  /** How long a batch has recently taken to become durable. */
   get commitMs(): number {
     // A batch that takes longer than the ones before counts while it is still in flight, not only when it has ended.
     const soFarMs = this.#inFlight ? this.#clock.now() - this.#begunAtMs : 0;
     return Math.max(this.#lastCommitMs, soFarMs);
   }
 
-  /** The last batch that is durable. */
   get position(): JournalPosition {
     return [this.#generation, this.#sequence];
   }
 
-  /** The device's generation, as the end note has it. */
   get notedAge(): number {
     return this.#note.end.age;
   }
 
-  /** Keeps a generation that is durable in the end note too, as evidence against an older file `age`. */
   noteAge(age: number): void {
     this.#note.advance({ age });
   }
 
-  /** Sets the one listener that is called whenever `position` has grown. */
   onAdvance(listener: () => void): void {
     this.#onAdvance = listener;
   }
 
-  /**
-   * Must be called once, before the first append. Replays the entries that were found, in order. `live` lists entries
-   * that rebuild the owner's state. The list may be read over many turns. At any time it must reflect every entry that
-   * was handed to `append` before, whether durable or not.
-   */
   begin(replay: (entry: Uint8Array) => void, live: () => Iterable<Uint8Array>): void {
     for (const entry of this.#recovered) replay(entry);
     this.#recovered = [];
     this.#live = live;
   }
 
-  /** Calls back when the entry is durable or has failed, and never before `append` returns. Errors: `disk-full` (later
-   * appends may succeed), `disk-error`, `stopped`. */
   append(entry: Uint8Array | EntrySource, done: AppendDone): void {
     const refusal = this.failure ?? (this.#closing === null ? null : stopped());
     if (refusal !== null) {
@@ -192,8 +213,6 @@ export class Journal {
     this.#pump();
   }
 
-  /** Appends the entry with the next batch that somebody waits for, after a second at the latest, or at the close. The
-   * entry may get lost. */
   appendLazily(entry: Uint8Array | EntrySource): void {
     if (this.failure !== null || this.#closing !== null) return;
     this.#queue.push({ what: entry, done: null });
@@ -205,13 +224,11 @@ export class Journal {
     });
   }
 
-  /** Begins a compaction, whatever the file's size: the owner has dropped much of its state. */
   compact(): void {
     this.#isWanted = true;
     this.#considerCompaction();
   }
 
-  /** Writes what is queued, and closes the journal. */
   close(): Promise<void> {
     if (this.#closing !== null) return Promise.resolve();
     this.#idleTimer?.cancel();
@@ -430,7 +447,6 @@ export class Journal {
     });
   }
 
-  /** Rejects if somebody has removed the journal's file, and refuses everything from then on. */
   async assertExists(): Promise<void> {
     const { disk, folder, log } = this.#at;
     const generation = this.#generation;

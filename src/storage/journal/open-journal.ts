@@ -7,7 +7,8 @@ import { damaged, fromDisk } from './disk-errors.ts';
 import { EndNote, endNoteFile, latestEnd, type NotedEnd, readEndNote } from './end-note.ts';
 import {
   defaultBounds,
-  Journal,
+  GroupCommitJournal,
+  type Journal,
   type JournalOptions,
   type OpenedFile,
   superblockRoomBytes,
@@ -72,7 +73,7 @@ async function openOrMake(options: JournalOptions): Promise<Journal> {
     await note.close();
     throw error;
   }
-  return new Journal(options, superblock, note, opened);
+  return new GroupCommitJournal(options, superblock, note, opened);
 }
 
 /** Opens and reads the journal file that the superblock names, or creates the first one. */

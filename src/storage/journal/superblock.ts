@@ -57,6 +57,14 @@ export type SuperblockChange = Partial<
   >
 >;
 
+export interface Superblock {
+  readonly state: SuperblockState;
+  /** Resolves when the change is durable. If it fails, the old state stays in force, and a later update may succeed. */
+  update(change: SuperblockChange): Promise<void>;
+  /** Writes the present state to the other copy, too. Until then only one copy has the last change. */
+  writeOther(): Promise<void>;
+}
+
 export interface StoreLocation {
   readonly disk: LocalDisk;
   /** Folder of the superblock and the journal. */
@@ -113,7 +121,7 @@ export async function openSuperblock(
   // After a failed sync the best copy may be readable and yet not be on the disk. So it is written again, and the other
   // copy is overwritten only once this one is certainly there.
   await writeCopy(at, best);
-  const block = new Superblock(at, best);
+  const block = new AlternatingSuperblock(at, best);
   await block.begin();
   return block;
 }
@@ -139,7 +147,7 @@ function assertSupported({ format, floor = 0 }: SuperblockState, at: StoreLocati
   if (floor > build.supportedLevel) throw buildTooOld(`The store in ${folder}`, floor, build);
 }
 
-export class Superblock {
+class AlternatingSuperblock implements Superblock {
   state: SuperblockState;
   readonly #at: StoreLocation;
   readonly #writes = new Mutex();
@@ -159,12 +167,10 @@ export class Superblock {
     if (raised.floor !== undefined) await this.writeOther();
   }
 
-  /** Resolves when the change is durable. If it fails, the old state stays in force, and a later update may succeed. */
   update(change: SuperblockChange): Promise<void> {
     return this.#writes.run(() => this.#write(change));
   }
 
-  /** Writes the present state to the other copy, too. Until then only one copy has the last change. */
   writeOther(): Promise<void> {
     return this.update({});
   }

@@ -35,7 +35,7 @@ export const statedGrowth: readonly StatedGrowth[] = [
   { title: 'The journal', places: ['file registers/journal.#'] },
   {
     title: "The journal's reserve",
-    places: ['file registers/spare.#', 'Journal.#spare', 'Journal.#at'],
+    places: ['file registers/spare.#', 'GroupCommitJournal.#spare', 'GroupCommitJournal.#at'],
   },
   { title: 'The history', places: ['Archive.#segments', 'Segment', 'file history/host-#.#.#.log'] },
   { title: 'Recent events', places: ['event-log.ts events'] },

@@ -4,7 +4,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type ObjectId, objectId } from '../../../../src/model/ids.ts';
 import { maxMixedIds, Shedding } from '../../../../src/storage/directory/shedding.ts';
-import { Journal } from '../../../../src/storage/journal/journal.ts';
+import { GroupCommitJournal } from '../../../../src/storage/journal/journal.ts';
 import { decodeEntry, encodeEntry } from '../../../../src/storage/register/acceptor-state.ts';
 import { Cluster, type Machine, MiB } from '../../../support/cluster.ts';
 import { editNewRecords } from '../../../support/old-data.ts';
@@ -105,11 +105,11 @@ describe('the mixed ids of a cluster that has aged under release 0.7.0', () => {
 
   /** Until the result is called, journals get what that release writes for a dropped tombstone, and once all of `ids`. */
   function writeAsOldRelease(): () => void {
-    const { append } = Journal.prototype;
-    const aged = new Set<Journal>();
-    const spy = vi.spyOn(Journal.prototype, 'append');
+    const { append } = GroupCommitJournal.prototype;
+    const aged = new Set<GroupCommitJournal>();
+    const spy = vi.spyOn(GroupCommitJournal.prototype, 'append');
     onTestFinished(() => spy.mockRestore());
-    spy.mockImplementation(function (this: Journal, bytes, done) {
+    spy.mockImplementation(function (this: GroupCommitJournal, bytes, done) {
       const entry = bytes instanceof Uint8Array ? decodeEntry(bytes) : {};
       if ('forgottenVms' in entry) return done(null);
       if (!('dropped' in entry && 'object' in entry)) return append.call(this, bytes, done);
