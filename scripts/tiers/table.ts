@@ -457,8 +457,9 @@ export const suites: readonly Suite[] = [
       ...under('src/qemu', 'disk-locks.ts', 'path-', 'devices/disks.ts'),
       ...under('src', 'runner/path-', 'model/storage/path-writers.ts'),
       ...under('native', 'guard/', 'launcher/image-lock.c'),
+      ...under('src', 'ha/fence-agents/', 'platform/fence-devices.ts'),
     ],
-    rotation: [fileOf('shared-disks', 'nfs', 20)],
+    rotation: [fileOf('shared-disks', 'nfs', 20), fileOf('shared-disks', 'iscsi', 10)],
   },
   {
     name: 'postgres',

@@ -13,13 +13,16 @@ export interface RedfishOptions {
   readonly isOn: () => boolean;
   /** The reply to the request waits for it. */
   readonly forceOff: () => unknown;
+  /** It listens there, and not on loopback. */
+  readonly socketPath?: string;
 }
 
 const system = '/redfish/v1/Systems/1';
 const reset = `${system}/Actions/ComputerSystem.Reset`;
 
-/** It listens on loopback. `resets` has the type of each reset that it was asked for. */
-export async function redfishMock({ username, password, isOn, forceOff }: RedfishOptions) {
+/** `resets` has the type of each reset that it was asked for. */
+export async function redfishMock(options: RedfishOptions) {
+  const { username, password, isOn, forceOff, socketPath } = options;
   const { key, request: signing } = await createHostRequest('bmc');
   const cert = await signHost(await createAuthority('bmc'), signing, 'bmc');
   const resets: string[] = [];
@@ -49,7 +52,8 @@ export async function redfishMock({ username, password, isOn, forceOff }: Redfis
     reply(200);
   }
   const server = createServer({ key, cert }, (...call) => void serve(...call));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  server.listen(socketPath ? { path: socketPath } : { host: '127.0.0.1', port: 0 });
+  await once(server, 'listening');
   const close = (): void => server.close().closeAllConnections();
   return { port: (server.address() as AddressInfo).port, resets, close };
 }

@@ -53,12 +53,11 @@ function AgentDialog({ host, fenceAgent: before }: FenceAgentReply) {
       />
       <TextField
         label="Address"
-        requestKey="address"
         hint="Of the host's management controller (BMC)."
         required
         {...bind('address')}
       />
-      <TextField label="User name" requestKey="username" required {...bind('username')} />
+      <TextField label="User name" required {...bind('username')} />
       <TextField
         label="Password"
         type="password"
@@ -68,7 +67,6 @@ function AgentDialog({ host, fenceAgent: before }: FenceAgentReply) {
       />
       <TextField
         label="Options"
-        requestKey="options"
         hint={`Each as name=value: ${Object.keys(fenceAgentOptions[form.agent]).join(', ')}. A self-signed Redfish certificate needs ssl_insecure=1.`}
         {...bind('options')}
       />
