@@ -223,6 +223,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: ".catch(() => 'ending');",
     replace: ".catch(() => 'ended');",
     foundBy: lateWrites,
+    seed: 155,
   },
   {
     name: 'take-over that skips the disks epoch',
