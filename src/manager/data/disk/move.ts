@@ -6,6 +6,7 @@ import { formatOf, isPlainPath } from '../../../model/vm/path-disk.ts';
 import type { DiskMoveRequestBody } from '../../../schema/storage/disk.ts';
 import type { Policies } from '../../context/policy/policies.ts';
 import { refused } from '../../refused.ts';
+import { assertNoFormerWriter } from '../../services/vm/former-guests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { createSharedPathCheck } from './shared-path.ts';
 
@@ -24,7 +25,10 @@ export function createDiskMoving(context: ManagerContext) {
     describe: ({ name }, { disk, to }) => ({
       title: `Move ${name}/${disk} to ${destinationText(to)}`,
     }),
-    admit: ({ vm }, { disk, to }) => runner.diskMoves.check(vm, disk, to),
+    admit(view, { disk, to }) {
+      runner.diskMoves.check(view.vm, disk, to);
+      assertNoFormerWriter(context, view, disk);
+    },
     addsObjectsTo: ({ vm }) => vm,
     async work({ vm }, { disk, to }, task) {
       task.progress('Creating the target');

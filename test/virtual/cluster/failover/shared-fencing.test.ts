@@ -175,6 +175,9 @@ describe('a VM on a SAN', () => {
     await cluster.wait(manager().stopVm('web', {}));
     const refusal = `its former guest on host-1 may still write to ${lun}`;
     await expect(cluster.wait(manager().removeVm('web'))).rejects.toThrow(refusal);
+    await expect(
+      cluster.wait(manager().moveDisk('web', 'disk1', { to: 'builtin' }, null)),
+    ).rejects.toThrow(refusal);
     const task = await cluster.wait(manager().removeDisk('web', 'disk1', null));
     await cluster.run(2000);
     expect((await cluster.wait(manager().tasks.get(task.id))).error?.message).toContain(refusal);
