@@ -97,6 +97,7 @@ static bool take_images(pid_t pid, int guest)
 	return true;
 }
 
+/* Linux lists the description's locks as OFDLCK, but on NFS 3 as POSIX. */
 static void unlock_image(struct image *image)
 {
 	char path[48], line[256];
@@ -105,7 +106,7 @@ static void unlock_image(struct image *image)
 	if (info == NULL)
 		return;
 	for (unsigned first, last; fgets(line, sizeof line, info) != NULL;)
-		if (sscanf(line, "lock: %*s OFDLCK %*s READ %*s %*s %u %u", &first, &last) == 2)
+		if (sscanf(line, "lock: %*s %*s %*s READ %*s %*s %u %u", &first, &last) == 2)
 			for (unsigned byte = first; byte <= last && byte < LOCK_BYTES; byte++)
 				image->released[byte] = true;
 	fclose(info);

@@ -57,6 +57,10 @@ async function untilRunsOn(vm: string, host: EmulatedMachine): Promise<number> {
 const untilNoRequestIsLeft = (host: EmulatedMachine) =>
   until(`${host.name} has no guest`, () => host.sh("! pgrep '^holdfast(:|-holder)'"));
 
+/** The routes that cut a host off from the other host and the witness, but not from the server. */
+const routes = (verb: 'add' | 'delete', otherHost: number) =>
+  `for n in ${otherHost} 3; do ip route ${verb} blackhole 10.9.0.$n; done`;
+
 let locked: WriterDisk;
 
 test('a guest takes its lock along in a migration, and keeps other programs out', async () => {
@@ -119,31 +123,40 @@ test('a guest runs on after a restart of the server, and after a short outage', 
 });
 
 test('a host that has lost the cluster but not the server gives the lock up', async () => {
-  const routes = (verb: string) => `for n in 1 3; do ip route ${verb} blackhole 10.9.0.$n; done`;
-  await h2.sh(routes('add'));
+  await h2.sh(routes('add', 1));
   console.log(`With the lock given up, the failover took ${await untilRunsOn('locked', h1)} s.`);
   await locked.untilWrites(3);
-  await h2.sh(routes('delete'));
+  await h2.sh(routes('delete', 1));
   await untilNoRequestIsLeft(h2);
   expect(await locked.isIntact()).toBe(true);
   await insist('vm stop locked --force');
   await rig.untilHealthy();
 });
 
-test('on NFS 3 a VM waits for the word that its host is off, and then ignores its stale lock', async () => {
+test('on NFS 3 a VM waits for the word that its host is off, and then starts beside its stale lock', async () => {
   const disk = await start('old', h1, 'v3');
   await rig.untilProtected('old');
+  const isLocked = () => nas.succeeds('grep ":$(stat -c %i /data/v3/old) 100 101" /proc/locks');
+  await h1.sh(routes('add', 2));
+  await until('the paused guest has no lock', async () => !(await isLocked()));
+  await h1.sh(routes('delete', 2));
+  await disk.untilWrites(1);
+  expect(await isLocked()).toBe(true);
+  await rig.untilHealthy();
+
   await h1.cutPower();
-  await until('`vm why` names the command', async () =>
-    (await rig.witness.run('holdfast vm why old')).out.includes('holdfast host confirm-off h1'),
-  );
+  const why = await until('the VM waits for a proof', async () => {
+    const { out } = await rig.witness.run('holdfast vm why old');
+    return out.includes('waits for a proof') && out;
+  });
+  expect(why).toContain('holdfast host confirm-off h1');
   expect(await disk.boots()).toBe(1);
 
   await insist('host confirm-off h1 --yes');
   console.log(`After the admin's word, the restart took ${await untilRunsOn('old', h2)} s.`);
   await disk.untilWrites(2);
   await insist('vm stop old --force');
-  expect((await h2.run('qemu-io -f raw -c flush /mnt/v3/old')).out).toContain('Failed to get');
+  expect(await isLocked()).toBe(true);
   await insist('vm start old');
   await disk.untilWrites(3);
   expect(await disk.isIntact()).toBe(true);
