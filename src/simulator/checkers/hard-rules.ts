@@ -1,6 +1,7 @@
 // Checks hard placement rules against where guests truly are. The rules are read from the committed definitions, and are
 // evaluated here without the product's planner.
 
+import { sumBy } from 'es-toolkit';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { separateLabels, specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
@@ -49,32 +50,21 @@ export class HardRules extends Checker {
   /** Whether the VM could migrate to this host with the members of its group that run. */
   allowsMove(vm: VmId, host: HostId): boolean {
     const all = this.#all();
-    const members = new Set([vm, ...groupOf(all, vm).map((one) => one.vm)]);
-    if (this.#isTied([...members], host)) return false;
-    const bytes = this.world.machines
-      .flatMap(({ guests }) => [...members].flatMap((one) => guests.get(one) ?? []))
-      .reduce((sum, guest) => sum + (guest.state === 'running' ? guest.memoryBytes : 0), 0);
-    return this.#hasFree(host, bytes) && this.#exclusion(all, vm, host) === null;
+    const members = [...new Set([vm, ...groupOf(all, vm).map((one) => one.vm)])];
+    if (this.#isTied(members, host)) return false;
+    return this.#hasFree(host, this.#running(members)) && this.#exclusion(all, vm, host) === null;
   }
 
   /** The `together` groups that run on several hosts, although one of those could have all members. */
   splitGroups(): string[] {
     const all = this.#all();
     const problems = all.flatMap(({ vm, together }) => {
-      const running = groupOf(all, vm).filter((one) => this.#hostsOf(one.vm).length > 0);
-      const hosts = [...new Set(running.flatMap((one) => this.#hostsOf(one.vm)))];
-      const awayBytes = (host: HostId) =>
-        this.world.machines
-          .filter(({ name }) => name !== host)
-          .flatMap(({ guests }) => running.flatMap((one) => guests.get(one.vm) ?? []))
-          .reduce((sum, guest) => sum + (guest.state === 'running' ? guest.memoryBytes : 0), 0);
+      const members = groupOf(all, vm).map((one) => one.vm);
+      const hosts = [...new Set(members.flatMap((one) => this.#hostsOf(one)))];
       const canJoin = (host: HostId) =>
-        !this.#isTied(
-          running.map((one) => one.vm),
-          host,
-        ) &&
+        !this.#isTied(members, host) &&
         this.#exclusion(all, vm, host) === null &&
-        this.#hasFree(host, awayBytes(host));
+        this.#hasFree(host, this.#running(members, host));
       return hosts.length > 1 && hosts.some(canJoin)
         ? [`the group ${together} runs on ${hosts.join(' and ')}`]
         : [];
@@ -111,13 +101,18 @@ export class HardRules extends Checker {
 
   /** Whether one of these VMs has a guest on another host that cannot migrate because of its devices. */
   #isTied(vms: readonly VmId[], host: HostId): boolean {
-    return this.world.machines
-      .filter(({ name }) => name !== host)
-      .flatMap(({ guests }) => vms.flatMap((vm) => guests.get(vm) ?? []))
-      .some(({ state, passed }) => state === 'running' && passed.slots.length > 0);
+    return this.#running(vms, host).some(({ passed }) => passed.slots.length > 0);
   }
 
-  #hasFree(host: HostId, bytes: number): boolean {
+  #running(vms: readonly VmId[], except?: HostId): VirtualGuest[] {
+    return this.world.machines
+      .filter(({ name }) => name !== except)
+      .flatMap(({ guests }) => vms.flatMap((vm) => guests.get(vm) ?? []))
+      .filter(({ state }) => state === 'running');
+  }
+
+  #hasFree(host: HostId, guests: readonly VirtualGuest[]): boolean {
+    const bytes = sumBy(guests, ({ memoryBytes }) => memoryBytes);
     return this.world.machines.some((one) => one.name === host && freeBytesOf(one) >= bytes);
   }
 

@@ -96,11 +96,7 @@ export class Invariants implements Observer {
     this.#disarm = new Disarm(watch);
     this.#removals = new Removals(report);
     this.#bin = new RecycleBin(watch);
-    this.#protection = new Protection(
-      report,
-      (vm) => ledger.namespace(vm),
-      (vm, epoch) => this.#guests.aliveAt(vm, epoch),
-    );
+    this.#protection = new Protection(watch, (vm, epoch) => this.#guests.aliveAt(vm, epoch));
     world.observe(this);
   }
 

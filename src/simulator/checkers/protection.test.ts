@@ -15,8 +15,7 @@ class Story {
 
   constructor() {
     this.#protection = new Protection(
-      (_, text) => this.said.push(text),
-      () => this.#record,
+      { report: (_, text) => this.said.push(text), ledger: { namespace: () => this.#record } },
       (_, at) => (this.guest?.at === at ? this.guest.on : null),
     );
   }

@@ -7,29 +7,21 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { isSuspendedByUser } from '../../model/snapshots/saved-memory.ts';
 import { specOf } from '../../model/vm/vm.ts';
-import type { Report } from './violation.ts';
+import { Checker, type Watch } from './checker.ts';
 
 interface Acknowledged {
   readonly epoch: Epoch;
   readonly protected: boolean;
 }
 
-export class Protection {
-  readonly #report: Report;
-  /** The newest committed record of the VM. */
-  readonly #record: (vm: VmId) => NamespaceRecord | null;
+export class Protection extends Checker {
   /** The host on which a guest of that epoch has not exited; null: there is none. */
   readonly #aliveAt: (vm: VmId, epoch: Epoch) => HostId | null;
   readonly #acknowledged = new Map<VmId, Acknowledged>();
   readonly #removed = new Set<VmId>();
 
-  constructor(
-    report: Report,
-    record: (vm: VmId) => NamespaceRecord | null,
-    aliveAt: (vm: VmId, epoch: Epoch) => HostId | null,
-  ) {
-    this.#report = report;
-    this.#record = record;
+  constructor(watch: Watch, aliveAt: (vm: VmId, epoch: Epoch) => HostId | null) {
+    super(watch);
     this.#aliveAt = aliveAt;
   }
 
@@ -42,7 +34,7 @@ export class Protection {
       epoch > before.epoch ||
       (epoch === before.epoch && before.protected && !isProtected);
     if (isNews) this.#acknowledged.set(vm, { epoch, protected: isProtected });
-    const record = this.#record(vm);
+    const record = this.ledger.namespace(vm);
     if (record !== null) this.#check(record, null);
     else if (isNews) this.#say(vm, `epoch ${epoch} was acknowledged and nothing is committed`);
   }
@@ -55,10 +47,10 @@ export class Protection {
   /** HA has taken the lock. The record must be protected: the one that it replaced was, and taking the lock does not
    * change that. */
   takenByHa(vm: VmId, epoch: Epoch): void {
-    const record = this.#record(vm);
+    const record = this.ledger.namespace(vm);
     if (record === null || record.lock.epoch !== epoch || protectionOf(record)?.protected === true)
       return;
-    this.#report(
+    this.report(
       'ha-starts-protected',
       `HA has taken the lock of ${record.name} at epoch ${epoch}, and its record is not protected`,
     );
@@ -126,6 +118,6 @@ export class Protection {
   }
 
   #say(name: string, text: string): void {
-    this.#report('protection-kept', `VM ${name}: ${text}`);
+    this.report('protection-kept', `VM ${name}: ${text}`);
   }
 }

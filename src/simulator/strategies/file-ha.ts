@@ -49,7 +49,7 @@ export function createHaOnFile(
   });
   const noted = () => powerOffs.noted();
   const watch = (listener: (vms: readonly VmId[]) => void) => void watchers.push(listener);
-  const firstRead = new FirstReadTimer(clock, shared, () => file.read() !== null);
+  const firstRead = firstReadTimer(clock, shared, () => file.read() !== null);
   runner.onPoweredOn((vm, epoch) => powerOffs.poweredOn(vm, epoch));
   const ha: RunningHa = create({
     ...options,
@@ -115,40 +115,31 @@ function withoutGuard(runner: VmRunner, read: () => States | null, noted: () => 
 }
 
 /** Measures the time from an election until the master has read all states, which is never if the file stays out of reach. */
-class FirstReadTimer {
-  readonly #clock: Clock;
-  readonly #shared: Shared;
-  readonly #isComplete: () => boolean;
-  #electedAtMs: number | null = null;
+function firstReadTimer(clock: Clock, { counters }: Shared, isComplete: () => boolean) {
+  let electedAtMs: number | null = null;
+  return { elected, abdicated, check };
 
-  constructor(clock: Clock, shared: Shared, isComplete: () => boolean) {
-    this.#clock = clock;
-    this.#shared = shared;
-    this.#isComplete = isComplete;
+  function elected(): void {
+    electedAtMs = clock.now();
+    counters.mastersThatDoNotKnow += 1;
+    poll(electedAtMs);
   }
 
-  elected(): void {
-    this.#electedAtMs = this.#clock.now();
-    this.#shared.counters.mastersThatDoNotKnow += 1;
-    this.#poll(this.#electedAtMs);
+  function abdicated(): void {
+    electedAtMs = null;
   }
 
-  abdicated(): void {
-    this.#electedAtMs = null;
-  }
-
-  check(): void {
-    if (this.#electedAtMs === null || !this.#isComplete()) return;
-    const { counters } = this.#shared;
-    const knownAfterMs = this.#clock.now() - this.#electedAtMs;
+  function check(): void {
+    if (electedAtMs === null || !isComplete()) return;
+    const knownAfterMs = clock.now() - electedAtMs;
     counters.mastersThatDoNotKnow -= 1;
     counters.masterKnowsMs = Math.max(counters.masterKnowsMs, knownAfterMs);
-    this.#electedAtMs = null;
+    electedAtMs = null;
   }
 
-  #poll(election: number): void {
-    this.check();
-    if (this.#electedAtMs !== election) return;
-    this.#clock.after(pollMs, () => this.#poll(election));
+  function poll(election: number): void {
+    check();
+    if (electedAtMs !== election) return;
+    clock.after(pollMs, () => poll(election));
   }
 }

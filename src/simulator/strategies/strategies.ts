@@ -4,6 +4,7 @@
 //
 // The parts of a host must be created again for each start of its daemon.
 
+import { isEqual } from 'es-toolkit';
 import type { HaStorage } from '../../ha/api.ts';
 import { createHa } from '../../ha/ha.ts';
 import type { HostParts } from '../../host/options.ts';
@@ -26,17 +27,12 @@ type StrategyParts = Pick<HostParts, 'createHa'>;
 /** The parts to pass to `createHost`; none for the product's own strategies. `shared` is one per cluster, see
  * `createShared`. */
 export function partsFor(strategies: Strategies, shared: Shared): StrategyParts {
-  return isProduct(strategies) ? {} : countingPartsFor(strategies, shared);
+  return isEqual(strategies, productStrategies) ? {} : countingPartsFor(strategies, shared);
 }
 
 /** Like `partsFor`, but also counts in `shared` what the product's own HA asks for. */
 export function countingPartsFor(strategies: Strategies, shared: Shared): Required<StrategyParts> {
   return { createHa: (options) => build(strategies, shared, options) };
-}
-
-function isProduct(strategies: Strategies): boolean {
-  const keys = Object.keys(productStrategies) as (keyof Strategies)[];
-  return keys.every((key) => strategies[key] === productStrategies[key]);
 }
 
 function build(strategies: Strategies, shared: Shared, options: HaOptions): RunningHa {
@@ -79,14 +75,8 @@ function counted(storage: HaStorage, shared: Shared): HaStorage {
 }
 
 function notified(notify: Strategies['notify'], storage: HaStorage): HaStorage {
-  switch (notify) {
-    case 'vm':
-      return storage;
-    case 'object':
-      return notifyOfObjects(storage);
-    case 'interval':
-      return notifyByInterval(storage);
-  }
+  if (notify === 'vm') return storage;
+  return notify === 'object' ? notifyOfObjects(storage) : notifyByInterval(storage);
 }
 
 function peerFor(
@@ -95,14 +85,8 @@ function peerFor(
   storage: HaStorage,
   tasks: PeriodicTasks,
 ): HaOptions['peer'] {
-  switch (access) {
-    case 'query':
-      return peer;
-    case 'publish':
-      return answering(peer, self, published(storage, tasks));
-    case 'trial':
-      return answering(peer, self, alwaysYes);
-  }
+  if (access === 'query') return peer;
+  return answering(peer, self, access === 'publish' ? published(storage, tasks) : alwaysYes);
 }
 
 function fileFor(

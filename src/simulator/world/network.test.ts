@@ -5,9 +5,10 @@ import { VirtualNetwork } from './network.ts';
 import { SeededRandom } from './random.ts';
 import { VirtualTime } from './time.ts';
 
+const [a, b] = [hostId('a'), hostId('b')];
+const receiver = { isFrozen: false, receive: (callback: () => void) => callback() };
+
 it('a session delivers its frames in order, also after its link was cut for a moment', () => {
-  const [a, b] = [hostId('a'), hostId('b')];
-  const receiver = { isFrozen: false, receive: (callback: () => void) => callback() };
   for (let seed = 0; seed < 100; seed += 1) {
     const time = new VirtualTime(() => {});
     const network = new VirtualNetwork(time, new SeededRandom(`${seed}`), { loss: 0.05 });
@@ -33,8 +34,6 @@ it('a session delivers its frames in order, also after its link was cut for a mo
 });
 
 it('a line delays the frames of its direction, and queues them at its rate', () => {
-  const [a, b] = [hostId('a'), hostId('b')];
-  const receiver = { isFrozen: false, receive: (callback: () => void) => callback() };
   const time = new VirtualTime(() => {});
   const network = new VirtualNetwork(time, new SeededRandom('line'));
   const arrivals: string[] = [];

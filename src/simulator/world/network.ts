@@ -12,7 +12,7 @@ import type { SessionEnd, Transport, TransportEvents } from '../../ports/transpo
 import type { DataConnection } from '../../ports/workers.ts';
 import { probePayload } from '../../storage/link/messages.ts';
 import type { SeededRandom } from './random.ts';
-import { allocateFromSlab } from './slab.ts';
+import { allocateFromSlab, joinInto } from './slab.ts';
 import type { Receiver, VirtualTime } from './time.ts';
 
 export interface NetworkProfile {
@@ -597,11 +597,5 @@ export class VirtualNetwork {
 }
 
 function concatenate(chunks: readonly Uint8Array[]): Uint8Array {
-  const whole = allocateFromSlab(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return whole;
+  return joinInto(allocateFromSlab(chunks.reduce((sum, chunk) => sum + chunk.length, 0)), chunks);
 }

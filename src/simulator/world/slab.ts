@@ -20,3 +20,13 @@ export function allocateFromSlab(length: number): Uint8Array {
   used += (length + 7) & ~7;
   return bytes;
 }
+
+/** Copies the chunks into `whole`, one after another. */
+export function joinInto(whole: Uint8Array, chunks: readonly Uint8Array[]): Uint8Array {
+  let offset = 0;
+  for (const chunk of chunks) {
+    whole.set(chunk, offset);
+    offset += chunk.length;
+  }
+  return whole;
+}

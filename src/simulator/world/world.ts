@@ -199,20 +199,22 @@ export class World implements Surroundings {
     const known = this.#records.get(record.vm);
     if (known !== undefined && compareBallots(ballot, known.ballot) <= 0) return;
     this.#records.set(record.vm, { ballot, record });
+    if (known !== undefined) this.#followChange(known.record, record);
+    this.#truths.get(record.vm)?.noteInstant(false);
+  }
+
+  #followChange(before: NamespaceRecord, record: NamespaceRecord): void {
     const truth = () =>
       this.truthOf(specOf(record).disks?.some(isPathDisk) === true ? record.name : record.vm);
-    if (known !== undefined) keepBinned(known.record, record, truth);
-    if (known !== undefined) followSnapshots(known.record, record, () => this.truthOf(record.vm));
-    if (known !== undefined)
-      setAsideFormerDisks(known.record, record, () => this.truthOf(record.vm));
-    for (const { name, after } of known === undefined ? [] : diskRenewals(known.record, record)) {
+    keepBinned(before, record, truth);
+    followSnapshots(before, record, () => this.truthOf(record.vm));
+    setAsideFormerDisks(before, record, () => this.truthOf(record.vm));
+    for (const { name, after } of diskRenewals(before, record)) {
       const sizeBytes = after !== undefined && 'sizeBytes' in after ? after.sizeBytes : blockBytes;
       truth().renew(numberOf(name), { epoch: record.lock.epoch, sizeBytes });
     }
-    if (known !== undefined)
-      followRestore(known.record, record, this.kept, (vm) => this.truthOf(vm));
-    if (known !== undefined) followReturn(known.record, record, truth);
-    this.#truths.get(record.vm)?.noteInstant(false);
+    followRestore(before, record, this.kept, (vm) => this.truthOf(vm));
+    followReturn(before, record, truth);
   }
 
   sharedDisk(path: string, vm?: VmId): SharedDisk {

@@ -43,8 +43,7 @@ class Stage {
       const device = new VirtualDisk(this.#time, new SeededRandom(host), 2 ** 30);
       this.#devices.set(host, device);
       device.watcher = { wrote: (...what) => this.disks.wrote(host, ...what) };
-      const local = device.attach({ receive: (callback) => callback() });
-      const opening = local.open(fileOf(component), { create: true });
+      const opening = device.attach().open(fileOf(component), { create: true });
       this.#time.advance(10);
       this.#files.set(component, await opening);
     }

@@ -205,30 +205,20 @@ export class Disks {
     if (this.#ledger.record(object)?.kind === 'tombstone') return; // reported late: the disk has been removed since
     const newest = this.#ledger.disk(object);
     const told = this.#answered.get(object)?.get(host) ?? newest;
-    if (newest === null || told === null) {
-      this.#sayInSync(
-        object,
-        `${host} uses the in-sync set ${inSync.join(', ')}, but nothing is committed`,
-      );
-      return;
-    }
+    const say = (rest: string) =>
+      this.#sayInSync(object, `${host} uses the in-sync set ${inSync.join(', ')}${rest}`);
+    if (newest === null || told === null) return say(', but nothing is committed');
     const order = compareFences(told.fence, newest.fence);
     if (!isSame(inSync, told.inSync)) {
-      this.#sayInSync(
-        object,
-        `${host} uses the in-sync set ${inSync.join(', ')}; it wrote ${told.inSync.join(', ')}`,
-      );
+      say(`; it wrote ${told.inSync.join(', ')}`);
     } else if (order > 0 || (order === 0 && !isSame(inSync, newest.inSync))) {
-      this.#sayInSync(
-        object,
-        `${host} uses the in-sync set ${inSync.join(', ')}; committed is ${newest.inSync.join(', ')}`,
-      );
+      say(`; committed is ${newest.inSync.join(', ')}`);
     }
   }
 
   opened(object: ObjectId, epoch: Epoch): void {
     this.#openedAt.set(object, epoch);
-    if (!this.#firstOpenedAt.has(object)) this.#firstOpenedAt.set(object, epoch);
+    this.#firstOpenedAt.getOrInsert(object, epoch);
   }
 
   /** The record has become the newest of its disk. */

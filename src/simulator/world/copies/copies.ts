@@ -10,7 +10,7 @@ import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
 import { connectOnce } from './connection.ts';
 
-interface Machine {
+export interface Machine {
   readonly host: Host | null;
   readonly isFrozen: boolean;
   readonly streams: LocalStreams;

@@ -7,15 +7,9 @@ import { importCancelled, type VmImport } from '../../../manager/services/vm/imp
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { blockBytes } from '../guest/disk-truth.ts';
-import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
 import { connectOnce } from './connection.ts';
-
-interface Machine {
-  readonly host: Host | null;
-  readonly isFrozen: boolean;
-  readonly streams: LocalStreams;
-}
+import type { Machine } from './copies.ts';
 
 interface Surroundings {
   readonly time: VirtualTime;

@@ -12,7 +12,7 @@ import type { LocalStreams } from '../streams.ts';
 import { deliveredTo } from './connection.ts';
 import type { CopiedDisk, Copies } from './copies.ts';
 import type { KeptBackups } from './kept-backups.ts';
-import { RestoreWorkers } from './restore-workers.ts';
+import { restoreWorkers } from './restore-workers.ts';
 
 const blockMs = 60;
 
@@ -25,7 +25,7 @@ export function virtualRepositories(
   { name: host, streams }: { readonly name: string; readonly streams: LocalStreams },
   daemon: Process,
 ): BackupRepositories {
-  const workers = new RestoreWorkers(kept, host, streams, daemon);
+  const workers = restoreWorkers(kept, host, streams, daemon);
   const repository = { id: 'simulated', encrypted: false };
   return {
     open: async ({ path }) => ({
@@ -33,10 +33,8 @@ export function virtualRepositories(
       id: copies.repositoryIds.get(path) ?? repository.id,
     }),
     write({ path }, { header, definition, disks }, _onProgress, confirm) {
-      let cancel = () => {};
-      const cancelled = new Promise<never>((_, reject) => {
-        cancel = () => reject(new HoldfastError('stopped', 'The backup was cancelled'));
-      });
+      const { promise: cancelled, reject } = Promise.withResolvers<never>();
+      const cancel = () => reject(new HoldfastError('stopped', 'The backup was cancelled'));
       const pace = () => Promise.race([cancelled, pause(daemon, blockMs)]);
       const write = async () => {
         const blocks: CopiedBlock[] = [];

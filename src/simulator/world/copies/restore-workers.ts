@@ -25,34 +25,27 @@ const damageText = (disk: string, block: number): string =>
 const gapsFrom = (gaps: readonly Gap[], offset: number): Gap[] =>
   gaps.filter(([, end]) => end > offset).map(([start, end]) => [Math.max(start, offset), end]);
 
-export class RestoreWorkers {
-  readonly #kept: KeptBackups;
-  readonly #host: string;
-  readonly #streams: LocalStreams;
-  readonly #daemon: Process;
-
-  constructor(kept: KeptBackups, host: string, streams: LocalStreams, daemon: Process) {
-    this.#kept = kept;
-    this.#host = host;
-    this.#streams = streams;
-    this.#daemon = daemon;
+export function restoreWorkers(
+  kept: KeptBackups,
+  host: string,
+  streams: LocalStreams,
+  daemon: Process,
+) {
+  async function open(backup: string, afterMs = callMs): Promise<KeptBackup> {
+    await pause(daemon, afterMs);
+    return kept.open(host, backup);
   }
 
-  async open(backup: string, afterMs = callMs): Promise<KeptBackup> {
-    await pause(this.#daemon, afterMs);
-    return this.#kept.open(this.#host, backup);
-  }
-
-  fill(
+  function fill(
     backup: string,
     targets: readonly UnfilledDisk[],
     onFlushed: (left: RestoreProgress) => void,
   ): RepositoryJob<RestoreProgress> {
-    return this.#job(async (step) => {
-      const { blocks, damaged } = await step(this.open(backup));
+    return job(async (step) => {
+      const { blocks, damaged } = await step(open(backup));
       let progress: RestoreProgress = { gaps: {} };
       for (const { name, gaps, socketPath, exportName, sizeBytes } of targets) {
-        const client = await step(connectOnce(this.#streams, socketPath, exportName, this.#daemon));
+        const client = await step(connectOnce(streams, socketPath, exportName, daemon));
         const lost: Gap[] = [];
         const flush = async (offset: number): Promise<void> => {
           await step(client.flush());
@@ -65,12 +58,12 @@ export class RestoreWorkers {
           for (const [index, [block, bytes]] of ascending.entries()) {
             const offset = block * blockBytes;
             if (!gaps.some(([start, end]) => start <= offset && offset < end)) continue;
-            await step(this.open(backup, this.#kept.blockMs));
+            await step(open(backup, kept.blockMs));
             if (damaged.has(`${name}/${block}`)) {
               lost.push([offset, offset + blockBytes]);
               progress = { damage: damageText(name, block), ...progress };
             } else await step(client.write(offset, bytes.slice()));
-            this.#kept.copiedBlocks += 1;
+            kept.copiedBlocks += 1;
             if ((index + 1) % blocksPerFlush === 0) await flush(offset + blockBytes);
           }
           await flush(sizeBytes);
@@ -82,27 +75,27 @@ export class RestoreWorkers {
     });
   }
 
-  serve(
+  function serve(
     backup: string,
     disks: readonly NbdDisk[],
     onDamage: (damage: string) => void,
   ): RepositoryJob<never> {
-    return this.#job(async (step) => {
-      const content = await step(this.open(backup));
+    return job(async (step) => {
+      const content = await step(open(backup));
       const failed = Promise.withResolvers<never>();
       failed.promise.catch(() => undefined); // it may fail before it is awaited
-      const streams = this.#streams.attach(this.#daemon);
+      const own = streams.attach(daemon);
       const servers = await Promise.all(
         disks.map(({ name, sizeBytes, socketPath: path, exportName }) => {
           const device = readOnlyDevice(sizeBytes, (block, done) => {
-            this.open(backup, 1).then(() => {
+            open(backup, 1).then(() => {
               if (!content.damaged.has(`${name}/${block}`))
                 return done(content.blocks.get(name)?.get(block) ?? new Uint8Array(blockBytes));
               onDamage(damageText(name, block));
               done(null);
             }, failed.reject);
           });
-          return serveNbd({ streams, path, exportName, readOnly: true, log, device });
+          return serveNbd({ streams: own, path, exportName, readOnly: true, log, device });
         }),
       );
       try {
@@ -113,15 +106,17 @@ export class RestoreWorkers {
     });
   }
 
-  #job<Result>(work: (step: UnlessCancelled) => Promise<Result>): RepositoryJob<Result> {
+  function job<Result>(work: (step: UnlessCancelled) => Promise<Result>): RepositoryJob<Result> {
     const cancelled = Promise.withResolvers<never>();
     cancelled.promise.catch(() => undefined); // it may be cancelled before its first step
     const done = work((step) => Promise.race([cancelled.promise, step]));
     return {
-      done: deliveredTo(this.#daemon, done),
+      done: deliveredTo(daemon, done),
       cancel: () => cancelled.reject(new HoldfastError('stopped', 'The restore was cancelled')),
     };
   }
+
+  return { open, fill, serve };
 }
 
 /** Requests are whole blocks. Null is an I/O error. */

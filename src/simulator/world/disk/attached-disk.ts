@@ -11,6 +11,7 @@ import {
   type SuspectComponents,
 } from '../../../ports/disk.ts';
 import { isAllZero } from '../../../storage/block/zero-runs.ts';
+import { joinInto } from '../slab.ts';
 import type { Receiver } from '../time.ts';
 import { addChange, apply, type Change, emptyFile, type StoredFile } from './stored-file.ts';
 import { strongHash } from './strong-hash.ts';
@@ -322,11 +323,5 @@ function concatenate(chunks: readonly Uint8Array[]): Uint8Array {
     return zeros.subarray(0, length);
   }
   if (chunks.length === 1) return (chunks[0] as Uint8Array).slice();
-  const whole = new Uint8Array(length);
-  let offset = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return whole;
+  return joinInto(new Uint8Array(length), chunks);
 }

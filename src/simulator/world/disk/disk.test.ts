@@ -15,8 +15,7 @@ async function device(seed: number, capacityBytes = 2 ** 30) {
   const time = new VirtualTime(() => {});
   const disk = new VirtualDisk(time, new SeededRandom(seed), capacityBytes);
   const open = async (): Promise<DiskFile> => {
-    const local = disk.attach({ receive: (callback) => callback() });
-    const opening = local.open('components/c.data', { create: true });
+    const opening = disk.attach().open('components/c.data', { create: true });
     time.advance(5);
     const file = await opening;
     const resizing = file.resize(fileBytes);
@@ -158,8 +157,7 @@ describe('the length of a file', () => {
       time.advance(5);
       return await promise;
     };
-    const open = () =>
-      after(disk.attach({ receive: (callback) => callback() }).open('journal', { create: true }));
+    const open = () => after(disk.attach().open('journal', { create: true }));
     const synced = (file: DiskFile) => after(new Promise((done) => file.sync(done)));
     const write = (file: DiskFile, offset: number, value: number) =>
       after(new Promise((done) => file.write(offset, [new Uint8Array(4096).fill(value)], done)));

@@ -1,7 +1,7 @@
 // A simulated guest's NBD client. Like QEMU, it reconnects when the server goes away and resends unanswered requests.
 // It is written from the NBD specification, independently of the server's code, so that a misread constant shows.
 
-import { allocateFromSlab } from '../slab.ts';
+import { allocateFromSlab, joinInto } from '../slab.ts';
 import type { ClientStream, LocalStreams } from '../streams.ts';
 import type { Receiver, VirtualTime } from '../time.ts';
 
@@ -126,13 +126,9 @@ export class NbdClient {
   }
 
   #received(bytes: Uint8Array): void {
+    const length = this.#input.length + bytes.length;
     if (this.#input.length === 0) this.#input = bytes;
-    else {
-      const joined = new Uint8Array(this.#input.length + bytes.length);
-      joined.set(this.#input);
-      joined.set(bytes, this.#input.length);
-      this.#input = joined;
-    }
+    else this.#input = joinInto(new Uint8Array(length), [this.#input, bytes]);
     if (this.#phase === 'greeting' && this.#take(greetingBytes)) {
       this.#phase = 'export';
       this.#stream?.send(exportName);

@@ -1,6 +1,7 @@
 // The workload of a simulated guest, for one boot. It reads all disks, then keeps writing, flushing and reading back,
 // and checks each read against `DiskTruth`.
 
+import { sumBy } from 'es-toolkit';
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import type { Timer } from '../../../ports/clock.ts';
 import type { DiskActivity, GuestDisk, GuestLaunch } from '../../../ports/guests.ts';
@@ -303,8 +304,7 @@ export class Program {
   }
 
   get pathActivity(): DiskActivity {
-    const sum = (count: (one: DiskActivity) => number) =>
-      this.#paths.reduce((all, one) => all + count(one), 0);
+    const sum = (count: (one: DiskActivity) => number) => sumBy(this.#paths, count);
     return { requests: sum((one) => one.requests), inFlight: sum((one) => one.inFlight) };
   }
 

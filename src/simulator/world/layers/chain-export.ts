@@ -50,14 +50,14 @@ export async function serveChain(
         answered((done) => chain.write(offset, bytes ?? new Uint8Array(length), false, done)),
     }),
   });
-  let onEnded: (reason: HoldfastError) => void;
+  const ended = Promise.withResolvers<HoldfastError>();
   return {
-    ended: new Promise((resolve) => (onEnded = resolve)),
+    ended: ended.promise,
     flush,
     async close() {
       chain.close();
       await server.close();
-      onEnded(new HoldfastError('stopped', 'The export was closed'));
+      ended.resolve(new HoldfastError('stopped', 'The export was closed'));
     },
   };
 }
@@ -71,22 +71,19 @@ function answered(request: (done: (error: number) => void) => void): Promise<voi
 }
 
 function clientOf(connection: Connection): DiskClient {
+  const answer = (request: Promise<unknown>, done: (error: number) => void) =>
+    void request.then(
+      () => done(0),
+      () => done(ioError),
+    );
   return {
     read: (offset, length, done) =>
       void connection.read(offset, length).then(
         (data) => done(data, 0),
         () => done(new Uint8Array(0), ioError),
       ),
-    write: (offset, data, _fua, done) =>
-      void connection.write(offset, data).then(
-        () => done(0),
-        () => done(ioError),
-      ),
-    flush: (done) =>
-      void connection.flush().then(
-        () => done(0),
-        () => done(ioError),
-      ),
+    write: (offset, data, _fua, done) => answer(connection.write(offset, data), done),
+    flush: (done) => answer(connection.flush(), done),
     isMissed: () => false,
     close: () => connection.close(),
   };
