@@ -1,6 +1,8 @@
 // The command tree, the global options, and the mapping from outcomes to exit statuses. Nothing here exits the process,
 // so tests can call it.
 
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
 import { Command, CommanderError, type CommandUnknownOpts } from '@commander-js/extra-typings';
 import { capitalised } from '../model/text/state-words.ts';
 import { version } from '../model/version.ts';
@@ -17,7 +19,6 @@ import { guarded } from './shell/terminal.ts';
 import { addAliases } from './syntax/aliases.ts';
 import { outputOption, withOutputFirst } from './syntax/output-option.ts';
 import { scanLine } from './syntax/scan-line.ts';
-import { assertUtf8 } from './values/encoding.ts';
 import { addOptionRules } from './values/option-rules.ts';
 
 /** Runs one command; resolves with its exit status and never rejects. */
@@ -89,4 +90,16 @@ function sentence(message: string): string {
   const text = message.replace(/^error: /, '').trim();
   const ended = /[.)?]$/.test(text) ? text : `${text}.`;
   return capitalised(ended);
+}
+
+/** Refuses a command line that is not UTF-8. Node has already replaced its invalid bytes with U+FFFD, which would then
+ * be stored in a path or a value. */
+function assertUtf8(args: readonly string[]): void {
+  const garbled = args.find((arg) => arg.includes('\ufffd'));
+  // The user may have typed that very character.
+  if (garbled === undefined || isUtf8(readFileSync('/proc/self/cmdline'))) return;
+  throw new UsageError(
+    `The argument "${garbled}" is not UTF-8.`,
+    'Use a UTF-8 locale, or rename the file.',
+  );
 }

@@ -8,6 +8,7 @@ import type { DeviceClass } from '../model/device.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { StoreId } from '../model/ids.ts';
 import type { MountFault } from '../model/monitoring/mount-faults.ts';
+import { succeeds } from '../model/primitives/succeeds.ts';
 import { openExistingFolder } from '../platform/disk/disk.ts';
 import { createRandom } from '../platform/random.ts';
 import { identityFile } from '../ports/device.ts';
@@ -164,11 +165,7 @@ function assertConsent(
   throw new HoldfastError('conflict', obstacle, { hint });
 }
 
-const exists = (path: string): Promise<boolean> =>
-  stat(path).then(
-    () => true,
-    () => false,
-  );
+const exists = (path: string): Promise<boolean> => succeeds(stat(path));
 
 /** Rejects if the folder is this host's own store, or has a store further down. */
 async function assertNoOtherStore(config: HostConfig, path: string): Promise<void> {

@@ -2,6 +2,7 @@
 // locks although their guests have no disks most of the time. After several such starts it stays silent for two leases,
 // so that HA can restart its protected VMs elsewhere. It also starts without its optional work, which may be the cause.
 
+import { valueOr } from '../model/primitives/value-or.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { SmallFile } from '../ports/small-file.ts';
@@ -56,10 +57,6 @@ export async function backOffAfterCrashLoop(options: {
 
 /** Returns the starts in the file. A damaged or unreadable file must not prevent a daemon from starting either. */
 function startsIn(text: string | null): readonly number[] {
-  try {
-    const found: unknown = JSON.parse(text ?? '[]');
-    return Array.isArray(found) ? found.filter((one) => typeof one === 'number') : [];
-  } catch {
-    return [];
-  }
+  const found: unknown = valueOr(() => JSON.parse(text ?? '[]'), null);
+  return Array.isArray(found) ? found.filter((one) => typeof one === 'number') : [];
 }

@@ -37,12 +37,7 @@ export function registerLab(lab: Pick<LabRecord, 'kind' | 'scenario' | 'hosts'>)
 }
 
 export function labs(): LabRecord[] {
-  let names: string[];
-  try {
-    names = readdirSync(registry);
-  } catch {
-    return []; // no lab was made since this machine was started
-  }
+  const names = valueOr(() => readdirSync(registry), []); // none if no lab was made since this machine was started
   return names.flatMap((name) => {
     return valueOr(() => [JSON.parse(readFileSync(join(registry, name), 'utf8')) as LabRecord], []); // it is being written, or was removed just now
   });

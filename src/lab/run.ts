@@ -324,21 +324,14 @@ class Run {
   /** Problems that make the whole run worthless. They are only listed if there are any. */
   #runProblems({ observer }: Watch): CheckResult[] {
     const problems: CheckResult[] = [];
-    if (this.#deaths.length > 0) {
-      const saw = this.#deaths.join('; ');
-      problems.push({ check: 'no daemon exits unexpectedly', ok: false, saw });
-    }
-    if (this.#wrong.length > 0) {
-      problems.push({
-        check: 'the cluster is healthy at the end',
-        ok: false,
-        saw: this.#wrong.join('; '),
-      });
-    }
+    const failIfAny = (check: string, seen: readonly string[]): void => {
+      if (seen.length > 0) problems.push({ check, ok: false, saw: seen.join('; ') });
+    };
+    failIfAny('no daemon exits unexpectedly', this.#deaths);
+    failIfAny('the cluster is healthy at the end', this.#wrong);
     if (observer.rateHz < leastRateHz) {
       const saw = `${observer.rateHz.toFixed(1)}, with a longest gap of ${observer.longestGapMs} ms`;
-      const check = `processes are sampled ${leastRateHz} times a second`;
-      problems.push({ check, ok: false, saw });
+      failIfAny(`processes are sampled ${leastRateHz} times a second`, [saw]);
     }
     return problems;
   }

@@ -24,16 +24,11 @@ const readyWithinMsEach = 5000;
 
 export async function makeVms(cluster: LabCluster): Promise<WatchedVm[]> {
   const made: WatchedVm[] = [];
-  await each(
-    cluster.scenario.vms,
-    async (vm, via) => {
-      const { id } = await via.call('POST /v1/vms', {
-        body: requestOf(vm, cluster.lab.folder),
-      });
-      made.push({ id, name: vm.name });
-    },
-    cluster,
-  );
+  await each(cluster, cluster.scenario.vms, async (vm, via) => {
+    const body = requestOf(vm, cluster.lab.folder);
+    const { id } = await via.call('POST /v1/vms', { body });
+    made.push({ id, name: vm.name });
+  });
   return made;
 }
 
@@ -48,13 +43,9 @@ function requestOf(vm: ScenarioVm, labFolder: string): VmRequestBody {
 }
 
 export async function startVms(cluster: LabCluster): Promise<void> {
-  const start = async (vm: ScenarioVm, via: ApiClient): Promise<void> => {
-    await via.call('POST /v1/vms/:vm/start', {
-      vm: vm.name,
-      body: vm.on === null ? {} : { on: vm.on },
-    });
-  };
-  await each(powered(cluster.scenario), start, cluster);
+  await each(cluster, powered(cluster.scenario), ({ name, on }, via) =>
+    via.call('POST /v1/vms/:vm/start', { vm: name, body: on === null ? {} : { on } }),
+  );
   await applySettings(cluster.scenario.cluster, requestsTo(cluster.client));
 }
 
@@ -89,9 +80,9 @@ const powered = ({ vms }: Scenario): ScenarioVm[] => vms.filter((vm) => vm.power
 
 /** Does `act` for each VM, several at the same time, and asks the hosts in turn. */
 async function each(
-  vms: readonly ScenarioVm[],
-  act: (vm: ScenarioVm, via: ApiClient) => Promise<void>,
   { hosts }: LabCluster,
+  vms: readonly ScenarioVm[],
+  act: (vm: ScenarioVm, via: ApiClient) => Promise<unknown>,
 ): Promise<void> {
   const work = async (vm: ScenarioVm, index: number): Promise<void> => {
     const via = hosts[index % hosts.length];

@@ -5,7 +5,7 @@
 
 import { spawn } from 'node:child_process';
 import { constants } from 'node:fs';
-import { access, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { access, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { getPriority } from 'node:os';
 import { join, resolve } from 'node:path';
 import { epoch, vmId } from '../model/ids.ts';
@@ -139,9 +139,9 @@ export async function bootProblem(
   options: { readonly qemu: string; readonly kernel: string | null; readonly clock: Clock },
 ): Promise<string | null> {
   const { qemu, kernel, clock } = options;
-  let folder: string | null = null;
   try {
-    folder = await makeTemporaryFolder('holdfast-probe-');
+    await using made = await makeTemporaryFolder('holdfast-probe-');
+    const folder = made.path;
     await mkdir(join(folder, probeFiles.dir));
     const image = join(folder, 'boot.img');
     if (kernel === null) await writeFile(image, bootSector());
@@ -149,8 +149,6 @@ export async function bootProblem(
     return await tryBoot(qemu, accelerator, boot, { clock, folder });
   } catch (error) {
     return `cannot prepare a test guest: ${(error as Error).message}`; // no space for the image
-  } finally {
-    if (folder !== null) await rm(folder, { recursive: true, force: true });
   }
 }
 

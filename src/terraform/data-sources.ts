@@ -1,21 +1,13 @@
 // The data sources. Each is a list route of the API, with that route's filters and reply.
 
 import type { ApiClient } from '../api/client/client.ts';
+import type { RouteKey } from '../api/routes/table.ts';
 import { type Attributes, adjusted, routeAttributes, textAttribute } from './schema/attributes.ts';
 import type { Values } from './schema/values.ts';
 
 export interface DataSource {
   readonly meaning: string;
-  readonly route:
-    | 'GET /v1/vms'
-    | 'GET /v1/hosts'
-    | 'GET /v1/sites'
-    | 'GET /v1/network'
-    | 'GET /v1/images'
-    | 'GET /v1/firewall-groups'
-    | 'GET /v1/private-networks'
-    | 'GET /v1/device-pools'
-    | 'GET /v1/hosts/:host/passthrough-devices';
+  readonly route: Extract<RouteKey, `GET ${string}`>;
   readonly attributes: Attributes;
   read(client: ApiClient, config: Values): Promise<Values>;
 }

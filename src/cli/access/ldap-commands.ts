@@ -12,6 +12,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pairs } from '../shell/tables.ts';
+import { showReply } from '../shell/watch.ts';
 import { printSaved } from '../tables/pending.ts';
 import { durationBetween } from '../values/quantity-arguments.ts';
 import { readPassword } from './prompts.ts';
@@ -26,10 +27,7 @@ export function ldapCommands(session: Session): Command {
     .command('show')
     .description('Show the LDAP directory, and the roles of its groups')
     .examples('holdfast ldap show')
-    .action(async () => {
-      const ldap = await session.call('GET /v1/ldap');
-      session.print(ldap, () => ldapText(session.io, ldap));
-    });
+    .action(() => showReply(session, { text: ldapText }, 'GET /v1/ldap'));
 
   setCommand(group).action(async (options) => {
     const { io } = session;

@@ -1,6 +1,8 @@
 // `holdfast apply`: makes the cluster's VMs and firewall groups match VM files. It plans everything first, and changes
 // nothing unless every definition is possible.
 
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -10,7 +12,6 @@ import { describeError, printVmFailure, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { carryOut } from './carry-out.ts';
-import { withDirectoriesExpanded } from './files.ts';
 import { type GroupSource, readGroups } from './group-file.ts';
 import { blamingGroup, type GroupStep, planGroupSteps } from './group-steps.ts';
 import { groupPlanText, planText, summaryText } from './plan-text.ts';
@@ -135,3 +136,17 @@ function refusal(refused: readonly Step[]): Error {
 }
 
 const namesOf = (steps: readonly Step[]): string => steps.map(({ plan }) => plan.name).join(', ');
+
+/** The files that `apply -f` reads: a directory stands for the YAML files directly in it. */
+async function withDirectoriesExpanded(paths: readonly string[]): Promise<string[]> {
+  return (await Promise.all(paths.map(filesAt))).flat();
+}
+
+async function filesAt(path: string): Promise<string[]> {
+  const status = path === '-' ? null : await stat(path).catch(() => null); // the reader says why
+  if (status?.isDirectory() !== true) return [path];
+  // Hidden files are those of editors and of other tools.
+  const names = (await readdir(path)).filter((name) => /^[^.].*\.ya?ml$/i.test(name));
+  if (names.length === 0) throw new UsageError(`${path} contains no .yaml or .yml file.`, '');
+  return names.sort().map((name) => join(path, name));
+}

@@ -6,15 +6,14 @@ import { fullReadTexts } from '../../model/capture/full-reads.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { Session } from '../shell/session.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { textLines } from '../shell/tables.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { keyFileOption, repositoryHelp, repositoryKeys } from './repository-options.ts';
 
 export function addCreateCommand(group: Command, session: Session): void {
-  group
-    .command('create')
+  vmCommand(group, 'create', 'vm')
     .description('Back up a VM, also while it runs')
-    .argument('<vm>', 'name or id of the VM')
     .requiredOption('--to <repository>', repositoryHelp)
     .addOption(keyFileOption())
     .option('--new-repository', 'create the repository even where the cluster misses one')

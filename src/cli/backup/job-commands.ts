@@ -100,10 +100,8 @@ function addViews(group: Command, session: Session): void {
         text: (jobs) => jobTable(session.io, jobs, vm),
       });
     });
-  group
-    .command('show')
+  jobCommand(group, 'show')
     .description('Show a backup job, and the state of each VM that it covers')
-    .argument('<job>', 'name of the job', plainName)
     .addOption(watchOption())
     .examples('holdfast backup job show nightly')
     .action(async (name, { watch }) => {
@@ -127,10 +125,8 @@ async function jobNamed(client: ApiClient, name: string): Promise<BackupJobReply
 }
 
 function addRun(group: Command, session: Session): void {
-  group
-    .command('run')
+  jobCommand(group, 'run')
     .description('Run a backup job now')
-    .argument('<job>', 'name of the job', plainName)
     .argument('[vm]', 'back up only this VM')
     .examples('holdfast backup job run nightly', 'holdfast backup job run nightly web')
     .action(async (job, vm) => {
@@ -151,20 +147,16 @@ function addChanges(group: Command, session: Session): void {
     resume: 'Resume a paused backup job',
   };
   for (const verb of ['pause', 'resume'] as const) {
-    group
-      .command(verb)
+    jobCommand(group, verb)
       .description(descriptions[verb])
-      .argument('<job>', 'name of the job', plainName)
       .examples(`holdfast backup job ${verb} nightly`)
       .action(async (job) => {
         const saved = await session.call(`POST /v1/backup-jobs/:job/${verb}`, { job });
         session.print(saved, () => jobSetText(saved) + pendingText(session.io, saved));
       });
   }
-  group
-    .command('remove')
+  jobCommand(group, 'remove')
     .description('Remove a backup job; its backups stay')
-    .argument('<job>', 'name of the job', plainName)
     .examples('holdfast backup job remove nightly')
     .action(async (job) => {
       const removed = await session.call('DELETE /v1/backup-jobs/:job', { job });
@@ -181,4 +173,8 @@ async function presentJob(
   if (old === undefined) return { old };
   const condition = { etag: '' };
   return { old: await session.call('GET /v1/backup-jobs/:job', { job }, condition), condition };
+}
+
+function jobCommand(parent: Command, verb: string) {
+  return parent.command(verb).argument('<job>', 'name of the job', plainName);
 }

@@ -65,20 +65,15 @@ export function pruneText({
   const summary = dryRun
     ? `Would remove ${counted(removed, 'backup')}, and keep ${kept}.`
     : `Removed ${counted(removed, 'backup')}, kept ${kept}, and freed ${roundSize(freedBytes)}.`;
-  const more = removed > backups.length ? [`and ${removed - backups.length} more`] : [];
-  const others = foreign ? [`Left ${counted(foreign, 'backup')} of other clusters alone.`] : [];
-  const locks = locked
-    ? [
-        `Object Lock keeps ${counted(locked.count, 'backup')} until ${timeText(locked.until)} UTC at the latest.`,
-      ]
-    : [];
-  const read = held.map(
-    (id) => `Backup ${id} is being read, so its data stays. A later prune frees it.`,
-  );
-  const waiting = resumable
-    ? [
-        `The data of ${counted(resumable, 'unfinished backup')} stays for a next attempt. --interrupted gives it up.`,
-      ]
-    : [];
-  return textLines([...backups, ...more, ...others, ...locks, ...read, ...waiting, summary]);
+  return textLines([
+    ...backups,
+    removed > backups.length && `and ${removed - backups.length} more`,
+    !!foreign && `Left ${counted(foreign, 'backup')} of other clusters alone.`,
+    !!locked &&
+      `Object Lock keeps ${counted(locked.count, 'backup')} until ${timeText(locked.until)} UTC at the latest.`,
+    ...held.map((id) => `Backup ${id} is being read, so its data stays. A later prune frees it.`),
+    !!resumable &&
+      `The data of ${counted(resumable, 'unfinished backup')} stays for a next attempt. --interrupted gives it up.`,
+    summary,
+  ]);
 }

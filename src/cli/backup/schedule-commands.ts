@@ -5,6 +5,7 @@ import { ApiError } from '../../api/client/client.ts';
 import { plainName } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { scheduleBody, warnIfKeepsAll, withScheduleOptions } from './schedule-options.ts';
 import { scheduleSetText, scheduleTable } from './schedule-text.ts';
@@ -57,10 +58,8 @@ function addOthers(group: Command, session: Session): void {
         query: { vm },
       }),
     );
-  group
-    .command('run')
+  vmCommand(group, 'run', 'vm')
     .description('Make a run of a backup schedule due now')
-    .argument('<vm>', 'name or id of the VM')
     .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
     .examples('holdfast backup schedule run web')
     .action(async (vm, wanted) => {
@@ -74,10 +73,8 @@ function addOthers(group: Command, session: Session): void {
           `Schedule ${name} of VM ${vm} is due now. To follow it: \`holdfast backup schedule list ${vm} --watch\`.\n`,
       );
     });
-  group
-    .command('remove')
+  vmCommand(group, 'remove', 'vm')
     .description('Remove a backup schedule; its backups stay')
-    .argument('<vm>', 'name or id of the VM')
     .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
     .examples('holdfast backup schedule remove web offsite')
     .action(async (vm, wanted) => {
@@ -95,10 +92,8 @@ function addPauseAndResume(group: Command, session: Session): void {
     resume: 'Resume a paused backup schedule',
   };
   for (const verb of ['pause', 'resume'] as const) {
-    group
-      .command(verb)
+    vmCommand(group, verb, 'vm')
       .description(descriptions[verb])
-      .argument('<vm>', 'name or id of the VM')
       .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
       .examples(`holdfast backup schedule ${verb} web`)
       .action(async (vm, wanted) => {

@@ -40,19 +40,13 @@ type Part = 'vms' | 'disks';
 type State = 'on' | 'off';
 
 async function setModes(session: Session, vms?: State, disks?: State): Promise<void> {
-  const set = {
-    ...(vms === undefined
-      ? {}
-      : await session.call('PUT /v1/cluster/balance/auto', { body: { vms: vms === 'on' } })),
-    ...(disks === undefined
-      ? {}
-      : await session.call('PUT /v1/cluster/balance/disks/auto', {
-          body: { disks: disks === 'on' },
-        })),
-  };
+  const ofVms =
+    vms && (await session.call('PUT /v1/cluster/balance/auto', { body: { vms: vms === 'on' } }));
+  const body = { disks: disks === 'on' };
+  const ofDisks = disks && (await session.call('PUT /v1/cluster/balance/disks/auto', { body }));
   const line = (what: string, state?: State): string =>
     state === undefined ? '' : `Automatic balancing of ${what} is ${state}.\n`;
-  session.print(set, () => line('VMs', vms) + line('disks', disks));
+  session.print({ ...ofVms, ...ofDisks }, () => line('VMs', vms) + line('disks', disks));
 }
 
 async function showPlans(session: Session, only?: Part): Promise<void> {

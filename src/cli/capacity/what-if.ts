@@ -67,7 +67,7 @@ function failureText(io: Io, failure: Failure): string {
   const { restarted, lostCount, lost } = failure;
   if (failure.unknown !== undefined) return `${inline(failure.unknown)}\n`;
   const down = lostCount === 0 ? 'none' : io.style('red', String(lostCount));
-  const summary = `If ${inline(nameOf(failure, ' and '))} failed, HA would restart ${vms(restarted)}, and ${down} would be down.\n`;
+  const summary = `If ${inline(nameOf(failure, ' and '))} failed, HA would restart ${counted(restarted, 'VM')}, and ${down} would be down.\n`;
   if (lostCount === 0) return summary;
   const rows = lost.map(({ name, host, cause, text }) => [name, host ?? '-', cause, text]);
   return `${summary}\n${columns(io, ['VM', 'HOST', 'CAUSE', 'REASON'], rows)}`;
@@ -92,8 +92,4 @@ function surveyText(io: Io, failures: readonly Failure[]): string {
 
 function nameOf({ hosts, site }: Failure, separator: string): string {
   return site === null ? hosts.join(separator) : `site ${site}`;
-}
-
-function vms(count: number): string {
-  return counted(count, 'VM');
 }

@@ -7,6 +7,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { tableOf, textLines } from '../shell/tables.ts';
+import { showReply } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 
 export function addEncryption(cluster: Command, session: Session): void {
@@ -27,10 +28,8 @@ export function addEncryption(cluster: Command, session: Session): void {
     .action(async (rule, { force = false }) => {
       const { io } = session;
       if (force && rule !== 'required') throw new UsageError('--force applies only to required.');
-      if (rule === undefined) {
-        const status = await session.call('GET /v1/cluster/encryption');
-        return session.print(status, () => statusText(io, status));
-      }
+      if (rule === undefined)
+        return showReply(session, { text: statusText }, 'GET /v1/cluster/encryption');
       const body = { required: rule === 'required', force };
       const change = await session.call('PUT /v1/cluster/encryption', { body });
       session.print(change, () => statusText(io, change) + pendingText(io, change));

@@ -5,7 +5,7 @@ import { roundSize } from '../../model/quantities.ts';
 import { moveReasons } from '../../model/storage/move-reasons.ts';
 import type { ReplicaMoveReply } from '../../schema/storage/disk-balance.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 
 export function addMoves(cluster: Command, session: Session): void {
   cluster
@@ -14,18 +14,14 @@ export function addMoves(cluster: Command, session: Session): void {
     .examples('holdfast cluster moves')
     .action(async () => {
       const reply = await session.call('GET /v1/cluster/replica-moves');
-      const rows = reply.moves.map((it) => [
-        `${it.name}/${it.disk}`,
-        it.from === null ? '-' : `${it.from} (${it.fromDevices.join(', ')})`,
-        `${it.to} (${it.toDevices.join(', ')})`,
-        copiedText(it),
-        moveReasons[it.reason] ?? it.reason,
-      ]);
-      session.print(reply, () =>
-        rows.length === 0
-          ? 'No replica is moving.\n'
-          : columns(session.io, ['DISK', 'FROM', 'TO', 'COPIED', 'REASON'], rows),
-      );
+      const table = tableOf(session.io, reply.moves, (it) => ({
+        DISK: `${it.name}/${it.disk}`,
+        FROM: it.from === null ? '-' : `${it.from} (${it.fromDevices.join(', ')})`,
+        TO: `${it.to} (${it.toDevices.join(', ')})`,
+        COPIED: copiedText(it),
+        REASON: moveReasons[it.reason] ?? it.reason,
+      }));
+      session.print(reply, ({ moves }) => (moves.length === 0 ? 'No replica is moving.\n' : table));
     });
 }
 

@@ -7,6 +7,7 @@ import type { RepairReply } from '../../schema/storage/repair.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { pairs, textLines } from '../shell/tables.ts';
+import { showReply } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 
 export function addRepair(cluster: Command, session: Session): void {
@@ -35,10 +36,8 @@ export function addRepair(cluster: Command, session: Session): void {
         const change = await session.call('PUT /v1/cluster/repair/partial-replicas', { body });
         return session.print(change, () => statusText(io, change) + pendingText(io, change));
       }
-      if (priority === undefined) {
-        const status = await session.call('GET /v1/cluster/repair');
-        return session.print(status, () => statusText(io, status));
-      }
+      if (priority === undefined)
+        return showReply(session, { text: statusText }, 'GET /v1/cluster/repair');
       const change = await session.call('PATCH /v1/cluster/repair', { body: { priority } });
       session.print(change, () => statusText(io, change) + pendingText(io, change));
     });

@@ -2,41 +2,51 @@
 
 import { problemHeadline, problemLines } from '../../model/text/problem-text.ts';
 import { repairText } from '../../model/text/repair-text.ts';
-import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
+import type {
+  ClusterReply,
+  HostReply,
+  ProblemReply,
+  WarningReply,
+} from '../../schema/cluster/cluster.ts';
 import { storagesText } from '../ceph/storage-views.ts';
 import type { Io } from '../shell/io.ts';
-import { pairs } from '../shell/tables.ts';
+import { pairs, paragraphs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 import { toleranceText } from '../tables/capacity.ts';
 import { capacityRows } from '../tables/capacity-rows.ts';
 import { hostTable, waitingTable } from '../tables/host.ts';
 import { migrationTable } from '../tables/migration.ts';
-import { warningsText } from '../tables/warnings.ts';
 
 /** Of more hosts than this, only those with a problem are listed. */
 const maxListedHosts = 12;
 const maxListedRisks = 3;
+
+interface Verdict {
+  readonly isReady: boolean;
+  readonly text: string;
+  readonly risks: readonly { readonly text: string }[];
+  readonly moreRisks?: number;
+}
 
 export function clusterText(io: Io, cluster: ClusterReply, hasDetails = false): string {
   const { problems, migrations } = cluster;
   // All else that a removed host knows of the cluster is out of date.
   const removal = problems.find(({ code }) => code === 'host-removed');
   if (removal !== undefined) return problemText(io, removal, false);
-  return [
+  return paragraphs([
     ...problems.map((one) => problemText(io, one, hasDetails)),
     problems.length === 0 ? `${io.style('green', 'Nothing needs attention.')}\n` : '',
     summary(io, cluster, hasDetails),
     hostsText(io, cluster.hosts, hasDetails ? null : problems) +
       (hasDetails ? waitingTable(io, cluster.waiting) : ''),
     migrations.length === 0 ? '' : migrationTable(io, migrations, 'MIGRATING'),
-  ]
-    .filter((part) => part !== '')
-    .join('\n');
+  ]);
 }
 
 function summary(io: Io, cluster: ClusterReply, hasDetails: boolean): string {
-  const { vms, clusterAddress: address, warnings } = cluster;
+  const { vms, clusterAddress: address, warnings, readiness } = cluster;
+  const sites = readiness?.sites;
   const isDisarmed = warnings.some(({ code }) => code === 'ha-disarmed');
   const guestless = cluster.waiting.filter(({ isPaused }) => !isPaused);
   const elsewhere = guestless.filter(({ runsOn }) => runsOn !== undefined).length;
@@ -62,27 +72,13 @@ function summary(io: Io, cluster: ClusterReply, hasDetails: boolean): string {
     ...capacityRows(io, cluster),
     ['Storages', storagesText(io, cluster)],
     ['Tolerates', toleranceText(io, cluster)],
-    ['Readiness', readinessLines(io, cluster, hasDetails)],
-    ['Sites', siteLines(io, cluster, hasDetails)],
+    ['Readiness', readiness && riskLines(io, readiness, hasDetails)],
+    ['Sites', sites && riskLines(io, { ...sites, isReady: sites.survivesAny }, hasDetails)],
   ]);
 }
 
-function siteLines(io: Io, { readiness }: ClusterReply, hasDetails: boolean): string[] {
-  if (readiness?.sites === undefined) return [];
-  const { survivesAny, text, risks } = readiness.sites;
-  const shown = hasDetails ? risks : risks.slice(0, maxListedRisks);
-  return [
-    survivesAny ? text : io.style('yellow', text),
-    ...shown.map((risk) => risk.text),
-    ...(shown.length < risks.length
-      ? [`and ${risks.length - shown.length} more; see --details`]
-      : []),
-  ];
-}
-
-function readinessLines(io: Io, { readiness }: ClusterReply, hasDetails: boolean): string[] {
-  if (readiness === undefined) return [];
-  const { isReady, text, risks, moreRisks } = readiness;
+function riskLines(io: Io, verdict: Verdict, hasDetails: boolean): string[] {
+  const { isReady, text, risks, moreRisks = 0 } = verdict;
   const shown = hasDetails ? risks : risks.slice(0, maxListedRisks);
   const more = risks.length - shown.length + moreRisks;
   const hint = hasDetails ? '' : '; see --details';
@@ -122,4 +118,15 @@ function hostsText(
   const table = named.length === 0 ? '' : hostTable(io, named, hosts);
   const others = `Not listed: ${counted(rest, 'host')} without a problem. \`holdfast host list\` shows all.\n`;
   return rest === 0 ? table : table + others;
+}
+
+/** The warnings of the cluster status as text.
+ * Each warning has a line with its code, and an indented line with its effect and its fix. */
+function warningsText(io: Io, warnings: readonly WarningReply[]): string {
+  return warnings
+    .map(
+      ({ code, text, effect, fix }) =>
+        `${io.style('yellow', `warning ${code}`)}: ${inline(text)}\n  ${inline(effect ? `${effect} ${fix}` : fix)}\n`,
+    )
+    .join('');
 }

@@ -10,6 +10,7 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import { hostCommand } from '../shell/subjects.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
@@ -127,10 +128,8 @@ function addViews(update: Command, session: Session): void {
         text: (status) => statusText(session.io, status, status.software),
       });
     });
-  update
-    .command('log')
+  hostCommand(update, 'log')
     .description("Show the output of a host's last update script")
-    .argument('<host>', 'name of the host')
     .examples('holdfast cluster update log h2')
     .action(async (host) => {
       const log = await session.call('GET /v1/hosts/:host/update-log', { host });

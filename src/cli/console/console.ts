@@ -11,6 +11,7 @@ import { wholeNumber } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import { hostName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
 const maxLingerMs = 24 * 3_600_000;
@@ -23,9 +24,8 @@ export function addConsoleCommands(vm: Command, session: Session): void {
 }
 
 function addConsole(vm: Command, session: Session): void {
-  vm.command('console')
+  vmCommand(vm, 'console')
     .description("Connect to a VM's serial console; reconnects after a failover")
-    .argument('<name>', 'name or id of the VM')
     .option('-n, --lines <count>', 'lines of earlier output to show, or "all"', lineCount, 20)
     .option('--wait', 'wait for a VM that is not running')
     .addOption(
@@ -50,9 +50,8 @@ function addConsole(vm: Command, session: Session): void {
 }
 
 function addLogs(vm: Command, session: Session): void {
-  vm.command('logs')
+  vmCommand(vm, 'logs')
     .description("Print a VM's serial output, even if it is off or failed to start")
-    .argument('<name>', 'name or id of the VM')
     .option('-f, --follow', 'keep printing new output, also across a failover')
     .option('-n, --lines <count>', 'lines to show, or "all"', lineCount, defaultLogLines)
     .option('--qemu', "print QEMU's own messages instead")
@@ -65,18 +64,16 @@ function addLogs(vm: Command, session: Session): void {
 }
 
 function addScreenshot(vm: Command, session: Session): void {
-  vm.command('screenshot')
+  vmCommand(vm, 'screenshot')
     .description("Save a VM's display as a PNG file")
-    .argument('<name>', 'name or id of the VM')
     .argument('[file]', 'file to write or replace, or - for standard output (default: NAME.png)')
     .examples('holdfast vm screenshot web boot.png')
     .action((name, file) => saveScreenshot(session, name, file ?? `${name}.png`));
 }
 
 function addVnc(vm: Command, session: Session): void {
-  vm.command('vnc')
+  vmCommand(vm, 'vnc')
     .description("Serve a VM's display to VNC viewers on 127.0.0.1, until Ctrl-C")
-    .argument('<name>', 'name or id of the VM')
     .option(
       '--port <port>',
       'port on 127.0.0.1, or 0 for any (default: the first free one from 5900)',

@@ -1,7 +1,6 @@
 // The demo's cluster: one folder, one address and one real daemon per host. The first host creates the cluster and the
 // others join with tokens, using the same commands as on real machines.
 
-import type { ChildProcess } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
@@ -139,17 +138,7 @@ async function startHost(
     },
     { timeoutMs: startTimeoutMs, signal },
   );
-  return {
-    name: config.name,
-    folder,
-    configFile,
-    runDir: config.runDir,
-    socket: config.api.socket,
-    daemon: pidOf(child),
-  };
-}
-
-function pidOf(child: ChildProcess): number {
   if (child.pid === undefined) throw new Error('the daemon could not be started');
-  return child.pid;
+  const { name, runDir, api } = config;
+  return { name, folder, configFile, runDir, socket: api.socket, daemon: child.pid };
 }

@@ -2,6 +2,7 @@
 // from outside. Everything is removed at the end, unless the demo succeeded and `--keep` was given.
 
 import { setTimeout as delay } from 'node:timers/promises';
+import { createClient } from '../../api/client/client.ts';
 import { cephPrograms } from '../../lab/ceph/local-ceph.ts';
 import { signal as sendSignal } from '../../lab/infra/processes.ts';
 import { holdfast } from '../../lab/program.ts';
@@ -17,6 +18,7 @@ import { addCeph } from './ceph.ts';
 import {
   type ClusterOptions,
   type DemoCluster,
+  type DemoHost,
   hostNames,
   socketsOf,
   startCluster,
@@ -24,7 +26,6 @@ import {
 import { makeFolder, removeFolder, saveLogs, writeContext } from './folder.ts';
 import { assertDebianImage, counterGuest, debianGuest } from './guests.ts';
 import { type KeptDemo, keptText, rehearsalHint } from './keep-hints.ts';
-import { loginLink } from './login-link.ts';
 import { type DemoNetwork, makeNetwork, removeNetwork } from './network.ts';
 import { type Observation, observe } from './observer.ts';
 import { cutPower } from './power-cut.ts';
@@ -289,4 +290,17 @@ async function cleanUp(
   await removeNetwork(folder);
   await removeFolder(folder);
   if (logs !== null) reporter.say(`The logs are in ${logs}`);
+}
+
+/** Opens the web UI of a demo that is kept: turns remote access on, and returns a one-time login link. Null if that
+ * fails, as when another program has the port: the cluster is of use without it. */
+async function loginLink(host: DemoHost, reporter: Reporter): Promise<string | null> {
+  const client = createClient([host.socket]);
+  try {
+    await client.call('PUT /v1/cluster/remote-access', { body: { enabled: true } });
+    return (await client.call('POST /v1/login-links')).url;
+  } catch (error) {
+    reporter.say(`The web UI is not available: ${(error as Error).message}`);
+    return null;
+  }
 }

@@ -71,7 +71,8 @@ export async function makeNetwork(
   } catch (error) {
     signal.throwIfAborted();
     await removeNetwork(folder);
-    const why = process.getuid?.() === 0 ? firstLine(error) : 'they need root';
+    const why =
+      process.getuid?.() === 0 ? (error as Error).message.split('\n')[0] : 'they need root';
     reporter.say(`network namespaces with tap devices are not available (${why});`);
     reporter.say('using restricted user networking, with ports forwarded on loopback');
     return loopbackNetwork(await freeLoopbackPrefix());
@@ -81,10 +82,6 @@ export async function makeNetwork(
 /** The demo's processes must have ended. */
 export function removeNetwork(folder: string): Promise<void> {
   return removeNamespaces(labOf(folder));
-}
-
-function firstLine(error: unknown): string {
-  return (error as Error).message.split('\n')[0] ?? '';
 }
 
 async function bridgedNetwork(lab: string, hosts: readonly string[]): Promise<DemoNetwork> {

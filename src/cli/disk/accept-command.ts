@@ -10,14 +10,13 @@ import {
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { diskCommand } from '../shell/subjects.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 
 export function addAccept(disk: Command, session: Session): void {
-  disk
-    .command('accept')
+  diskCommand(disk, 'accept')
     .description("Make a disk's unreadable blocks readable again, as one replica has them")
-    .argument('<disk>', 'VM/DISK, such as web/disk0')
     .requiredOption(
       '--from <host>',
       'the host whose in-sync, partial or retired replica has the bytes to keep',

@@ -104,10 +104,8 @@ async function add(session: Session, vm: string, source?: DiskSource): Promise<A
     const begun = await client.call('POST /v1/vms/:vm/disks', { vm, body: disk });
     return (disk.from === undefined ? resultOf : resultOrCancel)(session, begun);
   }
-  const stop = interruption('The import', 'The disk was not added.');
-  const added = await addWithImage(session, client, { vm, disk, image }, stop.signal).finally(
-    stop.release,
-  );
+  using stop = interruption('The import', 'The disk was not added.');
+  const added = await addWithImage(session, client, { vm, disk, image }, stop.signal);
   return { disk: added.disk, isAttached: added.vm.power === 'running' };
 }
 

@@ -8,6 +8,7 @@ import { limitsBySource } from '../../model/vm/effective-limits.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import { diskCommand } from '../shell/subjects.ts';
 import { policyLimitsText } from '../tables/machine.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
 import { parseDiskName } from '../values/disk-name.ts';
@@ -25,10 +26,8 @@ const nullIfNone = <Value>(value: Value | 'none'): Value | null =>
   value === 'none' ? null : value;
 
 export function addDiskSet(disks: Command, session: Session): void {
-  disks
-    .command('set')
+  diskCommand(disks, 'set')
     .description("Change a disk's I/O limits, label, bus or serial number")
-    .argument('<disk>', 'VM/DISK, such as web/disk0')
     .option('--iops <number>', 'requests per second', limit('iops'))
     .option('--read-iops <number>', 'reads per second', limit('readIops'))
     .option('--write-iops <number>', 'writes per second', limit('writeIops'))

@@ -11,14 +11,15 @@ import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
+import { diskCommand, vmCommand } from '../shell/subjects.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { diskEntries, diskTable } from '../tables/disk.ts';
-import { waitForTask } from '../tasks/wait-for-task.ts';
+import { resultOf, waitForTask } from '../tasks/wait-for-task.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 import { addAccept } from './accept-command.ts';
 import { addDiskChanges } from './disk-changes.ts';
 import { addDiskSet } from './disk-set.ts';
-import { addFlatten } from './flatten-command.ts';
 import { addResize } from './resize-command.ts';
 
 export function diskCommands(session: Session): Command {
@@ -42,10 +43,8 @@ export function diskCommands(session: Session): Command {
 }
 
 function addUnpin(disk: Command, session: Session): void {
-  disk
-    .command('unpin')
+  vmCommand(disk, 'unpin', 'vm')
     .description("Let a VM's replicas and voters leave the hosts that --storage-hosts chose")
-    .argument('<vm>', 'name or id of the VM')
     .note(
       'They spread over the sites while the VM runs, once no host has come or gone for a tenth of `repairDelay`: by default 6 minutes.',
     )
@@ -58,18 +57,14 @@ function addUnpin(disk: Command, session: Session): void {
 }
 
 function addSetPolicy(disk: Command, session: Session): void {
-  disk
-    .command('set-policy')
+  diskCommand(disk, 'set-policy')
     .description("Change a disk's storage policy, also while its VM runs")
-    .argument('<disk>', 'VM/DISK, such as web/disk0')
     .argument('<policy>', 'name of a policy, see `holdfast policy list`')
     .note('The data moves in the background. `holdfast object show` shows the progress.')
     .examples('holdfast disk set-policy web/disk0 mirror-3')
     .action(async (name, policy) => {
-      const { vm, disk: one } = parseDiskName(name);
       const object = await session.call('POST /v1/vms/:vm/disks/:disk/policy', {
-        vm,
-        disk: one,
+        ...parseDiskName(name),
         body: { policy },
       });
       session.print(object, () => {
@@ -83,10 +78,8 @@ function addSetPolicy(disk: Command, session: Session): void {
 }
 
 function addExport(disk: Command, session: Session): void {
-  disk
-    .command('export')
+  diskCommand(disk, 'export')
     .description('Copy a disk of a powered-off VM, or of a snapshot, into an image file')
-    .argument('<disk>', 'VM/DISK, such as web/disk0')
     .argument('<file>', 'the image to write')
     .addOption(formatOption())
     .option('--force', 'replace the file if it exists')
@@ -100,20 +93,11 @@ function addExport(disk: Command, session: Session): void {
       const place = parseDiskName(name);
       const file = resolve(target);
       const format = options.format ?? formatOfName(file) ?? 'raw';
-      const { snapshot, skipUnreadable = false } = options;
-      const request = {
-        ...place,
-        snapshot,
-        skipUnreadable,
-        file,
-        format,
-        overwrite: options.force === true,
-      };
+      const { snapshot, skipUnreadable = false, force: overwrite = false } = options;
+      const request = { ...place, snapshot, skipUnreadable, file, format, overwrite };
       const client = await session.hostClient('disk export');
-      const stop = interruption('The export', `${file} was not written.`);
-      const { sizeBytes, lacks } = await exportDisk(session, client, request, stop.signal).finally(
-        stop.release,
-      );
+      using stop = interruption('The export', `${file} was not written.`);
+      const { sizeBytes, lacks } = await exportDisk(session, client, request, stop.signal);
       const result = { ...place, file, format, sizeBytes, ...(lacks && { lacks }) };
       const lack = lacks ? `It ${lackText(lacks)}.\n${lacksFileOf(file)} has the list.\n` : '';
       session.print(result, () => `Exported ${name} to ${file} (${format}).\n${lack}`);
@@ -121,10 +105,8 @@ function addExport(disk: Command, session: Session): void {
 }
 
 function addServe(disk: Command, session: Session): void {
-  disk
-    .command('serve')
+  diskCommand(disk, 'serve')
     .description('Serve a disk of a powered-off VM, or of a snapshot, over NBD, until Ctrl-C')
-    .argument('<disk>', 'VM/DISK, such as web/disk0')
     .requiredOption(
       '--socket <path>',
       'Unix socket to create; clients use nbd+unix:///?socket=PATH',
@@ -150,11 +132,7 @@ function addServe(disk: Command, session: Session): void {
       session.io.closed.addEventListener('abort', interrupted, { once: true });
       try {
         const client = await session.hostClient('disk serve');
-        const body = {
-          socket: resolve(socket),
-          readOnly,
-          ...(snapshot === undefined ? {} : { snapshot }),
-        };
+        const body = { socket: resolve(socket), readOnly, ...defined({ snapshot }) };
         const ended = await client.serveDisk(place, body, {
           signal: stop.signal,
           onServing: (reply) => {
@@ -176,10 +154,8 @@ function addServe(disk: Command, session: Session): void {
 }
 
 function addMove(disk: Command, session: Session): void {
-  disk
-    .command('move')
+  diskCommand(disk, 'move')
     .description('Move a disk of a VM to other storage')
-    .argument('<disk>', 'VM/DISK, such as web/disk0')
     .requiredOption(
       '--to <storage>',
       'builtin, a storage, or the absolute path of a file to create',
@@ -225,5 +201,22 @@ function addList(disk: Command, session: Session): void {
         },
         text: (disks) => diskTable(session.io, disks),
       });
+    });
+}
+
+function addFlatten(disk: Command, session: Session): void {
+  diskCommand(disk, 'flatten')
+    .description('Make a linked disk independent of its parent, also while its VM runs')
+    .option('--no-wait', 'return when the copy has begun')
+    .note(
+      'Ceph copies the data that the disk still shares, so the pool needs room for it. Earlier snapshots and clones of the disk keep its parent until they are removed. Ctrl-C ends only the wait; `holdfast task cancel` ends the copy.',
+    )
+    .examples('holdfast disk flatten web/disk0')
+    .action(async (name, { wait }) => {
+      const begun = await session.call('POST /v1/vms/:vm/disks/:disk/flatten', parseDiskName(name));
+      if (!wait) return session.print(begun, () => `Flattening ${name}: task ${begun.id}.\n`);
+      const result = await resultOf(session, begun);
+      const text = result.wasLinked ? `Flattened ${name}.\n` : `${name} is not linked.\n`;
+      session.print(result, () => text);
     });
 }

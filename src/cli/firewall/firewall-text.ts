@@ -11,7 +11,7 @@ import type {
   FirewallOrphanReply,
 } from '../../schema/network/firewall.ts';
 import type { Io } from '../shell/io.ts';
-import { pairs, tableOf, textLines, withNotes } from '../shell/tables.ts';
+import { namesCell, pairs, tableOf, textLines, withNotes } from '../shell/tables.ts';
 
 export type CountedGroup = FirewallGroupReply & { readonly counters: FirewallCountersReply | null };
 
@@ -30,11 +30,7 @@ export function groupTable(
           NAME: isShared(name) ? `${name} (${id})` : name,
           PROJECT: project ?? '-',
           RULES: rules.length,
-          VMS:
-            namesText(
-              vms.map((vm) => vm.name),
-              4,
-            ) || '-',
+          VMS: namesCell(vms),
         }));
   const vms = namesText([...new Set(orphans.map(({ name }) => name))]);
   const note = `Groups that only a VM has are in force on ${vms}. \`holdfast firewall orphans\` shows them.`;

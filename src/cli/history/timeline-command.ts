@@ -5,6 +5,7 @@ import { restartReasons } from '../../model/ha/restart.ts';
 import type { TimelineEntryReply, VmTimelineReply } from '../../schema/monitoring/history.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { inline } from '../shell/terminal.ts';
 import { spanText } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
@@ -23,9 +24,8 @@ const partLabels: Readonly<Record<string, string>> = {
 };
 
 export function addTimeline(vm: Command, session: Session): void {
-  vm.command('timeline')
+  vmCommand(vm, 'timeline')
     .description("List a VM's outages and migrations, and where their time went")
-    .argument('<name>', 'name or id of the VM')
     .addOption(watchOption())
     .examples('holdfast vm timeline web')
     .action(async (name, { watch }) => {

@@ -4,12 +4,11 @@ import type { Command } from '@commander-js/extra-typings';
 import { namesText } from '../../model/text/names-text.ts';
 import { confirmLoss } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
+import { hostCommand } from '../shell/subjects.ts';
 
 export function addConfirmOff(group: Command, session: Session): void {
-  group
-    .command('confirm-off')
+  hostCommand(group, 'confirm-off')
     .description('State that a host is off, so its VMs on NFS or a SAN restart')
-    .argument('<host>', 'name of the host')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
       'Switch the host off first, or check that it has no power. A host that is only cut off can still send the writes of its guests, and damage their disks. The host may be switched on again afterwards.',

@@ -12,6 +12,7 @@ import { confirmLoss } from '../shell/confirm.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
+import { hostCommand } from '../shell/subjects.ts';
 import { tableOf, textLines } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 
@@ -23,10 +24,8 @@ const maxBlockedPolls = 10;
 
 export function addDeviceRemoval(host: Command, session: Session): void {
   addDrain(host, session);
-  host
-    .command('remove-device')
+  hostCommand(host, 'remove-device')
     .description('Take an empty data device out of its host')
-    .argument('<host>', 'name of the host')
     .argument('<device>', 'path or id of the device')
     .option('--force', 'also if it has failed with replicas on it, or has files that no disk uses')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
@@ -58,10 +57,8 @@ async function drivesOf(session: Session, host: string, device: string) {
 }
 
 function addDrain(host: Command, session: Session): void {
-  host
-    .command('drain-device')
+  hostCommand(host, 'drain-device')
     .description('Move all replicas off a device, and keep new ones away from it')
-    .argument('<host>', 'name of the host')
     .argument('<device>', 'path or id of the device, or "main"')
     .option('--force', 'begin even if some replicas cannot move now')
     .option('--no-wait', 'return at once, and empty the device in the background')

@@ -8,22 +8,19 @@ import { confirmLoss } from '../shell/confirm.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import { hostCommand } from '../shell/subjects.ts';
 import { columns, textLines } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
+import { showReply } from '../shell/watch.ts';
 
 export function addFoundCommands(host: Command, session: Session): void {
   host
     .command('list-found')
     .description('List the replicas on adopted drives that no disk uses')
     .examples('holdfast host list-found')
-    .action(async () => {
-      const found = await session.call('GET /v1/found-replicas');
-      session.print(found, () => foundText(session.io, found));
-    });
-  host
-    .command('discard-found')
+    .action(() => showReply(session, { text: foundText }, 'GET /v1/found-replicas'));
+  hostCommand(host, 'discard-found')
     .description("Delete a host's found replicas whose disks are healthy or removed")
-    .argument('<host>', 'name of the host')
     .option('--vm <name>', 'only those of one VM, by its id or a name that no other VM has')
     .option('--force', 'also those that may be the last copy of their data')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')

@@ -10,6 +10,7 @@ import { confirmLoss } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
+import { hostCommand } from '../shell/subjects.ts';
 import { showReply, showView, watchOption } from '../shell/watch.ts';
 import { hostTable, hostText } from '../tables/host.ts';
 import { deviceCapacity } from '../values/quantity-arguments.ts';
@@ -100,10 +101,8 @@ function addInspection(host: Command, session: Session): void {
       showReply(session, { watch, text: hostTable }, 'GET /v1/hosts', { query: { load: true } }),
     );
 
-  host
-    .command('show')
+  hostCommand(host, 'show')
     .description('Show a host: its addresses, uptime, versions, devices and drives')
-    .argument('<host>', 'name of the host')
     .note(
       'For a host that is down, it shows since when, what has become of its VMs, and what the host last reported.',
     )
@@ -214,10 +213,8 @@ function addDeviceCommand(host: Command, session: Session): void {
 }
 
 function addRemove(host: Command, session: Session): void {
-  host
-    .command('remove')
+  hostCommand(host, 'remove')
     .description('Permanently remove a host that is down')
-    .argument('<host>', 'name of the host')
     .option('--force', 'remove it even if it may hold the last replica of some data')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(

@@ -2,12 +2,11 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import type { Session } from '../shell/session.ts';
+import { hostCommand } from '../shell/subjects.ts';
 
 export function addRotateCertificate(group: Command, session: Session): void {
-  group
-    .command('rotate-certificate')
+  hostCommand(group, 'rotate-certificate')
     .description('Give a host a new key and certificate, without a restart')
-    .argument('<host>', 'name of the host')
     .note(
       'The host must reach one that has the CA key. Its earlier certificates are revoked, so it reconnects to the other hosts, and a task that involves it may fail. The CA stays the same.',
     )

@@ -4,14 +4,13 @@ import type { Command } from '@commander-js/extra-typings';
 import type { IoWorkerReply } from '../../schema/monitoring/io-workers.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
+import { hostCommand } from '../shell/subjects.ts';
 import { tableOf } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 
 export function addHostWorkers(hosts: Command, session: Session): void {
-  hosts
-    .command('workers')
+  hostCommand(hosts, 'workers')
     .description("List a host's I/O workers, with their load and their disks")
-    .argument('<host>', 'name of the host')
     .addOption(watchOption())
     .examples('holdfast host workers h1')
     .action((host, { watch }) =>

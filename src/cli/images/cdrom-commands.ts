@@ -8,6 +8,7 @@ import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import type { Inserted } from '../../schema/storage/images.ts';
 import type { Session } from '../shell/session.ts';
 import { withHome } from '../shell/settings.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
 
 type Place = { readonly vm: string; readonly drive: CdromName };
@@ -19,10 +20,8 @@ export function addCdrom(parent: Command, session: Session): void {
   const cdrom = new Command('cdrom')
     .description("Eject or insert a VM's CD-ROM")
     .examples('holdfast vm cdrom eject web');
-  cdrom
-    .command('eject')
+  vmCommand(cdrom, 'eject')
     .description('Eject the ISO image, also for later starts')
-    .argument('<name>', 'name or id of the VM')
     .addOption(driveOption())
     .option('--keep', 'keep the copy, for an `insert` without an image')
     .option('--discard', 'delete the copy')
@@ -30,10 +29,8 @@ export function addCdrom(parent: Command, session: Session): void {
     .note("The VM's copy is deleted, unless the VM was created with it from a file.")
     .examples('holdfast vm cdrom eject web')
     .action((vm, options) => eject(session, vm, options));
-  cdrom
-    .command('insert')
+  vmCommand(cdrom, 'insert')
     .description('Insert an ISO image, also while the VM runs')
-    .argument('<name>', 'name or id of the VM')
     .argument(
       '[location]',
       'image:NAME, a file or a URL; without it, what `eject` has kept',

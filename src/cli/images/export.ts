@@ -35,29 +35,25 @@ export async function exportDisk(
 ): Promise<{ sizeBytes: number; lacks: Losses | null }> {
   const unreadable = new UnreadableRanges(request.vm, request.skipUnreadable);
   const list = lacksFileOf(request.file);
-  const socketDir = await makeTemporaryFolder('holdfast-export-');
-  const socket = join(socketDir, 'disk.sock');
-  try {
-    const result = await writeImageFile(request, async (target) => {
-      const sizeBytes = await copyOut(
-        session,
-        client,
-        { ...request, socket, target, unreadable },
-        signal,
+  await using socketDir = await makeTemporaryFolder('holdfast-export-');
+  const socket = join(socketDir.path, 'disk.sock');
+  const result = await writeImageFile(request, async (target) => {
+    const sizeBytes = await copyOut(
+      session,
+      client,
+      { ...request, socket, target, unreadable },
+      signal,
+    );
+    const { lacks } = unreadable;
+    // The list comes first, so that an incomplete image never exists without it.
+    if (lacks !== null)
+      await writeImageFile({ ...request, file: list, overwrite: true }, (partial) =>
+        writeFile(partial, `${JSON.stringify(lacks, null, 2)}\n`, { flush: true }),
       );
-      const { lacks } = unreadable;
-      // The list comes first, so that an incomplete image never exists without it.
-      if (lacks !== null)
-        await writeImageFile({ ...request, file: list, overwrite: true }, (partial) =>
-          writeFile(partial, `${JSON.stringify(lacks, null, 2)}\n`, { flush: true }),
-        );
-      return { sizeBytes, lacks };
-    });
-    if (result.lacks === null) await rm(list).catch(() => undefined); // that of a replaced image
-    return result;
-  } finally {
-    await rm(socketDir, { recursive: true, force: true });
-  }
+    return { sizeBytes, lacks };
+  });
+  if (result.lacks === null) await rm(list).catch(() => undefined); // that of a replaced image
+  return result;
 }
 
 type Copy = ExportRequest & {

@@ -1,6 +1,6 @@
 // Examines UEFI variables and TPM state from another hypervisor before they are imported. Both are copied as they are.
 
-import { open, rm, stat } from 'node:fs/promises';
+import { open, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { tpmStateBytes } from '../../model/vm/firmware.ts';
 import { efivarsSize, tpmStateKind } from '../../model/vm/firmware-signature.ts';
@@ -51,16 +51,12 @@ async function inspect(file: string): Promise<{ image: Image; head: Buffer }> {
   const head = await readHead(raw.path);
   if (head.toString('latin1', 0, 4) !== 'QFI\xfb') return { image: raw, head };
   const image = await inspectDiskImage(raw.path, 'qcow2');
-  const folder = await makeTemporaryFolder('holdfast-');
-  try {
-    const copy = join(folder, 'head');
-    const operands = [`bs=${headBytes}`, 'count=1', `if=${image.path}`, `of=${copy}`];
-    const { status, stderr } = await qemuImg(['dd', '-f', 'qcow2', ...operands], () => {});
-    if (status !== 0) throw new UsageError(`${image.path} cannot be read: ${stderr}.`);
-    return { image, head: await readHead(copy) };
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+  await using folder = await makeTemporaryFolder('holdfast-');
+  const copy = join(folder.path, 'head');
+  const operands = [`bs=${headBytes}`, 'count=1', `if=${image.path}`, `of=${copy}`];
+  const { status, stderr } = await qemuImg(['dd', '-f', 'qcow2', ...operands], () => {});
+  if (status !== 0) throw new UsageError(`${image.path} cannot be read: ${stderr}.`);
+  return { image, head: await readHead(copy) };
 }
 
 async function readHead(path: string): Promise<Buffer> {

@@ -2,7 +2,6 @@
 
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
@@ -28,8 +27,8 @@ export async function withServedImage<Result>(
 ): Promise<Result> {
   const created = await qemuImg(['create', '-f', format, file, String(sizeBytes)], () => {});
   if (created.status !== 0) throw failed(created.stderr);
-  const folder = await makeTemporaryFolder('holdfast-export-');
-  const [socket, pidFile] = [join(folder, 'image.sock'), join(folder, 'pid')];
+  await using folder = await makeTemporaryFolder('holdfast-export-');
+  const [socket, pidFile] = [join(folder.path, 'image.sock'), join(folder.path, 'pid')];
   const options = [`--format=${format}`, `--socket=${socket}`, `--pid-file=${pidFile}`];
   const server = spawn('qemu-nbd', [...options, '--cache=writeback', file], {
     stdio: ['ignore', 'ignore', 'pipe'],
@@ -50,6 +49,5 @@ export async function withServedImage<Result>(
   } finally {
     server.kill('SIGKILL');
     await ended;
-    await rm(folder, { recursive: true, force: true });
   }
 }

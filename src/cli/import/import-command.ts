@@ -166,7 +166,7 @@ async function importAll(
   const isRemote = !isDryRun && (await session.isRemote());
   if (isRemote && !flags.try) await tellEndOfLogin(session, move !== null);
   const only = files.length === 1 ? files[0] : undefined;
-  const stop = interruption(
+  using stop = interruption(
     'The import',
     only === undefined && !flags.try
       ? `The VMs that were complete are kept${move === null ? '' : ', and so are the half-copied ones'}.`
@@ -199,7 +199,6 @@ async function importAll(
     await (only === undefined ? importSeveral(files, context) : importOne(only, context));
   } finally {
     context.datastores.close();
-    stop.release();
   }
 }
 

@@ -1,6 +1,8 @@
 // `holdfast lab run FILE`: runs one scenario on real daemons and guests and prints its trace and check results. The lab
 // is removed however the run ends.
 
+import { copyFileSync, mkdirSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Command, Option } from '@commander-js/extra-typings';
 import { registerLab, remove } from '../../lab/labs.ts';
 import { holdfast } from '../../lab/program.ts';
@@ -15,7 +17,6 @@ import type { Session } from '../shell/session.ts';
 import { resultLines } from '../sim/run-command.ts';
 import { millisecondsUpTo } from '../values/quantity-arguments.ts';
 import { readLabScenario } from './lab-scenario.ts';
-import { saveLogs } from './logs.ts';
 
 export function addRun(lab: Command, session: Session): void {
   lab
@@ -91,4 +92,13 @@ function report(io: Io, { result, violations, sampling }: LabRun): string {
       `times a second, longest gap ${sampling.longestGapMs} ms`,
   );
   return `${lines.join('\n')}\n`;
+}
+
+/** Copies the logs of a lab's daemons, guards and guests out of the lab before it is removed. */
+function saveLogs(folder: string, target: string): void {
+  mkdirSync(target, { recursive: true });
+  for (const name of readdirSync(folder, { recursive: true }) as string[]) {
+    if (!name.endsWith('.log')) continue;
+    copyFileSync(join(folder, name), join(target, name.replaceAll('/', '_')));
+  }
 }

@@ -8,6 +8,7 @@ import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
+import { hostCommand } from '../shell/subjects.ts';
 import { counted } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
@@ -34,10 +35,8 @@ export function addMaintenance(host: Command, session: Session): void {
     .examples('holdfast host maintenance on h1');
   addOn(maintenance, session);
 
-  maintenance
-    .command('off')
+  hostCommand(maintenance, 'off')
     .description('End the maintenance of a host; its VMs return in the background')
-    .argument('<host>', 'name of the host')
     .examples('holdfast host maintenance off h1')
     .action(async (name) => {
       const status = await session.call('PUT /v1/hosts/:host/maintenance', {
@@ -48,12 +47,10 @@ export function addMaintenance(host: Command, session: Session): void {
       session.print(status, () => statusText(session.io, ended, 'is out of maintenance now'));
     });
 
-  maintenance
-    .command('status')
+  hostCommand(maintenance, 'status')
     .description(
       'Show what has yet to leave a host, how long that takes, and which VMs will return',
     )
-    .argument('<host>', 'name of the host')
     .examples('holdfast host maintenance status h1')
     .addOption(watchOption())
     .action((name, { watch }) =>
@@ -65,10 +62,8 @@ export function addMaintenance(host: Command, session: Session): void {
 }
 
 function addOn(maintenance: Command, session: Session): void {
-  maintenance
-    .command('on')
+  hostCommand(maintenance, 'on')
     .description('Migrate all VMs off a host, and keep VMs away from it')
-    .argument('<host>', 'name of the host')
     .option('--evacuate-data', 'also move its replicas and votes to other hosts')
     .option('--force', 'begin even if objects would be inaccessible without the host')
     .option('--allow-restart', 'restart its VMs with PCI or USB devices, which cannot migrate')

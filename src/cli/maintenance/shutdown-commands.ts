@@ -105,10 +105,7 @@ async function withProgress<Value>(
   work: Promise<Value>,
   describe: () => Promise<string | null>,
 ): Promise<Value> {
-  const settled = work.then(
-    () => true,
-    () => true,
-  );
+  const settled = Promise.allSettled([work]);
   await withProgressLine(session, async (show) => {
     while (!(await Promise.race([settled, sleep(pollMs, false)]))) {
       const text = await describe().catch(() => null); // `work` reports a daemon that is gone

@@ -19,12 +19,12 @@ export async function followMigrations(
   session: Session,
   begun: readonly MigrationReply[],
 ): Promise<readonly MigrationReply[]> {
-  const progress = new Progress(session);
+  const show = progressView(session);
   let migrations = begun;
   let answeredAtMs = performance.now();
   try {
     while (!migrations.every(hasEnded)) {
-      progress.show(migrations);
+      show(migrations);
       await sleep(pollMs);
       try {
         migrations = await Promise.all(
@@ -51,24 +51,18 @@ function lostTrack(migrations: readonly MigrationReply[], cause: ApiError): Hold
   return new HoldfastError('outcome-unknown', text, { cause, hint });
 }
 
-class Progress {
-  readonly #session: Session;
-  readonly #begunMs = performance.now();
-  readonly #steps = new Map<string, string>();
-
-  constructor(session: Session) {
-    this.#session = session;
-  }
-
-  show(migrations: readonly MigrationReply[]): void {
-    const { io, json } = this.#session;
+function progressView(session: Session): (migrations: readonly MigrationReply[]) => void {
+  const { io, json } = session;
+  const begunMs = performance.now();
+  const steps = new Map<string, string>();
+  return (migrations) => {
     if (json) return;
     const active = migrations.filter((one) => !hasEnded(one));
     if (!io.errIsTerminal) {
       for (const one of active) {
         const step = `${one.waitReason ?? one.phase} ${Math.floor(partDone(one) * 10)}`;
-        if (this.#steps.get(one.id) === step) continue;
-        this.#steps.set(one.id, step);
+        if (steps.get(one.id) === step) continue;
+        steps.set(one.id, step);
         io.err(`migrating ${one.name} to ${one.to} ... ${phaseText(one)}\n`);
       }
       return;
@@ -76,8 +70,8 @@ class Progress {
     const shown = active.find(({ phase }) => phase !== 'queued') ?? active[0];
     if (shown === undefined) return;
     const part = migrations.reduce((sum, one) => sum + partDone(one), 0) / migrations.length;
-    const seconds = Math.floor((performance.now() - this.#begunMs) / 1000);
+    const seconds = Math.floor((performance.now() - begunMs) / 1000);
     const line = `${shown.name} to ${shown.to} ${barOf(part)} ${seconds} s  ${phaseText(shown)}`;
-    redraw(this.#session, line);
-  }
+    redraw(session, line);
+  };
 }

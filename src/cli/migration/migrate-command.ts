@@ -9,15 +9,15 @@ import type { Io } from '../shell/io.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { migrationTable, timesText } from '../tables/migration.ts';
 import { followMigrations } from './follow-migrations.ts';
 import { bandwidth, downtime } from './migration-limits.ts';
 
 export function addMigrate(vm: Command, session: Session): void {
-  vm.command('migrate')
+  vmCommand(vm, 'migrate')
     .description('Move a running VM to another host without stopping it')
-    .argument('<name>', 'name or id of the VM')
     .option('--to <host>', 'the target (default: the best other host)')
     .option('--bandwidth <size>', 'send at most this much memory per second', bandwidth)
     .option('--max-downtime <duration>', 'the longest pause for the rest of its memory', downtime)

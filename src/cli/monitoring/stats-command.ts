@@ -5,6 +5,7 @@ import { type LoadRange, loadRangeNames } from '../../model/monitoring/load-rang
 import { roundSize } from '../../model/quantities.ts';
 import type { LoadSample, VmStatsReply } from '../../schema/monitoring/stats.ts';
 import type { Session } from '../shell/session.ts';
+import { hostCommand, vmCommand } from '../shell/subjects.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 
 const shownSamples = 12;
@@ -15,9 +16,8 @@ const rangeOption = () =>
   new Option('--range <range>', 'show the whole last hour, day or month').choices(loadRangeNames);
 
 export function addVmStats(vm: Command, session: Session): void {
-  vm.command('stats')
+  vmCommand(vm, 'stats')
     .description('Show the recent CPU, disk and network load of a VM')
-    .argument('<name>', 'name or id of the VM')
     .addOption(rangeOption())
     .note(note)
     .examples('holdfast vm stats web', 'holdfast vm stats web --range day')
@@ -31,10 +31,8 @@ export function addVmStats(vm: Command, session: Session): void {
 }
 
 export function addHostStats(hosts: Command, session: Session): void {
-  hosts
-    .command('stats')
+  hostCommand(hosts, 'stats')
     .description('Show the recent CPU, memory, disk and network load of a whole host')
-    .argument('<host>', 'name of the host')
     .addOption(rangeOption())
     .note(note)
     .examples('holdfast host stats h1 --range month')

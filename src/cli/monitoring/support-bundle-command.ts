@@ -102,9 +102,8 @@ function writeNew(path: string, content: Buffer): void {
 }
 
 function resultText(path: string, { files, missing }: Manifest): string {
-  const reasons = [...new Set(missing.map(({ reason }) => reason))];
-  const gaps = reasons.map((reason) => {
-    const names = missing.filter((one) => one.reason === reason).map(({ name }) => name);
+  const gaps = [...Map.groupBy(missing, ({ reason }) => reason)].map(([reason, some]) => {
+    const names = some.map(({ name }) => name);
     return `Not included: ${names.join(', ')}\n  ${reason.trim().replaceAll('\n', ' ')}\n`;
   });
   return `${gaps.join('')}Wrote ${files.length} files to ${path}. Review them before you share the archive.\n`;

@@ -2,15 +2,15 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import type { Session } from '../shell/session.ts';
+import { hostCommand, vmCommand } from '../shell/subjects.ts';
 import { showReply } from '../shell/watch.ts';
 import { hostExplanationText, vmExplanationText } from '../tables/explanation.ts';
 
 const detailsHelp = 'also show the evidence, such as voters, replicas and what each host sees';
 
 export function addVmWhy(vm: Command, session: Session): void {
-  vm.command('why')
+  vmCommand(vm, 'why')
     .description('Explain why a VM is or is not running, and what you can do')
-    .argument('<name>', 'name or id of the VM')
     .option('--details', detailsHelp)
     .examples('holdfast vm why web', 'holdfast vm why web --details')
     .action((name, { details = false }) =>
@@ -24,10 +24,8 @@ export function addVmWhy(vm: Command, session: Session): void {
 }
 
 export function addHostWhy(host: Command, session: Session): void {
-  host
-    .command('why')
+  hostCommand(host, 'why')
     .description('Explain whether a host takes VMs and data, and what you can do')
-    .argument('<host>', 'name of the host')
     .option('--details', detailsHelp)
     .examples('holdfast host why h2')
     .action((name, { details = false }) =>

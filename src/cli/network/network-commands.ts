@@ -140,10 +140,7 @@ function addChanges(network: Command, session: Session): void {
     .description('Stop a change, or give up one that has failed')
     .note('A host that is trying the change rolls back. Those that have kept it stay changed.')
     .examples('holdfast network cancel')
-    .action(async () => {
-      const status = await session.call('POST /v1/network/change/cancel');
-      session.print(status, () => statusText(session.io, status));
-    });
+    .action(() => showReply(session, { text: statusText }, 'POST /v1/network/change/cancel'));
 }
 
 async function change(

@@ -12,7 +12,7 @@ import {
 } from '../../planning/choices.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
-import { createSession, type Session } from '../shell/session.ts';
+import { type Session, withJson } from '../shell/session.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { sizeIn } from '../values/quantity-arguments.ts';
 
@@ -82,9 +82,7 @@ export function addPlan(cluster: Command, shell: Session): void {
           ...sizing
         },
       ) => {
-        const session = json
-          ? createSession(shell.io, () => ({ ...shell.options, output: 'json' }))
-          : shell;
+        const session = withJson(shell, json);
         const { hostCpus: cpus, hostMemory: memoryBytes, hostStorage: storageBytes } = sizing;
         const { policy = 'mirror', hosts, vcpuRatio, includeBlocked } = sizing;
         const design =

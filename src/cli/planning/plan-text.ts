@@ -6,7 +6,7 @@ import { namesText } from '../../model/text/names-text.ts';
 import type { MovePlan } from '../../planning/plan.ts';
 import { sections, sizeFacts, sizeHeadline, vmsWith } from '../../planning/words.ts';
 import type { Io } from '../shell/io.ts';
-import { pairs, tableOf, textLines } from '../shell/tables.ts';
+import { pairs, paragraphs, tableOf, textLines } from '../shell/tables.ts';
 
 const shownVms = 5;
 
@@ -28,15 +28,14 @@ export function planText(io: Io, plan: MovePlan, hasDetails: boolean): string {
         ]),
     ),
   );
-  const parts = [
+  return paragraphs([
     clusterTable(io, plan),
     textLines(plan.notes),
     hasDetails ? vmTable(io, plan) : '',
     ...findings,
     section('Not checked', plan.unchecked),
     size === null ? '' : textLines([sizeHeadline(size)]) + pairs(io, sizeFacts(plan, size)),
-  ];
-  return parts.filter((part) => part !== '').join('\n');
+  ]);
 }
 
 function clusterTable(io: Io, { clusters, totals }: MovePlan): string {

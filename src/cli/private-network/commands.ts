@@ -1,14 +1,14 @@
 // `holdfast private-network ...`: networks that join VMs across hosts, and nothing else.
 
 import { Command } from '@commander-js/extra-typings';
-import { namesText } from '../../model/text/names-text.ts';
 import type {
   PrivateNetworkDetail,
   PrivateNetworkReply,
 } from '../../schema/network/private-networks.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { pairs, tableOf, withNotes } from '../shell/tables.ts';
+import { namesCell, pairs, tableOf, withNotes } from '../shell/tables.ts';
+import { showReply } from '../shell/watch.ts';
 import { changeText, printSaved } from '../tables/pending.ts';
 
 export function privateNetworkCommands(session: Session): Command {
@@ -23,18 +23,14 @@ export function privateNetworkCommands(session: Session): Command {
     .command('list')
     .description('List the private networks')
     .examples('holdfast private-network list')
-    .action(async () => {
-      const networks = await session.call('GET /v1/private-networks');
-      session.print(networks, () => networkTable(io, networks));
-    });
+    .action(() => showReply(session, { text: networkTable }, 'GET /v1/private-networks'));
 
   forNetwork('show')
     .description('Show a private network with its VMs, and its state on each host')
     .examples('holdfast private-network show backend')
-    .action(async (network) => {
-      const found = await session.call('GET /v1/private-networks/:network', { network });
-      session.print(found, () => networkText(io, found));
-    });
+    .action((network) =>
+      showReply(session, { text: networkText }, 'GET /v1/private-networks/:network', { network }),
+    );
 
   group
     .command('create')
@@ -82,11 +78,7 @@ function networkTable(io: Io, networks: readonly PrivateNetworkReply[]): string 
     NAME: kind === 'defined' ? name : `${name} (${kind})`,
     BRIDGE: bridge,
     PROJECT: project ?? '-',
-    VMS:
-      namesText(
-        vms.map((vm) => vm.name),
-        4,
-      ) || '-',
+    VMS: namesCell(vms),
   }));
   return withNotes(table, orphanNotes(networks));
 }

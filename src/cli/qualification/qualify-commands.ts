@@ -14,6 +14,7 @@ import {
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { hostCommand } from '../shell/subjects.ts';
 import { accumulated, refuseForeignOptions } from '../values/option-rules.ts';
 import { durationBetween } from '../values/quantity-arguments.ts';
 import { follow } from './follow.ts';
@@ -120,10 +121,8 @@ function addViews(qualify: Command, session: Session, options: () => OutputOptio
 }
 
 export function addAcceptDevice(group: Command, session: Session): void {
-  group
-    .command('accept-device')
+  hostCommand(group, 'accept-device')
     .description('End the warning about a device that lost writes in a power test')
-    .argument('<host>', 'name of the host')
     .argument('<device>', 'path or id of the device, or "main"')
     .option('-y, --yes', 'do not ask for confirmation')
     .note(`${acceptanceWarning} The warning returns if the device fails another test.`)

@@ -8,7 +8,7 @@ import {
   withOutcome,
 } from '../../model/ha/rehearsal.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, textLines } from '../shell/tables.ts';
+import { columns, paragraphs, tableOf, textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 
@@ -18,19 +18,17 @@ export function rehearsalText(
   notes: readonly string[],
 ): string {
   const [first] = cases;
-  const parts = [
+  return paragraphs([
     textLines(notes),
     first !== undefined && cases.length === 1 ? vmTable(io, first) : caseTable(io, cases),
     ...troubles(cases),
     verdict(io, cases),
-  ];
-  return parts.filter((part) => part !== '').join('\n');
+  ]);
 }
 
 /** For the cases that were done when the user stopped the rehearsal. */
 export function unfinishedRehearsalText(io: Io, cases: readonly RehearsedCase[]): string {
-  const parts = cases.length === 0 ? [] : [caseTable(io, cases), ...troubles(cases)];
-  return parts.filter((part) => part !== '').join('\n');
+  return cases.length === 0 ? '' : paragraphs([caseTable(io, cases), ...troubles(cases)]);
 }
 
 /** For a cluster that does not exist yet. */
@@ -39,12 +37,11 @@ export function plannedRehearsalText(
   cases: readonly RehearsedCase[],
   hasDetails: boolean,
 ): string {
-  const parts = [
+  return paragraphs([
     `${io.style('bold', 'Rehearsal:')}\n${caseTable(io, cases)}`,
     ...(hasDetails ? cases.map((it) => vmTable(io, it)) : []),
     ...troubles(cases),
-  ];
-  return parts.filter((part) => part !== '').join('\n');
+  ]);
 }
 
 function troubles(cases: readonly RehearsedCase[]): string[] {
@@ -67,20 +64,15 @@ function seconds(ms: number | null): string {
 }
 
 function caseTable(io: Io, cases: readonly RehearsedCase[]): string {
-  const rows = cases.map((it) => [
-    it.id,
-    withOutcome(it, 'migrated').length,
-    withOutcome(it, 'restarted').length,
-    seconds(slowestMs(it)),
-    withOutcome(it, 'waits').length,
-    withOutcome(it, 'down').length,
-    it.ok ? 'ok' : io.style('red', 'failed'),
-  ]);
-  return columns(
-    io,
-    ['CASE', 'MIGRATED', 'RESTARTED', 'SLOWEST', 'WAITING', 'DOWN', 'RESULT'],
-    rows,
-  );
+  return tableOf(io, cases, (it) => ({
+    CASE: it.id,
+    MIGRATED: withOutcome(it, 'migrated').length,
+    RESTARTED: withOutcome(it, 'restarted').length,
+    SLOWEST: seconds(slowestMs(it)),
+    WAITING: withOutcome(it, 'waits').length,
+    DOWN: withOutcome(it, 'down').length,
+    RESULT: it.ok ? 'ok' : io.style('red', 'failed'),
+  }));
 }
 
 function vmTable(io: Io, { title, vms }: RehearsedCase): string {

@@ -8,7 +8,7 @@ import { chooseCases, existingTrouble, omissions } from '../../simulator/rehears
 import { isPairWord } from '../../simulator/rehearsal/pairs.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
-import { createSession, type Session } from '../shell/session.ts';
+import { type Session, withJson } from '../shell/session.ts';
 import { counted } from '../shell/texts.ts';
 import { rehearsalText, unfinishedRehearsalText } from './rehearsal-text.ts';
 
@@ -38,9 +38,7 @@ export function addRehearse(cluster: Command, shell: Session): void {
       'holdfast cluster rehearse host:h1 --export h1.yaml',
     )
     .action(async (wanted, { check = false, export: file, json }) => {
-      const session = json
-        ? createSession(shell.io, () => ({ ...shell.options, output: 'json' }))
-        : shell;
+      const session = withJson(shell, json);
       const model = await session.call('GET /v1/cluster/model');
       if (file !== undefined && wanted.length === 0 && !check)
         return exportCluster(session, model, file);

@@ -4,7 +4,7 @@ import { Command } from '@commander-js/extra-typings';
 import type { Finding } from '../../daemon/doctor/finding.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
-import { createSession, type Session } from '../shell/session.ts';
+import { type Session, withJson } from '../shell/session.ts';
 import { counted } from '../shell/texts.ts';
 import { findSubject } from './doctor-subject.ts';
 
@@ -19,9 +19,7 @@ export function doctorCommand(given: Session) {
     )
     .examples('holdfast doctor', 'holdfast doctor --json')
     .action(async (options) => {
-      const session = options.json
-        ? createSession(given.io, () => ({ ...given.options, output: 'json' }))
-        : given;
+      const session = withJson(given, options.json);
       const search = findSubject(session, options);
       const { subject, findings: checks } = await session.during('checking the daemon', search);
       // Imported here, because loading QEMU's driver takes time.

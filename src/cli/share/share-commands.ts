@@ -9,6 +9,7 @@ import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { withNotes } from '../shell/tables.ts';
 import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
+import { showReply } from '../shell/watch.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { each } from '../values/device-arguments.ts';
 import { parseSizeChange } from '../values/quantity-arguments.ts';
@@ -25,18 +26,12 @@ export function shareCommands(session: Session): Command {
     .command('list')
     .description('List the shares')
     .examples('holdfast share list')
-    .action(async () => {
-      const shares = await session.call('GET /v1/shares');
-      session.print(shares, () => shareTable(session.io, shares));
-    });
+    .action(() => showReply(session, { text: shareTable }, 'GET /v1/shares'));
 
   forShare(group, 'show')
     .description('Show a share, with its clients and the line for their fstab')
     .examples('holdfast share show files')
-    .action(async (vm) => {
-      const share = await session.call('GET /v1/shares/:vm', { vm });
-      session.print(share, () => shareText(session.io, share));
-    });
+    .action((vm) => showReply(session, { text: shareText }, 'GET /v1/shares/:vm', { vm }));
 
   addChanges(group, session);
   addRemove(group, session);

@@ -128,3 +128,7 @@ export async function onlyHostClient(
   if (length <= 1) return client;
   throw new UsageError(`The context names ${length} hosts, and any of them may answer.`, hint);
 }
+
+/** For a command whose --json means --output json. */
+export const withJson = (session: Session, json: true | undefined): Session =>
+  json ? createSession(session.io, () => ({ ...session.options, output: 'json' })) : session;

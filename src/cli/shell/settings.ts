@@ -60,10 +60,4 @@ export function withHome(path: string): string {
   );
 }
 
-/** Drops the keys whose value is undefined. */
-export function defined<Values extends object>(
-  values: Values,
-): { [Key in keyof Values]?: Exclude<Values[Key], undefined> } {
-  const entries = Object.entries(values).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(entries) as ReturnType<typeof defined<Values>>;
-}
+export { definedOf as defined } from '../../model/json.ts';

@@ -2,6 +2,7 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import stringWidth from 'string-width';
+import { namesText } from '../../model/text/names-text.ts';
 import type { Io } from './io.ts';
 import { inline } from './terminal.ts';
 
@@ -66,3 +67,13 @@ function widthOf(text: string): number {
   const bare = text.includes('\u001b') ? stripVTControlCharacters(text) : text;
   return /^[ -~]*$/.test(bare) ? bare.length : stringWidth(bare);
 }
+
+/** Sets the parts that are not empty apart by blank lines. */
+export const paragraphs = (parts: readonly string[]): string =>
+  parts.filter((part) => part !== '').join('\n');
+
+/** A cell with the first few names. */
+export const namesCell = (items: readonly { readonly name: string }[]): string => {
+  const names = items.map(({ name }) => name);
+  return namesText(names, 4) || '-';
+};

@@ -5,6 +5,7 @@ import { ApiError } from '../../api/client/client.ts';
 import { maxSnapshots } from '../../model/vm/snapshot.ts';
 import { assertConfirmed, confirmLoss, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { timeText } from '../shell/texts.ts';
 import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
@@ -21,10 +22,8 @@ export function snapshotCommands(session: Session): Command {
 }
 
 function addCreateAndList(group: Command, session: Session): void {
-  group
-    .command('create')
+  vmCommand(group, 'create', 'vm')
     .description('Take a snapshot of all disks of a VM, also while it runs')
-    .argument('<vm>', 'name or id of the VM')
     .argument('[name]', 'name of the snapshot (default: snap1, snap2 and so on)')
     .option('--description <text>', 'a note of at most 200 characters, which `snapshot list` shows')
     .option('--memory', "save the running guest's memory too, so that it continues after a revert")
@@ -44,10 +43,8 @@ function addCreateAndList(group: Command, session: Session): void {
       const { snapshot } = await resultOf(session, begun);
       session.print({ vm, snapshot }, () => `Created snapshot ${snapshot} of VM ${vm}.\n`);
     });
-  group
-    .command('list')
+  vmCommand(group, 'list', 'vm')
     .description('List the snapshots of a VM, oldest first')
-    .argument('<vm>', 'name or id of the VM')
     .addOption(watchOption())
     .examples('holdfast snapshot list db')
     .action(async (vm, { watch }) => {
@@ -60,10 +57,8 @@ function addCreateAndList(group: Command, session: Session): void {
 }
 
 function addRevertAndRemove(group: Command, session: Session): void {
-  group
-    .command('revert')
+  vmCommand(group, 'revert', 'vm')
     .description('Revert a VM to a snapshot, and keep its present state in the recycle bin')
-    .argument('<vm>', 'name or id of the VM')
     .argument('[snapshot]', 'name of the snapshot (default: the newest)')
     .option('--remove-later', 'remove the snapshots that were taken after it')
     .option(
@@ -101,10 +96,8 @@ function addRevertAndRemove(group: Command, session: Session): void {
       for (const one of notes) session.tell(`note: ${one}.`);
       tellUndo(session, result);
     });
-  group
-    .command('remove')
+  vmCommand(group, 'remove', 'vm')
     .description('Remove a snapshot; the VM keeps its present data')
-    .argument('<vm>', 'name or id of the VM')
     .argument('[snapshot]', 'name of the snapshot (default: the only one)')
     .option('--purge', 'also purge the items of the recycle bin that build on it')
     .option('--no-wait', 'return while its layers are being merged')

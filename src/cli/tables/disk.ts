@@ -2,7 +2,7 @@
 
 import { roundSize } from '../../model/quantities.ts';
 import { optionalObjects } from '../../model/snapshots/dependence.ts';
-import { type VmSpec } from '../../model/vm/vm.ts';
+import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
 import type { ListedStorage } from '../../schema/storage/ceph.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
@@ -14,18 +14,7 @@ import { failures } from './policy.ts';
 export interface DiskEntry {
   readonly vm: string;
   readonly disk: string;
-  readonly kind:
-    | 'disk'
-    | 'cdrom'
-    | 'efivars'
-    | 'tpm'
-    | 'layer'
-    | 'saved'
-    | 'memory'
-    | 'removed'
-    | 'swap'
-    | 'path'
-    | 'rbd';
+  readonly kind: 'disk' | 'path' | 'rbd' | NonNullable<ObjectDisk['media']>;
   readonly sizeBytes: number | null;
   readonly policy: ObjectReply['policy'] | null;
   readonly required: boolean;

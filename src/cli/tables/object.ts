@@ -100,13 +100,11 @@ function mirrorBranches(io: Io, components: readonly Part[]): Branch[] {
   return mirrorsOf(components).map(
     ([mirror, parts]): Branch => ({
       text: `mirror ${mirror}`,
-      branches: [...new Set(parts.map(({ stripe }) => stripe))].map((stripe) => ({
+      branches: [...Map.groupBy(parts, ({ stripe }) => stripe)].map(([stripe, same]) => ({
         text: `stripe ${stripe}`,
-        branches: parts
-          .filter((part) => part.stripe === stripe)
-          .map((part) => ({
-            text: `${part.component} on ${part.host}${deviceText(part)}: ${colored(io, part.state)}`,
-          })),
+        branches: same.map((part) => ({
+          text: `${part.component} on ${part.host}${deviceText(part)}: ${colored(io, part.state)}`,
+        })),
       })),
     }),
   );

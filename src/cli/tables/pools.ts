@@ -1,12 +1,13 @@
 // Device pools, and the PCI and USB devices of hosts, as text.
 
 import { busNames, idsText } from '../../model/passthrough/pool.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { DevicePoolReply, HostDeviceReply } from '../../schema/cluster/device-pools.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
-import { pairs, tableOf, withNotes } from '../shell/tables.ts';
+import { namesCell, pairs, tableOf, withNotes } from '../shell/tables.ts';
 
 export function hostDeviceTable(
   io: Io,
@@ -30,7 +31,7 @@ export function hostDeviceTable(
   for (const { host, address, obstacle } of devices) {
     if (obstacle === null) continue;
     const key = `of ${host}: ${printable(obstacle.detail)}`;
-    reasons.set(key, [...(reasons.get(key) ?? []), address]);
+    append(reasons, key, address);
   }
   return withNotes(table, [
     ...[...reasons].map(([reason, addresses]) => `${namesText(addresses)} ${reason}.`),
@@ -48,11 +49,7 @@ export function poolTable(io: Io, pools: readonly DevicePoolReply[]): string {
     FREE: devices.filter(({ state }) => state === 'free').length,
     USED: devices.filter(({ state }) => state === 'used').length,
     HOSTS: namesText([...new Set(devices.map(({ host }) => host))], 4) || '-',
-    VMS:
-      namesText(
-        vms.map((vm) => vm.name),
-        4,
-      ) || '-',
+    VMS: namesCell(vms),
     DESCRIPTION: printable(description) || '-',
   }));
 }

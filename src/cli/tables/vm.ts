@@ -16,7 +16,7 @@ import {
 } from '../../model/vm/vm-words.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, type Pair, pairs, tableOf, withNotes } from '../shell/tables.ts';
+import { columns, type Pair, pairs, paragraphs, tableOf, withNotes } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, timeText } from '../shell/texts.ts';
 import { snapshotNames } from '../snapshots/snapshot-text.ts';
@@ -131,7 +131,7 @@ export function vmText(io: Io, vm: VmDetailReply, { memoryUse, details }: VmText
     ['Lock epoch', details ? vm.epoch : null],
   ]);
   const tables = [details ? objectTable(io, vm) : diskTable(io, vm), ...foreignTables(io, vm)];
-  return [pairs(io, firstRows(io, vm)), rest, ...tables].filter((it) => it !== '').join('\n');
+  return paragraphs([pairs(io, firstRows(io, vm)), rest, ...tables]);
 }
 
 function diskTable(io: Io, { objects }: VmDetailReply): string {

@@ -3,7 +3,7 @@
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { TaskPageReply, TaskReply } from '../../schema/tasks.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs, textLines } from '../shell/tables.ts';
+import { pairs, tableOf, textLines } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
 
 function stateText(io: Io, { state }: TaskReply): string {
@@ -22,17 +22,15 @@ function detailsText(task: TaskReply): string {
 }
 
 export function taskTable(io: Io, { tasks, next, missing }: TaskPageReply): string {
-  const rows = tasks.map((task) => [
-    task.id,
-    timeText(task.startedAt),
-    task.title,
-    stateText(io, task),
-    detailsText(task),
-  ]);
+  const table = tableOf(io, tasks, (task) => ({
+    ID: task.id,
+    STARTED: timeText(task.startedAt),
+    TASK: task.title,
+    STATE: stateText(io, task),
+    DETAILS: detailsText(task),
+  }));
   return [
-    rows.length === 0
-      ? 'There are no such tasks.\n'
-      : columns(io, ['ID', 'STARTED', 'TASK', 'STATE', 'DETAILS'], rows),
+    tasks.length === 0 ? 'There are no such tasks.\n' : table,
     next === null ? '' : 'There are older tasks; raise --limit to see them.\n',
     textLines(missing.map(({ host, text }) => `The tasks of ${host} are missing: ${text}`)),
   ].join('');

@@ -6,6 +6,7 @@ import { passwordFileOption, readNewPassword } from '../access/prompts.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { readInput } from '../shell/input.ts';
 import type { Session } from '../shell/session.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
 interface Invocation {
@@ -20,10 +21,8 @@ const actions = { ping, exec, 'set-password': setPassword };
 
 export function addAgent(parent: Command, session: Session): void {
   const { defaultTimeoutMs, maxTimeoutMs } = agentLimits;
-  parent
-    .command('agent')
+  vmCommand(parent, 'agent')
     .description('Run a program or set a password in a guest, through its agent')
-    .argument('<name>', 'name or id of the VM')
     .addArgument(
       new Argument('<action>', 'what to do').choices(['ping', 'exec', 'set-password'] as const),
     )

@@ -12,6 +12,7 @@ import { UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
 import { affinityChange } from '../values/affinity-argument.ts';
 import {
@@ -54,10 +55,8 @@ const unsettable = [...Object.keys(removable), ...cloudInitSettings];
 
 /** The command, with the options that do not follow from the table of settings. */
 function setCommand(vm: Command) {
-  return vm
-    .command('set')
+  return vmCommand(vm, 'set')
     .description("Change a VM's name, size, hardware, cloud-init, tags or HA settings")
-    .argument('<name>', 'name or id of the VM')
     .option('--name <name>', 'new name', vmName)
     .option(
       '--nic <card>',

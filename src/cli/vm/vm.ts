@@ -8,6 +8,7 @@ import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
+import { vmCommand } from '../shell/subjects.ts';
 import { binItemId, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
@@ -74,9 +75,8 @@ function addInspection(vm: Command, session: Session): void {
       });
     });
 
-  vm.command('show')
+  vmCommand(vm, 'show')
     .description("Show a VM's state, settings and disks")
-    .argument('<name>', 'name or id of the VM')
     .option('--details', 'also show its lock, and the voters and replicas of its disks')
     .addOption(watchOption())
     .examples('holdfast vm show web', 'holdfast vm show web --details')
@@ -95,9 +95,8 @@ function addInspection(vm: Command, session: Session): void {
 }
 
 function addRemove(vm: Command, session: Session): void {
-  vm.command('remove')
+  vmCommand(vm, 'remove')
     .description('Remove a powered-off VM, and keep it in the recycle bin')
-    .argument('<name>', 'name or id of the VM')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .option('--purge', 'destroy its disks at once')
     .option('--lost', 'ignore the removal lock of a VM that is lost for good')
@@ -155,9 +154,8 @@ async function confirmRemoval(session: Session, vm: VmReply, purge: boolean): Pr
 }
 
 function addRestarts(vm: Command, session: Session): void {
-  vm.command('reboot')
+  vmCommand(vm, 'reboot')
     .description('Shut a VM down and start it again, applying pending changes')
-    .argument('<name>', 'name or id of the VM')
     .examples('holdfast vm reboot web')
     .action(async (name) => {
       const client = await session.client();
@@ -168,9 +166,8 @@ function addRestarts(vm: Command, session: Session): void {
       session.print(info, () => `Rebooted VM ${info.name} on ${info.host ?? 'no host'}.\n`);
     });
 
-  vm.command('reset')
+  vmCommand(vm, 'reset')
     .description('Hard-reset a VM; the guest loses unsaved data')
-    .argument('<name>', 'name or id of the VM')
     .examples('holdfast vm reset web')
     .action(async (name) => {
       const info = await session.call('POST /v1/vms/:vm/reset', { vm: name });

@@ -11,6 +11,7 @@ import type { CertificateStore } from '../../host/options.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { succeeds } from '../../model/primitives/succeeds.ts';
 import { valueOr } from '../../model/primitives/value-or.ts';
 import { type CertificateVersion, isOlder } from '../../model/revocation.ts';
 import { smallFile, syncFolder, writeFileDurably } from '../../platform/disk/durable-file.ts';
@@ -65,10 +66,7 @@ export class HostCredentials implements CertificateStore {
     const identity = assertOwnCertificate(config, certificate);
     // A folder that cannot be written must not keep the host from running its guests.
     const next = await smallFile(nextKeyPath(await realpath(tls.key))).read();
-    const isSettled = await settleKey(tls).then(
-      () => true,
-      () => false,
-    );
+    const isSettled = await succeeds(settleKey(tls));
     const key = next !== null && fits(certificate, next) ? next : await readFile(tls.key, 'utf8');
     const opened = new HostCredentials(
       config,

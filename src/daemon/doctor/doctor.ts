@@ -33,7 +33,7 @@ export interface Check {
   /** Completes "checking ...". */
   readonly title: string;
   readonly limitMs?: number;
-  readonly run: () => Promise<Finding[]>;
+  readonly run: () => Promise<Finding | Finding[]>;
 }
 
 const defaultLimitMs = 60_000;
@@ -45,7 +45,7 @@ const machine = () =>
     throw new CannotCheck(error.message, installFix('ip'));
   });
 
-const skip = async (name: CheckName, why: string) => [findingsOf(name).skipped(why)];
+const skip = async (name: CheckName, why: string) => findingsOf(name).skipped(why);
 
 function guestChecks(subject: Subject): Check[] {
   const { config } = subject;
@@ -123,7 +123,7 @@ export function checksOf(subject: Subject): Check[] {
 }
 
 /** A check that throws or hangs becomes a finding. */
-export function runCheck({
+export async function runCheck({
   name,
   title,
   limitMs = defaultLimitMs,
@@ -133,13 +133,12 @@ export function runCheck({
     `no result within ${limitMs / 1000} s`,
     'Look for load with `uptime` and for hung devices with `dmesg`, and run the command again.',
   );
-  return within(limitMs, run(), late).catch((error: Error) => {
+  const found = await within(limitMs, run(), late).catch((error: Error) => {
     const fix =
       error instanceof CannotCheck ? error.fix : 'Correct that, and run the command again.';
-    return [
-      findingsOf(name).failed(`Cannot check ${title}: ${error.message}`, fix, 'check-failed'),
-    ];
+    return findingsOf(name).failed(`Cannot check ${title}: ${error.message}`, fix, 'check-failed');
   });
+  return [found].flat();
 }
 
 async function peersOf({ config }: Subject): Promise<Member[]> {

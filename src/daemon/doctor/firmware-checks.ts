@@ -43,28 +43,24 @@ async function checkCertificates(): Promise<Finding> {
   );
 }
 
-export async function checkTpm(subject: Subject): Promise<Finding[]> {
+export async function checkTpm(subject: Subject): Promise<Finding> {
   if (!installedFirmware().hasTpm) {
-    return [
-      warning(
-        'swtpm is not installed; VMs with a TPM cannot run here',
-        installFix('swtpm'),
-        'no-swtpm',
-      ),
-    ];
+    return warning(
+      'swtpm is not installed; VMs with a TPM cannot run here',
+      installFix('swtpm'),
+      'no-swtpm',
+    );
   }
   const problem = await tpmProblem(await usableJail(subject).catch(() => null));
-  if (problem === null) return [ok('swtpm starts, for TPMs')];
+  if (problem === null) return ok('swtpm starts, for TPMs');
   const fix = existsSync(swtpmProfile)
     ? `If \`dmesg\` shows that AppArmor denies it, add Holdfast's rules to ${swtpmProfile}: run \`dpkg-reconfigure holdfast\`, or see "Installation in detail" in the manual.`
     : 'Run `apt-get install --reinstall swtpm libtpms0`.';
-  return [
-    warning(
-      `swtpm does not start, so VMs with a TPM cannot run here: ${problem}`,
-      fix,
-      'swtpm-fails',
-    ),
-  ];
+  return warning(
+    `swtpm does not start, so VMs with a TPM cannot run here: ${problem}`,
+    fix,
+    'swtpm-fails',
+  );
 }
 
 /** Rejects if the guard is not built yet. */

@@ -31,33 +31,25 @@ const helpers = [
 ] as const;
 
 /** Takes the daemon's verdict if it has one, and otherwise runs the daemon's test. */
-export async function checkKvm({ config, status, kernel }: Subject): Promise<Finding[]> {
+export async function checkKvm({ config, status, kernel }: Subject): Promise<Finding> {
   const { ok, warning, failed } = findingsOf('kvm');
   const configured = config?.hypervisor.accelerator ?? 'auto';
   if (config !== null && configured === 'tcg') {
     const fix = `Remove \`hypervisor.accelerator\` from ${config.file} and restart the daemon.`;
-    return [
-      warning('KVM is turned off; guests are emulated, and many times slower', fix, 'kvm-off'),
-    ];
+    return warning('KVM is turned off; guests are emulated, and many times slower', fix, 'kvm-off');
   }
   const own = status?.hosts.find(({ name }) => name === status.answeredBy)?.capabilities;
-  if (configured === 'auto' && own?.accelerator === 'kvm') return [ok('The daemon uses KVM')];
+  if (configured === 'auto' && own?.accelerator === 'kvm') return ok('The daemon uses KVM');
   let { fallbackReason: reason, kvmDevice } = own ?? {};
   if (reason === undefined) {
     const clock = createClock();
     const result = await probeAccelerator({ qemu, kernel, clock }).finally(() => clock.stop());
-    if (result.accelerator === 'kvm') return [ok('A test guest booted with KVM')];
+    if (result.accelerator === 'kvm') return ok('A test guest booted with KVM');
     ({ reason, kvmDevice } = result);
   }
   return configured === 'kvm'
-    ? [failed(`The configuration requires KVM: ${reason}`, kvmFix(kvmDevice), 'no-kvm')]
-    : [
-        warning(
-          `Guests are emulated, and many times slower: ${reason}`,
-          kvmFix(kvmDevice),
-          'no-kvm',
-        ),
-      ];
+    ? failed(`The configuration requires KVM: ${reason}`, kvmFix(kvmDevice), 'no-kvm')
+    : warning(`Guests are emulated, and many times slower: ${reason}`, kvmFix(kvmDevice), 'no-kvm');
 }
 
 function kvmFix(device: ProbeResult['kvmDevice']): string {

@@ -11,6 +11,7 @@ import {
   parseAddress,
 } from '../../model/address.ts';
 import { type HostKind, witnessMtu } from '../../model/host.ts';
+import { succeeds } from '../../model/primitives/succeeds.ts';
 import { qualificationLimits } from '../../model/qualification/steps.ts';
 import type { Member } from '../../platform/net/members.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
@@ -84,14 +85,9 @@ async function checkPort(
 
 async function isOwn(host: string): Promise<boolean> {
   const server = createServer();
-  try {
-    await once(server.listen({ host, port: 0 }), 'listening');
-    return true;
-  } catch {
-    return false;
-  } finally {
-    server.close();
-  }
+  return succeeds(once(server.listen({ host, port: 0 }), 'listening')).finally(() =>
+    server.close(),
+  );
 }
 
 export async function checkRoundTrips(

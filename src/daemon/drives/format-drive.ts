@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { chmod, mkdir, readdir, readFile, realpath, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { DeviceFileSystem } from '../../model/device.ts';
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, ifMissing } from '../../model/errors.ts';
 import { fstabLine } from '../../model/monitoring/mount-faults.ts';
 import { writeFileDurably } from '../../platform/disk/durable-file.ts';
 import { runTool } from '../../platform/tool.ts';
@@ -90,10 +90,7 @@ async function announce(node: string, root: string): Promise<void> {
 }
 
 const fstabText = (root: string): Promise<string> =>
-  readFile(fstabOf(root), 'latin1').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return '';
-    throw error;
-  });
+  readFile(fstabOf(root), 'latin1').catch(ifMissing(''));
 
 /** `undo` also has to work after a `make` that has failed halfway. */
 interface Step {

@@ -15,6 +15,7 @@ import {
 import type { NetworkReport } from '../../model/network/host-report.ts';
 import { ipVersion } from '../../model/network/ip.ts';
 import { vlanRanges, vlansText } from '../../model/network/vlan-ranges.ts';
+import { succeeds } from '../../model/primitives/succeeds.ts';
 import { runTool } from '../../platform/tool.ts';
 import type { HostNetwork, NetworkTrial } from '../../ports/host-network.ts';
 import { isSystemdService } from '../setup/service.ts';
@@ -37,14 +38,8 @@ export function hostNetwork(): HostNetwork {
       const size =
         mtu === undefined ? [] : ['-M', 'do', '-s', `${mtu - headerBytes[ipVersion(ip) ?? 4]}`];
       // It repeats the request until one is answered.
-      return runTool(
-        'ping',
-        ['-n', '-q', '-c', '1', '-i', '0.5', '-w', '2', ...size, '--', ip],
-        patience,
-      ).then(
-        () => true,
-        () => false,
-      );
+      const args = ['-n', '-q', '-c', '1', '-i', '0.5', '-w', '2', ...size, '--', ip];
+      return succeeds(runTool('ping', args, patience));
     },
     async begin(trial) {
       const problem = await obstacle();

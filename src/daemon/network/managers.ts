@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type HostLayout, hasAddress, lowersOf } from '../../model/network/host-layout.ts';
 import type { ExclusiveManager, NetworkManager } from '../../model/network/host-report.ts';
+import { succeeds } from '../../model/primitives/succeeds.ts';
 import { runTool } from '../../platform/tool.ts';
 import type { LiveNetwork } from './live-layout.ts';
 import { filePrefix } from './networkd-files.ts';
@@ -20,10 +21,7 @@ async function linesOf(program: string, ...args: string[]): Promise<string[]> {
 }
 
 export function isActive(unit: string): Promise<boolean> {
-  return runTool('systemctl', ['is-active', '--quiet', unit], patience).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(runTool('systemctl', ['is-active', '--quiet', unit], patience));
 }
 
 async function ofIfupdown(): Promise<string[]> {

@@ -3,6 +3,7 @@
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifMissing } from '../../model/errors.ts';
+import { succeeds } from '../../model/primitives/succeeds.ts';
 
 interface Volume {
   readonly name: string;
@@ -31,11 +32,7 @@ export async function unlocksByTpm(root = '/'): Promise<boolean> {
 
 /** The names of those that are not open although their drives are there. */
 export async function lockedVolumes(root = '/'): Promise<string[]> {
-  const has = (path: string): Promise<boolean> =>
-    access(join(root, path)).then(
-      () => true,
-      () => false,
-    );
+  const has = (path: string): Promise<boolean> => succeeds(access(join(root, path)));
   const locked: string[] = [];
   for (const { name, drive } of await volumesOf(root))
     if ((await has(drive)) && !(await has(`/dev/mapper/${name}`))) locked.push(name);

@@ -103,6 +103,8 @@ function readDisk(
   }
   const location = locationOf(node);
   if (location === null) throw invalid(`Disk ${label} has no <source>`);
+  const sectorBytes = (kind: string) =>
+    wholeNumber(`${label}: <blockio>`, node.value(`blockio@${kind}_block_size`));
   return {
     label,
     location,
@@ -113,14 +115,8 @@ function readDisk(
     format: formatOf(node.value('driver@type')) ?? 'raw',
     controller: controllerOf(domain, node),
     limits: limitsOf(node, label, omissions),
-    logicalSectorBytes: wholeNumber(
-      `${label}: <blockio>`,
-      node.value('blockio@logical_block_size'),
-    ),
-    physicalSectorBytes: wholeNumber(
-      `${label}: <blockio>`,
-      node.value('blockio@physical_block_size'),
-    ),
+    logicalSectorBytes: sectorBytes('logical'),
+    physicalSectorBytes: sectorBytes('physical'),
   };
 }
 

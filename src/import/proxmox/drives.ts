@@ -48,10 +48,9 @@ export function readDrives(
     const options = properties(config.get(label), 'file');
     const volume = options.get('file') ?? options.get('volume') ?? '';
     if (/[:/](vm-\d+-)?cloudinit(\.\w+)?$/.test(volume)) {
-      omissions.add(
+      omissions.addEssential(
         `cloud-init drive ${label}`,
         'a guest that takes its address from it needs `cloudInit` in a VM file',
-        true,
       );
     } else if (options.get('media') !== 'cdrom' && label !== 'cdrom') {
       disks.push(readDisk(config, label, omissions));

@@ -2,6 +2,7 @@
 // devices, then extents with clusters of any device in any order. Checksums cover the headers, not the data.
 
 import { createHash } from 'node:crypto';
+import { sumBy } from 'es-toolkit';
 import { limits } from '../../model/limits.ts';
 import { UsageError } from '../../model/text/usage-error.ts';
 import type { ByteReader } from '../byte-reader.ts';
@@ -74,9 +75,7 @@ export async function readHeader(file: string, input: ByteReader): Promise<VmaHe
       throw new UsageError(`${file} has a disk that is too large for Holdfast.`, '');
   }
   // `MissingClusters` takes 2 MiB for each TiB.
-  if (
-    [...devices.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > limits.maxDiskBytes
-  )
+  if (sumBy([...devices.values()], (one) => one.sizeBytes) > limits.maxDiskBytes)
     throw new UsageError(
       `The disks in ${file} are too large together.`,
       'Unpack it with `vma extract`, and import the disks.',
@@ -93,8 +92,7 @@ export async function* readExtents(
   const missing = new Map(
     [...devices].map(([id, { sizeBytes }]) => [id, new MissingClusters(sizeBytes)]),
   );
-  const missingCount = (): number =>
-    [...missing.values()].reduce((sum, { count }) => sum + count, 0);
+  const missingCount = (): number => sumBy([...missing.values()], ({ count }) => count);
   const total = missingCount() || 1;
   for (;;) {
     const header = await input.take(extentHeaderBytes);

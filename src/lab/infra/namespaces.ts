@@ -87,12 +87,7 @@ export async function setLinks(
 
 /** Names of the lab's network namespaces. */
 export function namespacesOf(lab: string): string[] {
-  let names: string[];
-  try {
-    names = readdirSync(namespaceFolder);
-  } catch {
-    return []; // nobody on this machine ever made one
-  }
+  const names = valueOr(() => readdirSync(namespaceFolder), []); // none if nobody on this machine ever made one
   return names.filter(
     (name) => name.startsWith(`${prefix}-${lab}-`) || name === `${prefix}-${lab}.net`,
   );

@@ -2,6 +2,7 @@
 // only a `stat`.
 
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
+import { valueOr } from '../../model/primitives/value-or.ts';
 
 export class Tail {
   readonly #path: string;
@@ -16,12 +17,8 @@ export class Tail {
   lines(): string[] {
     const size = statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0;
     if (size <= this.#offset) return [];
-    let file: number;
-    try {
-      file = openSync(this.#path, 'r');
-    } catch {
-      return []; // removed in between
-    }
+    const file = valueOr(() => openSync(this.#path, 'r'), null);
+    if (file === null) return []; // removed in between
     try {
       const bytes = Buffer.alloc(size - this.#offset);
       const read = readSync(file, bytes, 0, bytes.length, this.#offset);

@@ -2,7 +2,7 @@
 
 import { KeyObject, webcrypto } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -34,15 +34,14 @@ export async function servePlugin(handlers: Handlers, parent: Parent): Promise<v
   const { certificate, key } = await selfSigned();
   const own = { cert_chain: Buffer.from(certificate.toString('pem')), private_key: key };
   const credentials = ServerCredentials.createSsl(Buffer.from(parent.certificate), [own], true);
-  const folder = await mkdtemp(join(tmpdir(), 'holdfast-'));
+  await using folder = await mkdtempDisposable(join(tmpdir(), 'holdfast-'));
   try {
-    const socket = join(folder, 'plugin');
+    const socket = join(folder.path, 'plugin');
     await promisify(server.bindAsync.bind(server))(`unix:${socket}`, credentials);
     parent.print(`1|6|unix|${socket}|grpc|${certificate.toString('base64').replace(/=+$/, '')}\n`);
     await ended;
   } finally {
     server.forceShutdown();
-    await rm(folder, { recursive: true, force: true });
   }
 }
 

@@ -23,6 +23,7 @@ import {
   type Context,
   changedKeys,
   type Resource,
+  removalHint,
   requestCheck,
   type Work,
 } from './resource.ts';
@@ -240,9 +241,7 @@ export const devicePoolResource: Resource = {
     if (changedKeys(prior, work.planned, ['devices']).length > 0) await setMembers(work, pool);
   },
   async remove(context, prior) {
-    const hint =
-      'OpenTofu removes a resource before it changes those that have used it. Apply the change of the VMs first, with -target.';
-    await assertUnused(context, prior, hint);
+    await assertUnused(context, prior, removalHint);
     await context.client.call('DELETE /v1/device-pools/:pool', { pool: String(prior['id']) });
   },
 };

@@ -13,10 +13,12 @@ import { nullFor, problemsOf } from '../diagnostics.ts';
 import { adjusted, routeAttributes, textAttribute } from '../schema/attributes.ts';
 import { hasUnknown, mapItems, type Values, valueAt } from '../schema/values.ts';
 import {
+  assertProject,
   type Change,
   type Context,
   changedKeys,
   type Resource,
+  removalHint,
   requestCheck,
   type Work,
 } from './resource.ts';
@@ -62,12 +64,9 @@ async function check(
   { config, prior }: Change,
   replaced: Values | null,
 ): Promise<unknown[]> {
-  const { client, run } = context;
   const { name, project } = config;
-  if (prior === null && typeof project === 'string' && !run.pending('holdfast_project', project)) {
-    await client.call('GET /v1/projects/:project', { project });
-  }
-  const isOwn = run.states(type).some((state) => state['name'] === name);
+  if (prior === null) await assertProject(context, project);
+  const isOwn = context.run.states(type).some((state) => state['name'] === name);
   if (prior !== null && typeof name === 'string' && !isOwn && (await find(context, name))) {
     const hint = 'Choose another name.';
     throw new HoldfastError('name-in-use', `The firewall group ${name} exists already`, { hint });
@@ -134,8 +133,7 @@ export const firewallGroupResource: Resource = {
   },
   update,
   async remove(context, prior) {
-    const hint =
-      'OpenTofu removes a resource before it changes those that have used it. Apply the change of the VMs first, with -target. A group with `create_before_destroy` is removed last.';
+    const hint = `${removalHint} A group with \`create_before_destroy\` is removed last.`;
     await assertDetached(context, prior, hint);
     await context.client.call('DELETE /v1/firewall-groups/:group', { group: String(prior['id']) });
   },

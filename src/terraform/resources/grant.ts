@@ -5,7 +5,14 @@ import { closed } from '../../schema/common.ts';
 import { nullFor } from '../diagnostics.ts';
 import { adjusted, routeAttributes, textAttribute } from '../schema/attributes.ts';
 import type { Values } from '../schema/values.ts';
-import { type Context, changedKeys, type Resource, requestCheck, type Work } from './resource.ts';
+import {
+  assertProject,
+  type Context,
+  changedKeys,
+  type Resource,
+  requestCheck,
+  type Work,
+} from './resource.ts';
 
 const route = 'POST /v1/projects/:project/grant';
 const check = requestCheck(
@@ -64,10 +71,7 @@ export const grantResource: Resource = {
   },
   replacedBy: (prior, planned) => changedKeys(prior, planned, ['project', 'user', 'group']),
   async check(context, { config }) {
-    const { project } = config;
-    if (typeof project === 'string' && !context.run.pending('holdfast_project', project)) {
-      await context.client.call('GET /v1/projects/:project', { project });
-    }
+    await assertProject(context, config['project']);
     await assertUser(context, config);
     return [];
   },

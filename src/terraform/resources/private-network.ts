@@ -9,7 +9,15 @@ import {
 } from '../../schema/network/private-networks.ts';
 import { adjusted, routeAttributes, textAttribute } from '../schema/attributes.ts';
 import type { Values } from '../schema/values.ts';
-import { type Change, type Context, changedKeys, type Resource, requestCheck } from './resource.ts';
+import {
+  assertProject,
+  type Change,
+  type Context,
+  changedKeys,
+  type Resource,
+  removalHint,
+  requestCheck,
+} from './resource.ts';
 
 /** An orphan counts as gone: it would not outlive its VMs. */
 async function find({ client }: Context, wanted: unknown): Promise<PrivateNetworkReply | null> {
@@ -27,9 +35,7 @@ async function check(
   { config: { project }, prior }: Change,
   replaced: Values | null,
 ): Promise<unknown[]> {
-  const { client, run } = context;
-  if (prior === null && typeof project === 'string' && !run.pending('holdfast_project', project))
-    await client.call('GET /v1/projects/:project', { project });
+  if (prior === null) await assertProject(context, project);
   const hint =
     'Add the new network as another resource with another name, and move the cards to it. Then remove this one.';
   if (replaced !== null) await assertUnused(context, replaced, hint);
@@ -71,9 +77,7 @@ export const privateNetworkResource: Resource = {
   },
   update: async () => {},
   async remove(context, prior) {
-    const hint =
-      'OpenTofu removes a resource before it changes those that have used it. Apply the change of the VMs first, with -target.';
-    await assertUnused(context, prior, hint);
+    await assertUnused(context, prior, removalHint);
     const network = String(prior['id']);
     await context.client.call('DELETE /v1/private-networks/:network', { network });
   },

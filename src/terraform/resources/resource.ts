@@ -85,3 +85,13 @@ export function requestCheck(schema: TSchema): (request: unknown) => Problem[] {
 
 export const changedKeys = (prior: Values, planned: Values, keys: readonly string[]): string[] =>
   keys.filter((key) => !isDeepStrictEqual(prior[key], planned[key]));
+
+/** What to do about a resource that VMs still use when it is removed. */
+export const removalHint =
+  'OpenTofu removes a resource before it changes those that have used it. Apply the change of the VMs first, with -target.';
+
+/** Throws unless the project exists, or this run creates it. */
+export async function assertProject({ client, run }: Context, project: unknown): Promise<void> {
+  if (typeof project === 'string' && !run.pending('holdfast_project', project))
+    await client.call('GET /v1/projects/:project', { project });
+}

@@ -22,6 +22,7 @@ import {
   changedKeys,
   leftAlone,
   type Resource,
+  removalHint,
   requestCheck,
   type Work,
 } from './resource.ts';
@@ -131,9 +132,7 @@ export const storageResource: Resource = {
   update,
   async remove(context, prior) {
     const storage = String(prior['id']);
-    const hint =
-      'OpenTofu removes a resource before it changes those that have used it. Apply the change of the VMs first, with -target.';
-    await assertUnused(context, prior, hint);
+    await assertUnused(context, prior, removalHint);
     if (prior['isDefault'] === true) await setDefault(context, storage, false);
     const query = prior['purgeOnDestroy'] === true ? { purge: true } : {};
     await context.client

@@ -150,10 +150,12 @@ export const snakeCase = (key: string): string =>
 
 /** A block that can be repeated is named in the singular. */
 export function terraformName(key: string, attribute: Attribute): string {
-  const isRepeated = blockAttributes(attribute) !== null && 'item' in attribute.shape;
-  return snakeCase(isRepeated ? key.replace(/s$/, '') : key);
+  return snakeCase(isRepeated(attribute) ? key.replace(/s$/, '') : key);
 }
 
 /** Spells the keys that the description of a field quotes as a configuration does. */
 export const inTerraformWords = (text: string): string =>
   text.replace(/`[a-z][\w.[\]]*`/g, snakeCase);
+
+export const isRepeated = (attribute: Attribute): boolean =>
+  blockAttributes(attribute) !== null && 'item' in attribute.shape;

@@ -6,8 +6,8 @@ import { deviceLabelRule, isDeviceLabel } from '../../model/vm/device-labels/lab
 import {
   type Attribute,
   type Attributes,
-  blockAttributes,
   innerAttributes,
+  isRepeated,
   labelNameOf,
   type Shape,
   terraformName,
@@ -58,8 +58,7 @@ function read(shape: Shape, value: unknown): unknown {
     const given = valueAt(value, terraformName(key, attribute));
     const label = labelNameOf(attribute);
     const inner = read(attribute.shape, label === null ? given : byLabel(given, label));
-    const isRepeated = blockAttributes(attribute) !== null && 'item' in attribute.shape;
-    return isRepeated && Object.keys(inner ?? {}).length === 0 ? undefined : inner;
+    return isRepeated(attribute) && Object.keys(inner ?? {}).length === 0 ? undefined : inner;
   });
 }
 
@@ -72,8 +71,8 @@ function write(shape: Shape, value: unknown): unknown {
   if (shape.kind === 'string' && typeof value === 'number') return String(value);
   if (shape.kind !== 'object') return value;
   const entries = Object.entries(shape.attributes).map(([key, attribute]) => {
-    const isRepeated = blockAttributes(attribute) !== null && 'item' in attribute.shape;
-    const inner = write(attribute.shape, valueAt(value, key)) ?? (isRepeated ? [] : null);
+    const inner =
+      write(attribute.shape, valueAt(value, key)) ?? (isRepeated(attribute) ? [] : null);
     const label = labelNameOf(attribute);
     return [terraformName(key, attribute), label === null ? inner : asList(inner, label)];
   });

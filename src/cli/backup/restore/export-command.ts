@@ -75,7 +75,8 @@ async function exportDisk(session: Session, request: Export) {
     ? (await repositories.read(at, request.backup)).backup
     : newestOf(session, (await repositories.list(at)).backups, request);
   const disk = diskOf(backup, request.disk);
-  const { signal, release } = interruption('The export', `${file} was not written.`);
+  using stop = interruption('The export', `${file} was not written.`);
+  const { signal } = stop;
   function fill(socketPath: string): Promise<Losses | null> {
     signal.throwIfAborted();
     const bar = progressBar(session, `exporting ${disk.name}`);
@@ -102,8 +103,6 @@ async function exportDisk(session: Session, request: Export) {
     throw new HoldfastError('disk-full', `There is no space left for ${file}`, {
       hint: 'Free space there, and retry.',
     });
-  } finally {
-    release();
   }
 }
 

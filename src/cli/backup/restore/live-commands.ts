@@ -17,6 +17,7 @@ import type { VmReply } from '../../../schema/vm/vm.ts';
 import { wholeNumber } from '../../shell/arguments.ts';
 import { assertConfirmed, isInteractive } from '../../shell/confirm.ts';
 import type { Session } from '../../shell/session.ts';
+import { vmCommand } from '../../shell/subjects.ts';
 import { columns } from '../../shell/tables.ts';
 import { inline } from '../../shell/terminal.ts';
 import { liveRestoreText } from '../../tables/vm-backups.ts';
@@ -34,22 +35,18 @@ export function addLiveCommands(backup: Command, session: Session): void {
     .description('List the live restores, with their progress')
     .examples('holdfast backup live list')
     .action(() => list(session));
-  group
-    .command('wait')
+  vmCommand(group, 'wait', 'vm')
     .description('Wait until the live restore of a VM has ended')
-    .argument('<vm>', 'name or id of the VM')
     .examples('holdfast backup live wait db')
     .action(async (vm) => {
       const { id, name, liveRestore } = await session.call('GET /v1/vms/:vm', { vm });
       if (liveRestore) printRestored(session, await untilRestored(session, id));
       else session.print({ id, name }, () => `No live restore of VM ${name} is under way.\n`);
     });
-  group
-    .command('cancel')
+  vmCommand(group, 'cancel', 'vm')
     .description(
       'Give up a live restore with all that its guest has written: remove the VM, or give it its former disks back',
     )
-    .argument('<vm>', 'name or id of the VM')
     .option(
       '--discard-writes',
       'accept that loss (default: ask at a terminal, and otherwise refuse)',
@@ -66,12 +63,10 @@ export function addLiveCommands(backup: Command, session: Session): void {
       });
       session.print({ id, name }, () => `${cancelledText(name, liveRestore)}.\n`);
     });
-  group
-    .command('accept')
+  vmCommand(group, 'accept', 'vm')
     .description(
       'End a damaged or stalled live restore, with zeros in the place of what is missing',
     )
-    .argument('<vm>', 'name or id of the VM')
     .option(
       '--lost-bytes <bytes>',
       'the most that may be lost (default: ask at a terminal, and otherwise refuse)',

@@ -31,42 +31,32 @@ export class Share {
   }
 }
 
-export class WaveProgress {
-  readonly #session: Session;
-  readonly #shares: readonly Share[];
-  readonly #samples = [{ atMs: performance.now(), bytes: 0 }];
-  readonly #timer: NodeJS.Timeout;
-  #shownAtMs = performance.now();
-
-  constructor(session: Session, shares: readonly Share[]) {
-    this.#session = session;
-    this.#shares = shares;
-    this.#timer = setInterval(() => this.#show(), 1000);
-  }
-
-  /** Writes whole lines above the line of the progress. */
-  write(text: string): void {
-    eraseLine(this.#session);
-    this.#session.io.err(text);
-  }
-
-  end(): void {
-    clearInterval(this.#timer);
-    eraseLine(this.#session);
-  }
-
-  #show(): void {
-    const { io, json } = this.#session;
-    const now = { atMs: performance.now(), bytes: sum(this.#shares.map((it) => it.movedBytes)) };
-    if (this.#samples.push(now) > speedSamples) this.#samples.shift();
-    if (json || (!io.errIsTerminal && now.atMs - this.#shownAtMs < lineEveryMs)) return;
-    this.#shownAtMs = now.atMs;
-    const [first = now] = this.#samples;
+export function waveProgress(session: Session, shares: readonly Share[]) {
+  const { io, json } = session;
+  const samples = [{ atMs: performance.now(), bytes: 0 }];
+  let shownAtMs = performance.now();
+  const timer = setInterval(() => {
+    const now = { atMs: performance.now(), bytes: sum(shares.map((it) => it.movedBytes)) };
+    if (samples.push(now) > speedSamples) samples.shift();
+    if (json || (!io.errIsTerminal && now.atMs - shownAtMs < lineEveryMs)) return;
+    shownAtMs = now.atMs;
+    const [first = now] = samples;
     const bytesPerSecond = ((now.bytes - first.bytes) * 1000) / (now.atMs - first.atMs);
-    const line = progressText(this.#shares, bytesPerSecond);
-    if (io.errIsTerminal) redraw(this.#session, line);
+    const line = progressText(shares, bytesPerSecond);
+    if (io.errIsTerminal) redraw(session, line);
     else io.err(`${line}\n`);
-  }
+  }, 1000);
+  return {
+    /** Writes whole lines above the line of the progress. */
+    write(text: string): void {
+      eraseLine(session);
+      io.err(text);
+    },
+    [Symbol.dispose](): void {
+      clearInterval(timer);
+      eraseLine(session);
+    },
+  };
 }
 
 export function progressText(shares: readonly Share[], bytesPerSecond: number): string {

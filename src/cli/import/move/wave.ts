@@ -16,7 +16,7 @@ import { kindOf } from '../inputs.ts';
 import type { TrialFlags } from '../trial/options.ts';
 import { assertKnownNames, settleClaims, unusedMappings } from './file-checks.ts';
 import { allWaves, type MoveEntry, type MoveFile, type MoveOptions } from './move-file.ts';
-import { WaveProgress } from './progress.ts';
+import { waveProgress } from './progress.ts';
 import { isGood, printReport, resultText } from './report.ts';
 import { VmMove } from './vm-move.ts';
 
@@ -74,7 +74,7 @@ export async function moveWave(
   for (const { line, error } of open.length > 0 ? moves.flatMap((it) => it.outcome ?? []) : [])
     if (error)
       session.tell(`error: ${problemText(flags.file, { line, key: '', message: error.message })}`);
-  await new Wave(open, flags, context).run();
+  await runWave(open, flags, context);
   const outcomes = moves.flatMap(({ outcome }) => outcome ?? []);
   printReport(session, { vms: outcomes, warnings }, !isDryRun && flags.try !== true);
   stop.signal.throwIfAborted();
@@ -124,74 +124,56 @@ function contextOf(
   };
 }
 
-class Wave {
-  readonly #moves: readonly VmMove[];
-  readonly #flags: WaveFlags;
-  readonly #context: ImportContext;
-  readonly #parallel: number;
-  readonly #turns: Semaphore;
-  readonly #progress: WaveProgress;
+async function runWave(
+  moves: readonly VmMove[],
+  flags: WaveFlags,
+  { session: shell, stop }: ImportContext,
+): Promise<void> {
+  const { parallel = defaultParallel } = flags;
+  const turns = new Semaphore(parallel);
+  const shares = moves.map(({ share }) => share);
+  using progress = waveProgress(shell, shares);
   /** Set if the cluster does not answer, or the login has ended. Every further VM would only wait, and fail. */
-  #cutOff: ErrorReply | null = null;
+  let cutOff: ErrorReply | null = null;
+  await Promise.all(moves.map(see));
 
-  constructor(moves: readonly VmMove[], flags: WaveFlags, context: ImportContext) {
-    this.#moves = moves;
-    this.#flags = flags;
-    this.#context = context;
-    this.#parallel = flags.parallel ?? defaultParallel;
-    this.#turns = new Semaphore(this.#parallel);
-    this.#progress = new WaveProgress(
-      context.session,
-      moves.map(({ share }) => share),
-    );
-  }
-
-  async run(): Promise<void> {
-    await Promise.all(this.#moves.map((move) => this.#see(move))).finally(() =>
-      this.#progress.end(),
-    );
-  }
-
-  async #see(move: VmMove): Promise<void> {
+  async function see(move: VmMove): Promise<void> {
     while (move.outcome === null) {
       // A warm import that waits for its shutdown gives up its turn. Its guest will be down, so it does not queue again.
       const waits = Promise.withResolvers<void>();
       let work = Promise.resolve();
-      await this.#turns.run(() => {
-        work = this.#work(move, waits.resolve);
+      await turns.run(() => {
+        work = attempt(move, waits.resolve);
         return Promise.race([work, waits.promise]);
       });
       await work;
     }
-    if (move.outcome.result !== 'stopped') this.#say(move, resultText(move.outcome.result));
+    if (move.outcome.result !== 'stopped') say(move, resultText(move.outcome.result));
   }
 
-  async #work(move: VmMove, waits: () => void): Promise<void> {
-    const { session: shell, stop } = this.#context;
-    if (stop.signal.aborted || this.#cutOff) return move.end('stopped', { error: this.#cutOff });
+  async function attempt(move: VmMove, waits: () => void): Promise<void> {
+    if (stop.signal.aborted || cutOff) return move.end('stopped', { error: cutOff });
     const session: Session = {
       ...shell,
-      io: { ...shell.io, errIsTerminal: false, err: (text) => this.#progress.write(text) },
+      io: { ...shell.io, errIsTerminal: false, err: (text) => progress.write(text) },
       tell() {},
       during: (_, work) => work,
       copies: { copied: (...report) => move.share.copied(...report), waits },
     };
     const attempts = {
-      isQueued: () => this.#turns.pending > this.#parallel,
-      say: (text: string) => this.#say(move, text),
+      isQueued: () => turns.pending > parallel,
+      say: (text: string) => say(move, text),
     };
     try {
-      await (this.#flags.try ? move.try(this.#flags, session) : move.import(attempts, session));
+      await (flags.try ? move.try(flags, session) : move.import(attempts, session));
     } catch (error) {
       move.fail(error);
       if (stop.signal.aborted) return;
-      await shell
-        .call('GET /v1/hosts')
-        .catch((why: unknown) => (this.#cutOff = describeError(why)));
+      await shell.call('GET /v1/hosts').catch((why: unknown) => (cutOff = describeError(why)));
     }
   }
 
-  #say({ name }: VmMove, text: string): void {
-    if (!this.#context.session.json) this.#progress.write(`${printable(`${name}: ${text}`)}\n`);
+  function say({ name }: VmMove, text: string): void {
+    if (!shell.json) progress.write(`${printable(`${name}: ${text}`)}\n`);
   }
 }

@@ -1,7 +1,7 @@
 // Turns SIGINT, SIGTERM and SIGHUP into an abort signal, so that a command can clean up before it exits.
 
+import { isatty } from 'node:tty';
 import { Interrupted } from '../failure.ts';
-import { watchHangup } from './hangup.ts';
 
 export interface Interruption extends Disposable {
   readonly signal: AbortSignal;
@@ -32,4 +32,15 @@ export function interruption(what: string, hint?: string): Interruption {
   }
   const abort = (reason: Error): void => controller.abort(reason);
   return { signal, promise, abort, release, [Symbol.dispose]: release };
+}
+
+/** Node restores the terminal's settings when it exits, and aborts with a failed assertion if the terminal is gone. A
+ * command that handles SIGHUP therefore cleans up first, and then lets the signal end the process.
+ * Returns the function to call after cleaning up, when SIGHUP is no longer handled; null without a terminal. */
+function watchHangup(): (() => void) | null {
+  const terminals = [0, 1, 2].filter((descriptor) => isatty(descriptor));
+  if (terminals.length === 0) return null;
+  return () => {
+    if (terminals.some((descriptor) => !isatty(descriptor))) process.kill(process.pid, 'SIGHUP');
+  };
 }

@@ -146,17 +146,18 @@ it('a swtpm that is installed but does not start is reported with its complaint'
   chmodSync(folder, 0o755);
   writeFileSync(join(folder, 'swtpm'), '#!/bin/sh\necho no libtpms >&2', { mode: 0o755 });
   vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`);
-  expect(await checkTpm(withHosts())).toMatchObject([
-    { status: 'warning', text: expect.stringMatching(/does not start.*: no libtpms$/) },
-  ]);
+  expect(await checkTpm(withHosts())).toMatchObject({
+    status: 'warning',
+    text: expect.stringMatching(/does not start.*: no libtpms$/),
+  });
 });
 
 it("KVM is judged by the daemon's test", async () => {
   const kvm = (capabilities: object) => checkKvm(withHosts({ name: 'h1', capabilities }));
-  expect(await kvm({ accelerator: 'kvm' })).toMatchObject([{ status: 'ok' }]);
+  expect(await kvm({ accelerator: 'kvm' })).toMatchObject({ status: 'ok' });
   expect(
     await kvm({ accelerator: 'tcg', fallbackReason: 'there is no /dev/kvm', kvmDevice: 'missing' }),
-  ).toMatchObject([{ status: 'warning', fix: expect.stringContaining('modprobe') }]);
+  ).toMatchObject({ status: 'warning', fix: expect.stringContaining('modprobe') });
 });
 
 it.each([

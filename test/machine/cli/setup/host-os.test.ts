@@ -30,7 +30,7 @@ function rootWith(files: Record<string, string>): string {
 const below = (folder: string, files: Record<string, string>) =>
   Object.fromEntries(Object.entries(files).map(([path, text]) => [`${folder}/${path}`, text]));
 const said = (findings) => findings.map((it) => `${it.status}: ${it.text} ${it.fix}`).join('\n');
-const on = (check, files) => said(check(new SystemFiles(rootWith(files))));
+const on = (check, files) => said([check(new SystemFiles(rootWith(files)))].flat());
 
 describe('bonds', () => {
   /** Storage is on a VLAN of bond0, HA on eno3, and the guests on a bridge with bond0 and a tap. */
