@@ -12,7 +12,7 @@ beforeEach(async () => {
 });
 
 /** Runs it on host-1, which dies. */
-async function lose(disk: { sizeBytes: number } | { path: string }): Promise<void> {
+async function lose(disk: { sizeBytes: number } | { path: string; unfenced: true }): Promise<void> {
   await cluster.runWeb({ disks: [disk] });
   const { manager } = cluster.machine('host-4');
   await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);
@@ -44,7 +44,7 @@ it.each(firstOf(1, [30, 0, 60]))(
       virtual.pathLookMs = ms;
       if (name !== 'host-1') virtual.sharedStorageProblem = 'No such file';
     }
-    await lose({ path: '/mnt/nfs/web.img' });
+    await lose({ path: '/mnt/nfs/web.img', unfenced: true });
     await cluster.run(60_000);
     expect(told().length).toBeGreaterThan(9);
     expect(told().length).toBeLessThan(30); // three in each round
@@ -70,7 +70,7 @@ it.each([
   { problem: 'No such file', type: 'failover.failed', text: 'No such file' },
 ])('a start that takes 40 s ends with its own outcome: $text', async ({ problem, type, text }) => {
   for (const { virtual } of cluster.machines.slice(1)) virtual.sharedStorageProblem = problem;
-  await lose({ path: '/mnt/nfs/web.img' });
+  await lose({ path: '/mnt/nfs/web.img', unfenced: true });
   for (const { virtual } of cluster.machines) virtual.pathLookMs = 40_000;
   const outcome = () =>
     cluster.machines

@@ -18,7 +18,7 @@ it.each([
     const objects = ['object'];
     for (const name of [...paths, ...objects]) {
       const disk = name.startsWith('path')
-        ? { path: `/mnt/nfs/${name}.img` }
+        ? { path: `/mnt/nfs/${name}.img`, unfenced: true }
         : { sizeBytes: 4 * MiB };
       await cluster.wait(
         manager.createVm({

@@ -31,7 +31,7 @@ it('a host is known from the moment at which it has joined', async () => {
 });
 
 describe('a VM whose disk is a path', () => {
-  const disks = [{ path: '/mnt/nfs/web.img' }];
+  const disks = [{ path: '/mnt/nfs/web.img', unfenced: true }];
 
   async function isFailedOver(cluster: Cluster): Promise<void> {
     await cluster.machine('host-1').startVm('web');
