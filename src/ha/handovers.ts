@@ -2,26 +2,22 @@
 // faulty (`quarantine/`), the guest waits for a disk (`stuck/`), or the link to the preferred site is lost (`sites/`).
 
 import type { HostId, VmId } from '../model/ids.ts';
-import type { Timings } from '../model/limits.ts';
-import { type ClusterSettings, preferredSiteOf } from '../model/settings/settings.ts';
+import { preferredSiteOf } from '../model/settings/settings.ts';
 import type { HeartbeatSender } from './membership/heartbeat-sender.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
-import { QuarantineEvents } from './quarantine/quarantine-events.ts';
+import { quarantineEvents } from './quarantine/quarantine-events.ts';
 import { Gathering } from './sites/gathering.ts';
 import type { SiteLinks } from './sites/site-links.ts';
 import { peerFor, type StuckContext } from './stuck/context.ts';
 import { StuckGuests } from './stuck/stuck-guests.ts';
 
 interface HandoversOptions extends Omit<StuckContext, 'evacuation'> {
-  readonly timings: Timings;
-  readonly settings: ClusterSettings;
   readonly heartbeats: HeartbeatSender;
   readonly links: SiteLinks;
   readonly master: () => HostId | null;
   readonly isProtected: (vm: VmId) => boolean;
   /** Called when other guests are on offer to the preferred site. */
   readonly onHandover: () => void;
-  readonly scheduleTurn: () => void;
 }
 
 export class Handovers {
@@ -29,12 +25,12 @@ export class Handovers {
   readonly stuck: StuckGuests;
   readonly gathering: Gathering;
   readonly #options: HandoversOptions;
-  readonly #quarantines: QuarantineEvents;
+  readonly #noteQuarantine: ReturnType<typeof quarantineEvents>;
 
   constructor(options: HandoversOptions) {
     const { clock, timings, settings, membership, heartbeats, targets } = options;
     this.#options = options;
-    this.#quarantines = new QuarantineEvents(options.emit);
+    this.#noteQuarantine = quarantineEvents(options.emit);
     this.evacuation = new Evacuation({
       ...options,
       leaseDurationMs: timings.leaseDurationMs,
@@ -63,9 +59,9 @@ export class Handovers {
     const { self, storage, membership, heartbeats, isArmed } = this.#options;
     const link = storage.linkHealth();
     heartbeats.setLinkHealth(link);
-    this.#quarantines.update(self, link.quarantine);
+    this.#noteQuarantine(self, link.quarantine);
     for (const { host, beat } of membership.members())
-      this.#quarantines.update(host, beat?.link?.quarantine ?? null);
+      this.#noteQuarantine(host, beat?.link?.quarantine ?? null);
     this.evacuation.advance(link.quarantine, isArmed(), nowMs);
     this.stuck.advance(nowMs);
   }

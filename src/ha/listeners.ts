@@ -1,5 +1,6 @@
 // The events that reach HA from other hosts, the runner and the store. They only mark what is due, for the next turn.
 
+import { pick } from 'es-toolkit/object';
 import { HoldfastError } from '../model/errors.ts';
 import { haService } from '../model/ha/protection.ts';
 import type { HostId, VmId } from '../model/ids.ts';
@@ -32,13 +33,10 @@ function listenToHosts(ha: HaParts): void {
     ha.turns.schedule();
   });
   serveMasterRequests({
-    peer,
+    ...pick(ha, ['peer', 'own', 'reachability', 'log']),
     storage,
-    own: ha.own,
-    reachability: ha.reachability,
     ruleRefusal: (vm) => ha.targets.refusalHere(vm, true, ha.clock.now()),
     runner,
-    log: ha.log,
     master: () => (ha.isListening(ha.clock.now()) ? ha.election.master() : null),
   });
   peer.onSession((host, isUp, end) => {
@@ -97,7 +95,7 @@ function protectionChanged(ha: HaParts, vms: readonly VmId[]): void {
 function onHeartbeat(ha: HaParts, from: HostId, beat: Heartbeat): void {
   const nowMs = ha.clock.now();
   if (!ha.isListening(nowMs)) return;
-  ha.clocks.receive(from, beat.clock, nowMs);
+  ha.receiveClock(from, beat.clock, nowMs);
   if (ha.detector.receive(from, beat, nowMs)) ha.turns.schedule();
 }
 

@@ -43,12 +43,12 @@ export interface HaMessages {
   /** Why a start on the receiver would find no proof that the VM's former guests are fenced; null if it would. */
   'ha.writers': Message<LockQuestion, WriterObstacle | null>;
   /** A failure carries the runner's error code. */
-  'ha.start': Message<StartOrder, StartAnswer>;
+  'ha.start': Message<StartOrder, { readonly epoch: Epoch }>;
   /** One way: launches a prestarted guest and keeps it for this time, or with 0 discards it. `isFar`: the VM's quorum needs a
    * far witness. */
   'ha.standby': Message<{ readonly vm: VmId; readonly forMs: number; readonly isFar?: true }>;
   /** Kills a hung guest. Refused if the guest is not hung. */
-  'ha.endHung': Message<KillHungOrder>;
+  'ha.endHung': Message<{ readonly vm: VmId; readonly epoch: Epoch }>;
 
   // From the master to a proxy agent, about VMs that the master's own host cannot reach.
   /** Fetches the changes to the receiver's reachability report. */
@@ -56,9 +56,9 @@ export interface HaMessages {
   /** Queries the voters of the VM's lock. */
   'ha.lockStatus': Message<LockQuestion, LockStatus>;
   /** Writes the VM's protection state to its metadata. */
-  'ha.setProtection': Message<SetProtectionOrder>;
+  'ha.setProtection': Message<{ readonly vm: VmId; readonly state: ProtectionState }>;
   /** Writes the VM's restart attempts to its metadata. */
-  'ha.saveAttempts': Message<AttemptsOrder>;
+  'ha.saveAttempts': Message<{ readonly vm: VmId; readonly attempts: Attempts | null }>;
 }
 
 export type Role = 'election' | 'agent' | 'master';
@@ -138,15 +138,6 @@ export interface StartOrder {
   readonly reservations?: readonly DeviceReservation[];
 }
 
-export interface StartAnswer {
-  readonly epoch: Epoch;
-}
-
-export interface KillHungOrder {
-  readonly vm: VmId;
-  readonly epoch: Epoch;
-}
-
 export interface ReachabilityRequest {
   /** Instance and version of the last answer from this agent; null and 0 if there was none. */
   readonly instance: string | null;
@@ -174,16 +165,6 @@ export interface ReportedVm extends SeenVm {
 
 export interface LockQuestion {
   readonly vm: VmId;
-}
-
-export interface SetProtectionOrder {
-  readonly vm: VmId;
-  readonly state: ProtectionState;
-}
-
-export interface AttemptsOrder {
-  readonly vm: VmId;
-  readonly attempts: Attempts | null;
 }
 
 /** Error codes that leave open whether the request was carried out. */

@@ -14,12 +14,13 @@ import { DisarmWatch } from './agent/disarm-watch.ts';
 import { ProtectionReporter } from './agent/protection-reporter.ts';
 import { ReachabilityReport } from './agent/reachability-report.ts';
 import { WaitListCache } from './agent/wait-list-cache.ts';
+import type { HaContext } from './context.ts';
 import { type Emit, emitterOf } from './events.ts';
 import { Recoveries } from './failover/recoveries.ts';
 import { Handovers } from './handovers.ts';
 import { FormerWriters } from './master/former-writers.ts';
 import { Master } from './master/master.ts';
-import { ClockExchange } from './membership/clock-exchange.ts';
+import { clockExchange } from './membership/clock-exchange.ts';
 import type { ClusterClock } from './membership/cluster-clock.ts';
 import { ElectionState } from './membership/election-state.ts';
 import { FailureDetector } from './membership/failure-detector.ts';
@@ -45,7 +46,7 @@ export class HaParts {
   readonly self: HostId;
   readonly peer: TypedPeer<HaMessages>;
   readonly clock: ClusterClock;
-  readonly clocks: ClockExchange;
+  readonly receiveClock: ReturnType<typeof clockExchange>;
   readonly log: Log;
   readonly inForce: () => FailoverTimings;
   readonly membership: Membership;
@@ -72,88 +73,70 @@ export class HaParts {
   nextBeatMs = 0;
   isBeatDue = false;
   #drain: DrainReason | null = null;
+  readonly #context: HaContext;
 
   /** Null unless this host is elected. */
   master: Master | null = null;
 
   /** `turn` returns the time until the next turn. */
   constructor(options: HaOptions, turn: (nowMs: number) => number) {
-    const { self, kind, clock, timings, storage, runner, random } = options;
+    const { self, clock, timings, storage, runner, random } = options;
     this.options = options;
     this.emit = emitterOf(self, clock, options.emit);
     this.turns = new TurnLoop(clock, turn);
     this.self = self;
     this.peer = typedPeer<HaMessages>(options.peer);
     this.clock = clock;
-    this.clocks = new ClockExchange(this.peer, clock);
+    this.receiveClock = clockExchange(this.peer, clock);
     this.log = options.log;
     this.inForce = followTimingProfile(timings, options.settings, () => this.#timingChanged());
     this.membership = new Membership(self, timings, this.inForce, options.hostSites);
-    const instance = random.stream('ha').id();
-    const load = new MeasuredLoad(runner);
-    this.load = load;
-    this.heartbeats = new HeartbeatSender({
-      clock,
-      load,
-      peer: options.peer,
+    const context = {
+      ...options,
+      instance: random.stream('ha').id(),
       membership: this.membership,
-      runner,
-      instance,
-    });
+      emit: this.emit,
+      scheduleTurn: () => this.turns.schedule(),
+    };
+    this.#context = context;
+    this.load = new MeasuredLoad(runner);
+    this.heartbeats = new HeartbeatSender({ ...context, load: this.load });
     this.waitList = new WaitListCache(this.peer);
     this.states = new HostStates(self, this.log);
     this.election = this.#createElection();
     this.stalls = new StallDetector(this.inForce);
-    this.links = this.#createLinks();
+    const reachableHosts = () => storage.reachableHosts();
+    this.links = new SiteLinks({
+      ...context,
+      heartbeatIntervalMs: timings.heartbeatIntervalMs,
+      siteOf: (host) => this.membership.sites().siteOf(host),
+      reachableHosts,
+    });
     this.detector = new FailureDetector({
-      self,
+      ...context,
       links: this.links,
-      membership: this.membership,
       states: this.states,
       election: this.election,
       heartbeats: this.heartbeats,
-      clock,
-      log: this.log,
-      reachableHosts: () => storage.reachableHosts(),
-      emit: this.emit,
+      reachableHosts,
     });
-    this.targets = new Targets({
-      self,
-      kind,
-      membership: this.membership,
-      runner,
-      storage,
-      load,
-    });
+    this.targets = new Targets({ ...context, load: this.load });
     this.view = new ProtectionView(storage, clock);
     this.own = ownVmAccess(storage, this.view);
     this.reachability = new ReachabilityReport({
-      storage,
+      ...context,
       view: this.view,
-      clock,
-      instance,
       notifyMaster: (master) => this.peer.send(master, 'ha.news', null),
     });
     this.protection = new ProtectionReporter(
-      { ...options, peer: this.peer, emit: this.emit, master: () => this.#masterToReportTo() },
+      { ...context, peer: this.peer, master: () => this.#masterToReportTo() },
       this.view,
     );
-    this.disarm = new DisarmWatch({
-      clock,
-      settings: options.settings,
-      members: options.members,
-      membership: this.membership,
-      emit: this.emit,
-    });
+    this.disarm = new DisarmWatch(context);
     options.settings.onChange(() => this.turns.schedule());
     this.handovers = this.#createHandovers();
-    this.faults = new FaultWatch({
-      ...options,
-      instance,
-      membership: this.membership,
-      emit: this.emit,
-    });
-    this.migrations = this.#createMigrations(instance);
+    this.faults = new FaultWatch(context);
+    this.migrations = this.#createMigrations();
   }
 
   protectionStatus(vm: VmId): ProtectionStatus {
@@ -207,42 +190,30 @@ export class HaParts {
   }
 
   #createMaster(): Master {
-    const { self, peer, clock, random, probe, storage } = this.options;
     return new Master({
+      ...this.#context,
       disarm: () => this.disarm.current,
       isStuck: ({ host, row }) =>
         this.handovers.stuck.of(row.vm, { holder: host, epoch: row.epoch }) !== null,
       isBeyondLink: (host) => this.links.seemsBeyond(host),
       handover: () => this.handovers.gathering.handover(),
       recordPowerOff: (vm, epoch) => this.options.runner.recordPowerOff(vm, epoch),
-      self,
-      peer,
-      clock,
-      random: random.stream('ha'),
-      log: this.log,
-      probe,
-      storage,
-      membership: this.membership,
+      random: this.options.random.stream('ha'),
       targets: this.targets,
       own: this.own,
       recoveries: this.recoveries,
-      writers: new FormerWriters({ ...this.options, log: this.log }),
+      writers: new FormerWriters(this.options),
       timings: this.inForce,
       term: this.election.term,
       electionSinceMs: this.election.sinceMs,
-      emit: this.emit,
-      scheduleTurn: () => this.turns.schedule(),
     });
   }
 
   #createElection(): ElectionState {
-    const { self, kind, storage, runner } = this.options;
+    const { storage, runner } = this.options;
     return new ElectionState({
-      self,
-      kind,
-      membership: this.membership,
+      ...this.#context,
       states: this.states,
-      log: this.log,
       reachable: () => (storage.hasStore() ? storage.reachableHosts().length : 0),
       isLeaving: () => runner.drain() === 'shutdown',
       onElected: (why) => this.#elected(why),
@@ -256,50 +227,26 @@ export class HaParts {
 
   #createHandovers(): Handovers {
     return new Handovers({
-      ...this.options,
-      membership: this.membership,
+      ...this.#context,
       heartbeats: this.heartbeats,
       links: this.links,
       targets: this.targets,
       protection: this.view,
-      emit: this.emit,
       master: () => this.election.master(),
       hasMaster: () => this.isListening(this.clock.now()) && this.election.master() !== null,
       isArmed: () => this.disarm.current === null,
       isProtected: (vm) => this.protectionStatus(vm).status === 'protected',
       onHandover: () => this.master?.runningChanged(),
-      scheduleTurn: () => this.turns.schedule(),
     });
   }
 
-  #createLinks(): SiteLinks {
-    const { storage, timings } = this.options;
-    return new SiteLinks({
-      self: this.self,
-      clock: this.clock,
-      heartbeatIntervalMs: timings.heartbeatIntervalMs,
-      membership: this.membership,
-      siteOf: (host) => this.membership.sites().siteOf(host),
-      reachableHosts: () => storage.reachableHosts(),
-      emit: this.emit,
-    });
-  }
-
-  #createMigrations(instance: string): MigrationModule {
-    const { self, kind, clock, random, storage, runner, settings } = this.options;
+  #createMigrations(): MigrationModule {
+    const { clock, random } = this.options;
     return new MigrationModule({
-      self,
-      kind,
-      instance,
-      clock,
-      storage,
-      runner,
-      settings,
+      ...this.#context,
       peer: typedPeer<MigrationMessages>(this.options.peer),
       random: random.stream('moves'),
       failAfterMs: this.options.timings.failAfterMs,
-      log: this.log,
-      membership: this.membership,
       placement: this.targets,
       faults: this.faults.history,
       hasStalledSince: (atMs) => this.hasStalledSince(atMs),
@@ -310,8 +257,6 @@ export class HaParts {
           .list(clock.now(), this.election.master())
           .map((it) => lessStarts(it, ordered));
       },
-      emit: this.emit,
-      scheduleTurn: () => this.turns.schedule(),
     });
   }
 

@@ -1,9 +1,8 @@
 // The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
 // placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
-import { footprintOf, less, type Sizing, sizingOf } from '../model/ha/footprint.ts';
+import { footprintOf, less, sizingOf } from '../model/ha/footprint.ts';
 import { restartFacts } from '../model/ha/protection.ts';
-import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import { networksOf } from '../model/network/guest-networks.ts';
 import {
@@ -14,15 +13,15 @@ import {
 } from '../model/passthrough/counts.ts';
 import { append } from '../model/primitives/multimap.ts';
 import { nextStartSpec } from '../model/snapshots/saved-memory.ts';
-import type { VmRunner } from '../runner/api.ts';
 import type {
   StorageAccess,
   StorageCatalog,
   StorageInventory,
   VmView,
 } from '../storage/api/storage.ts';
+import type { HaContext } from './context.ts';
+import type { OrderedStart } from './failover/io.ts';
 import { haLimits } from './limits.ts';
-import type { Membership } from './membership/membership.ts';
 import type { MeasuredLoad } from './placement/measured-load.ts';
 import {
   choose,
@@ -38,40 +37,22 @@ import {
 import { obstacleText, type RuleCheck } from './placement/rule-check.ts';
 import { hasLabels, RuleIndex, type VmRules } from './placement/rule-index.ts';
 
-/** A start that is under way. */
-interface Start extends Sizing {
-  readonly vm: VmId;
-  readonly host: HostId;
-}
-
-interface Placed extends Start {
+interface Placed extends OrderedStart {
   readonly untilMs: number;
 }
 
+interface TargetsOptions extends Pick<HaContext, 'self' | 'kind' | 'membership' | 'runner'> {
+  readonly load?: MeasuredLoad;
+  readonly storage: StorageAccess & StorageCatalog & StorageInventory;
+}
+
 export class Targets {
-  readonly #self: HostId;
-  readonly #kind: HostKind;
-  readonly #membership: Membership;
-  readonly #runner: VmRunner;
-  readonly #storage: StorageAccess & StorageCatalog & StorageInventory;
-  readonly #load: MeasuredLoad | undefined;
+  readonly #options: TargetsOptions;
   readonly #index: RuleIndex;
   readonly #placed = new Map<VmId, Placed>();
 
-  constructor(options: {
-    readonly self: HostId;
-    readonly kind: HostKind;
-    readonly membership: Membership;
-    readonly runner: VmRunner;
-    readonly load?: MeasuredLoad;
-    readonly storage: StorageAccess & StorageCatalog & StorageInventory;
-  }) {
-    this.#self = options.self;
-    this.#kind = options.kind;
-    this.#membership = options.membership;
-    this.#runner = options.runner;
-    this.#storage = options.storage;
-    this.#load = options.load;
+  constructor(options: TargetsOptions) {
+    this.#options = options;
     this.#index = new RuleIndex(options.storage, options.membership);
   }
 
@@ -79,7 +60,8 @@ export class Targets {
    * instead, because these are asked what they reach. */
   list(nowMs: number, master: HostId | null = null): Target[] {
     for (const [vm, { untilMs }] of this.#placed) {
-      if (untilMs <= nowMs || this.#membership.vms.runsOn(vm) !== null) this.#placed.delete(vm);
+      if (untilMs <= nowMs || this.#options.membership.vms.runsOn(vm) !== null)
+        this.#placed.delete(vm);
     }
     return this.reported(master).map((target) => lessStarts(target, this.#placed.values()));
   }
@@ -100,26 +82,25 @@ export class Targets {
 
   /** The same hosts, without the starts that they do not list yet. */
   reported(master: HostId | null = null): Target[] {
-    const reachable = new Set(master === null ? this.#storage.reachableHosts() : []);
+    const { storage, kind, self, runner, load, membership } = this.#options;
+    const reachable = new Set(master === null ? storage.reachableHosts() : []);
     if (master === null) {
       // Hosts whose store failed do answer, but could not even take a lock.
-      for (const { host, store } of this.#storage.hosts())
-        if (store === 'failed') reachable.delete(host);
+      for (const { host, store } of storage.hosts()) if (store === 'failed') reachable.delete(host);
     }
     const targets: Target[] = [];
-    if (this.#kind === 'full' && (master !== null || reachable.has(this.#self))) {
-      const runner = this.#runner;
-      const reaches = this.#storage.reachableHosts().length;
+    if (kind === 'full' && (master !== null || reachable.has(self))) {
+      const reaches = storage.reachableHosts().length;
       const vms = [...runner.running(), ...runner.incoming()];
       targets.push({
-        ...targetOf(this.#self, runner.capacity(), vms, runner.offer(), reaches),
-        unused: this.#load?.unused(),
-        isQuarantined: this.#storage.linkHealth().quarantine !== null,
-        hasLostLink: this.#storage.linkHealth().hasLostLink === true,
-        isDraining: this.isDraining(this.#self),
+        ...targetOf(self, runner.capacity(), vms, runner.offer(), reaches),
+        unused: load?.unused(),
+        isQuarantined: storage.linkHealth().quarantine !== null,
+        hasLostLink: storage.linkHealth().hasLostLink === true,
+        isDraining: this.isDraining(self),
       });
     }
-    for (const { host, condition, beat, list } of this.#membership.members()) {
+    for (const { host, condition, beat, list } of membership.members()) {
       if (condition !== 'linked' || beat?.kind !== 'full' || list === null) continue;
       if (master === null ? !reachable.has(host) : beat.master !== master) continue;
       const vms = list.incoming === undefined ? list.vms : [...list.vms, ...list.incoming];
@@ -137,7 +118,7 @@ export class Targets {
   #withSiteHosts(targets: readonly Target[]): Target[] {
     const bySite = new Map<string, HostId[]>();
     return targets.map((target) => {
-      const site = this.#storage.siteOf(target.host);
+      const site = this.#options.storage.siteOf(target.host);
       if (site === null) return target;
       append(bySite, site, target.host);
       return { ...target, siteHosts: bySite.get(site) as HostId[] };
@@ -146,8 +127,9 @@ export class Targets {
 
   /** Whether the host has reported that it takes no VMs. */
   isDraining(host: HostId): boolean {
-    if (host === this.#self) return this.#runner.drain() !== null;
-    return this.#membership.member(host)?.beat?.drain !== undefined;
+    const { self, runner, membership } = this.#options;
+    if (host === self) return runner.drain() !== null;
+    return membership.member(host)?.beat?.drain !== undefined;
   }
 
   /** The definitions of these VMs may have changed. */
@@ -168,7 +150,9 @@ export class Targets {
     let arrivals: ReadonlyMap<VmId, HostId> | undefined;
     const listed = (vm: VmId): HostId[] => {
       arrivals ??= this.#arrivals();
-      return [...new Set([this.#membership.vms.runsOn(vm) ?? [], arrivals.get(vm) ?? []].flat())];
+      return [
+        ...new Set([this.#options.membership.vms.runsOn(vm) ?? [], arrivals.get(vm) ?? []].flat()),
+      ];
     };
     return this.#index.around(subjects, (vm) => locate(vm) ?? listed(vm), nowMs);
   }
@@ -176,19 +160,19 @@ export class Targets {
   /** The best host for a VM that its user starts; null if there is none. `ordered`: the restarts under way. */
   place(
     vm: VmId,
-    ordered: readonly Start[],
+    ordered: readonly OrderedStart[],
     nowMs: number,
     except: readonly HostId[] = [],
   ): HostId | null {
-    const view = this.#storage.vm(vm);
+    const view = this.#options.storage.vm(vm);
     if (view === null || !view.accessible.accessible) return null;
-    const { able, rules } = this.#options(view, ordered, nowMs);
+    const { able, rules } = this.#choices(view, ordered, nowMs);
     const allowed = able.filter(
       ({ host }) => !except.includes(host) && rules.startRefusal(vm, host) === null,
     );
     // The first member of a group decides for the others.
     const unit = rules.unitOf(vm);
-    const members = unit?.members.flatMap((it) => this.#storage.vm(it.vm) ?? []) ?? [view];
+    const members = unit?.members.flatMap((it) => this.#options.storage.vm(it.vm) ?? []) ?? [view];
     const specs = members.map(({ spec }) => spec);
     const forAll = allowed.filter(
       (target) => holds(target, specs) && members.every((it) => fits(this.#need(it), target)),
@@ -212,32 +196,31 @@ export class Targets {
   }
 
   /** Says which rules keep the VM off all hosts that have the capacity for it; null if rules are not the obstacle. */
-  obstacle(vm: VmId, ordered: readonly Start[], nowMs: number): string | null {
-    const view = this.#storage.vm(vm);
+  obstacle(vm: VmId, ordered: readonly OrderedStart[], nowMs: number): string | null {
+    const view = this.#options.storage.vm(vm);
     if (view === null) return null;
-    const { able, rules } = this.#options(view, ordered, nowMs);
+    const { able, rules } = this.#choices(view, ordered, nowMs);
     return obstacleText(able.map(({ host }) => rules.startRefusal(vm, host)));
   }
 
   /** The hard rule that keeps the VM off this host now; null if there is none. Only this host knows for certain what it
    * is starting. For a VM that HA places (`isPlanned`), the master knows better where its group is. */
   refusalHere(vm: VmId, isPlanned: boolean, nowMs: number): string | null {
-    const view = this.#storage.vm(vm);
+    const { storage, runner, self } = this.#options;
+    const view = storage.vm(vm);
     if (view === null || (isPlanned && !hasLabels(view.spec))) return null;
-    const here = new Set(
-      [...this.#runner.running(), ...this.#runner.incoming()].map((it) => it.vm),
-    );
+    const here = new Set([...runner.running(), ...runner.incoming()].map((it) => it.vm));
     if (here.has(vm)) return null; // the runner refuses that
     this.#index.changed(here);
-    const locate = (other: VmId) => (here.has(other) ? [this.#self] : null);
+    const locate = (other: VmId) => (here.has(other) ? [self] : null);
     const rules = this.rules([{ ...view.spec, vm }], nowMs, locate);
-    return isPlanned ? rules.moveRefusal(vm, this.#self) : rules.startRefusal(vm, this.#self);
+    return isPlanned ? rules.moveRefusal(vm, self) : rules.startRefusal(vm, self);
   }
 
   /** The targets that have the capacity for a VM that its user starts, and the rules that bear on it. */
-  #options(
+  #choices(
     view: VmView,
-    ordered: readonly Start[],
+    ordered: readonly OrderedStart[],
     nowMs: number,
   ): { readonly able: readonly Target[]; readonly rules: RuleCheck } {
     const { vm, spec } = view;
@@ -253,13 +236,14 @@ export class Targets {
 
   #need(view: VmView): Need {
     const facts = restartFacts(nextStartSpec(view), view.needs);
-    return placeable(facts, this.#membership);
+    return placeable(facts, this.#options.membership);
   }
 
   /** The targets of the migrations under way. */
   #arrivals(): Map<VmId, HostId> {
-    const arrivals = new Map(this.#runner.incoming().map(({ vm }) => [vm, this.#self]));
-    for (const { host, condition, list } of this.#membership.members()) {
+    const { runner, self, membership } = this.#options;
+    const arrivals = new Map(runner.incoming().map(({ vm }) => [vm, self]));
+    for (const { host, condition, list } of membership.members()) {
       if (condition === 'failed') continue;
       for (const { vm } of list?.incoming ?? []) arrivals.set(vm, host);
     }
@@ -268,7 +252,7 @@ export class Targets {
 }
 
 /** The target as it will be after those of the starts that it does not list yet. */
-export function lessStarts(target: Target, starts: Iterable<Start>): Target {
+export function lessStarts(target: Target, starts: Iterable<OrderedStart>): Target {
   const unlisted = [...starts].filter(
     ({ vm, host }) => host === target.host && target.running.every((it) => it.vm !== vm),
   );

@@ -5,27 +5,22 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { TypedPeer, TypedReply } from '../../peer/typed-peer.ts';
-import type { Log } from '../../ports/log.ts';
-import type { VmRunner } from '../../runner/api.ts';
-import type { StorageAccess, StorageCatalog, StorageLocks } from '../../storage/api/storage.ts';
+import type { HaContext } from '../context.ts';
 import type { HaMessages } from '../messages.ts';
 import type { VmAccess } from '../view/vm-access.ts';
 import type { ReachabilityReport } from './reachability-report.ts';
 
-export function serveMasterRequests(options: {
+interface AgentOptions extends Pick<HaContext, 'storage' | 'runner' | 'log'> {
   readonly peer: TypedPeer<HaMessages>;
-  readonly storage: StorageAccess &
-    Pick<StorageCatalog, 'vm'> &
-    Pick<StorageLocks, 'hasStore' | 'prepareTakeover'>;
   readonly own: VmAccess;
   readonly reachability: ReachabilityReport;
-  readonly runner: VmRunner;
   /** The hard rule that keeps a VM off this host. A user may have started a rival here that the master has not seen. */
   readonly ruleRefusal: (vm: VmId) => string | null;
-  readonly log: Log;
   /** The master that this host follows; null if there is none, or if this module is stopped or has just stalled. */
   readonly master: () => HostId | null;
-}): void {
+}
+
+export function serveMasterRequests(options: AgentOptions): void {
   const { peer, storage, own, reachability, runner, log } = options;
 
   peer.on('ha.canReach', (_from, { vms }, _payload, reply) => {

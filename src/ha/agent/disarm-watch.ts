@@ -1,32 +1,22 @@
 // Tracks whether HA is disarmed, and what had failed by then: a failover that was under way is finished, even by a later
 // master. Every host does this, because any may become the master.
 
-import type { EventType } from '../../model/events.ts';
 import { disarmedText } from '../../model/ha/disarm.ts';
 import type { HostId } from '../../model/ids.ts';
-import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
+import type { HaContext } from '../context.ts';
 import type { Disarm } from '../failover/io.ts';
-import type { Membership } from '../membership/membership.ts';
 
 /** A host that learns of a disarm later than this cannot tell which hosts had failed before it. */
 const recentMs = 10_000;
 
-interface DisarmWatchOptions {
-  readonly settings: Pick<ClusterSettings, 'get'>;
-  readonly clock: Clock;
-  readonly members: () => readonly HostId[];
-  readonly membership: Membership;
-  readonly emit: (type: EventType, text: string) => void;
-}
-
 export class DisarmWatch {
-  readonly #options: DisarmWatchOptions;
+  readonly #context: HaContext;
   #disarm: (Disarm & { readonly failedHosts: Set<HostId> }) | null = null;
   #until: number | null = null;
 
-  constructor(options: DisarmWatchOptions) {
-    this.#options = options;
+  constructor(context: HaContext) {
+    this.#context = context;
   }
 
   /** As of the last `advance`; null: HA is armed. */
@@ -36,7 +26,7 @@ export class DisarmWatch {
 
   /** Call it at the start of each turn. */
   advance(nowMs: number): void {
-    const { settings, clock, members, emit } = this.#options;
+    const { settings, clock, members, emit } = this.#context;
     const setting = settings.get('disarmed');
     if (setting === null || !isDisarmed(settings, clock.wallTime())) {
       if (this.#disarm === null) return;
@@ -57,7 +47,7 @@ export class DisarmWatch {
   }
 
   #hasFailed(host: HostId): boolean {
-    const member = this.#options.membership.member(host);
+    const member = this.#context.membership.member(host);
     return member?.condition === 'failed' && member.lastHeartbeatAtMs !== null;
   }
 }

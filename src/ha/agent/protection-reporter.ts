@@ -4,21 +4,14 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
 import { type TypedPeer } from '../../peer/typed-peer.ts';
-import type { Log } from '../../ports/log.ts';
-import type { VmRunner } from '../../runner/api.ts';
-import type { HaStorage } from '../api.ts';
-import type { Emit } from '../events.ts';
+import type { HaContext } from '../context.ts';
 import { haLimits } from '../limits.ts';
 import type { HaMessages, ProtectReport } from '../messages.ts';
 import { ProtectionView } from '../view/protection-view.ts';
 import { ProtectionAgent } from './protection-agent.ts';
 
-interface ProtectionReporterOptions {
+interface ProtectionReporterOptions extends Pick<HaContext, 'storage' | 'runner' | 'log' | 'emit'> {
   readonly peer: TypedPeer<HaMessages>;
-  readonly storage: HaStorage;
-  readonly runner: VmRunner;
-  readonly log: Log;
-  readonly emit: Emit;
   master(): { host: HostId; name: string } | null;
 }
 

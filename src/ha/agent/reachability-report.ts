@@ -3,13 +3,11 @@
 // one. Nothing is tracked until a master first asks.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { StorageAccess, StorageCatalog } from '../../storage/api/storage.ts';
+import type { HaContext } from '../context.ts';
 import { haLimits } from '../limits.ts';
 import type { ReachabilityRequest, ReachabilityResponse, ReportedVm } from '../messages.ts';
 import type { ProtectionView } from '../view/protection-view.ts';
-
-type Storage = StorageAccess & Pick<StorageCatalog, 'vm'>;
 
 interface Entry {
   /** The version in which the VM changed last. */
@@ -19,12 +17,14 @@ interface Entry {
   readonly atMs: number;
 }
 
+interface ReachabilityReportOptions extends Pick<HaContext, 'clock' | 'instance'> {
+  readonly storage: StorageAccess & Pick<StorageCatalog, 'vm'>;
+  readonly view: ProtectionView;
+  readonly notifyMaster: (master: HostId) => void;
+}
+
 export class ReachabilityReport {
-  readonly #storage: Storage;
-  readonly #view: ProtectionView;
-  readonly #clock: Clock;
-  readonly #instance: string;
-  readonly #notifyMaster: (master: HostId) => void;
+  readonly #options: ReachabilityReportOptions;
   readonly #entries = new Map<VmId, Entry>();
   #version = 0;
   /** VMs that may have changed; null: any VM. */
@@ -34,55 +34,45 @@ export class ReachabilityReport {
   /** The master that asked last, and whether it has been notified of changes since. */
   #asker: { readonly host: HostId; readonly atMs: number; isNotified: boolean } | null = null;
 
-  constructor(options: {
-    readonly storage: Storage;
-    readonly view: ProtectionView;
-    readonly clock: Clock;
-    readonly instance: string;
-    readonly notifyMaster: (master: HostId) => void;
-  }) {
-    this.#storage = options.storage;
-    this.#view = options.view;
-    this.#clock = options.clock;
-    this.#instance = options.instance;
-    this.#notifyMaster = options.notifyMaster;
+  constructor(options: ReachabilityReportOptions) {
+    this.#options = options;
   }
 
   /** These VMs may have changed. */
   changed(vms: readonly VmId[]): void {
     const asker = this.#asker;
     if (asker === null) return;
-    if (this.#clock.now() - asker.atMs >= haLimits.reportFullScanMs) {
+    if (this.#options.clock.now() - asker.atMs >= haLimits.reportFullScanMs) {
       this.#asker = null; // no master asks any more
       this.#dirty = null;
       return;
     }
     for (const vm of vms) this.#dirty?.add(vm);
-    if (!asker.isNotified) this.#notifyMaster(asker.host);
+    if (!asker.isNotified) this.#options.notifyMaster(asker.host);
     asker.isNotified = true;
   }
 
   answer(from: HostId, { instance, since }: ReachabilityRequest): ReachabilityResponse {
     this.#scan();
-    this.#asker = { host: from, atMs: this.#clock.now(), isNotified: false };
-    const known = instance === this.#instance ? since : 0;
+    this.#asker = { host: from, atMs: this.#options.clock.now(), isNotified: false };
+    const known = instance === this.#options.instance ? since : 0;
     const changed = [...this.#entries]
       .filter(([, { version }]) => version > known)
       .sort(([, a], [, b]) => a.version - b.version);
     const part = changed.slice(0, haLimits.reportVmsAtOnce);
     const [, last] = part.at(-1) ?? [null, { version: this.#version }];
-    const answer = { instance: this.#instance, version: last.version };
+    const answer = { instance: this.#options.instance, version: last.version };
     const isMore = part.length < changed.length;
     return { ...answer, isMore, ...this.#describe(part.map(([vm]) => vm)) };
   }
 
   #describe(vms: readonly VmId[]): Pick<ReachabilityResponse, 'vms' | 'gone' | 'removed'> {
-    const { current } = this.#view.of(vms);
+    const { current } = this.#options.view.of(vms);
     const seen: ReportedVm[] = [];
     const gone: VmId[] = [];
     const removed: VmId[] = [];
     for (const vm of vms) {
-      const view = this.#storage.vm(vm);
+      const view = this.#options.storage.vm(vm);
       if (view === null || view.lifecycle === 'removing') removed.push(vm);
       else if (view.lifecycle === 'creating' || this.#entries.get(vm)?.revision === null)
         gone.push(vm);
@@ -99,18 +89,18 @@ export class ReachabilityReport {
   /** Checks the VMs that may have changed, or all VMs if it is not known which these are: the store does not notify
    * when a VM becomes inaccessible. */
   #scan(): void {
-    const nowMs = this.#clock.now();
-    const reached = this.#storage.reachableHosts().join();
+    const nowMs = this.#options.clock.now();
+    const reached = this.#options.storage.reachableHosts().join();
     const isOld = nowMs - this.#scannedAtMs >= haLimits.reportFullScanMs;
     const changed = isOld || reached !== this.#reached ? null : this.#dirty;
-    const access = this.#storage.accessibility(changed === null ? undefined : [...changed]);
+    const access = this.#options.storage.accessibility(changed === null ? undefined : [...changed]);
     if (changed === null) this.#scannedAtMs = nowMs;
     this.#reached = reached;
     this.#dirty = new Set();
     if (changed === null) this.#forgetRemoved(nowMs);
     for (const vm of changed ?? new Set([...this.#entries.keys(), ...access.keys()])) {
       const isReached = access.get(vm)?.accessible === true;
-      this.#note(vm, isReached ? (this.#storage.vm(vm)?.revision ?? null) : null);
+      this.#note(vm, isReached ? (this.#options.storage.vm(vm)?.revision ?? null) : null);
     }
   }
 
@@ -118,14 +108,14 @@ export class ReachabilityReport {
     const entry = this.#entries.get(vm);
     if (entry === undefined ? revision === null : entry.revision === revision) return;
     this.#version += 1;
-    this.#entries.set(vm, { version: this.#version, revision, atMs: this.#clock.now() });
+    this.#entries.set(vm, { version: this.#version, revision, atMs: this.#options.clock.now() });
   }
 
   /** Every new master gets all entries, oldest first, so those of removed VMs must not pile up. */
   #forgetRemoved(nowMs: number): void {
     for (const [vm, { revision, atMs }] of this.#entries) {
       const isOld = revision === null && nowMs - atMs >= haLimits.reportRemovedMs;
-      if (isOld && this.#storage.vm(vm) === null) this.#entries.delete(vm);
+      if (isOld && this.#options.storage.vm(vm) === null) this.#entries.delete(vm);
     }
   }
 }

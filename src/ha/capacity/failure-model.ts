@@ -13,13 +13,12 @@ import {
 import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import { noAccessText } from '../../model/storage-problem.ts';
-import { separateLabels } from '../../model/vm/vm.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { LostVm } from '../../schema/cluster/capacity.ts';
 import { isSuited, lessMemory, type Taken, type Target } from '../placement/placement.ts';
 import { type Refusal, refusedRestarts } from '../placement/restarts.ts';
 import { RuleCheck, type RuledVm } from '../placement/rule-check.ts';
-import { hasLabels } from '../placement/rule-index.ts';
+import { allKeysOf, hasLabels, keysOf } from '../placement/rule-index.ts';
 import type { Snapshot, SnapshotVm } from './snapshot.ts';
 
 export interface Outcome {
@@ -178,8 +177,7 @@ export class FailureModel {
   }
 
   #index(one: SnapshotVm): void {
-    for (const key of [...keysOf(one, 'separate'), ...keysOf(one, 'together')])
-      append(this.#byLabel, key, one);
+    for (const key of allKeysOf(one)) append(this.#byLabel, key, one);
     if (one.host === null && !one.isProtected) return;
     if (one.quorums.some(({ spare }) => spare < 0)) return;
     if (one.host === null) this.#inFailover.push(one);
@@ -223,9 +221,4 @@ function causeOf(vm: SnapshotVm, refusal: Refusal, targets: readonly Target[]): 
 function ruled(one: SnapshotVm, isPresent: boolean): RuledVm {
   const hosts = isPresent ? [one.host ?? [], one.migratingTo ?? []].flat() : [];
   return { hosts, ...one };
-}
-
-function keysOf(one: SnapshotVm, kind: 'separate' | 'together'): readonly string[] {
-  if (kind === 'separate') return separateLabels(one);
-  return one.together === undefined ? [] : [`together ${one.together}`]; // a label has no spaces
 }

@@ -5,13 +5,19 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { HaRules } from '../../model/vm/vm.ts';
 import type { Need } from '../placement/placement.ts';
 
-export interface Candidate extends Need, HaRules {
+export interface Candidate extends Need, HaRules, Failure {
   readonly vm: VmId;
   readonly name: string;
   /** Version of the definition that its needs and rules come from. */
   readonly specVersion?: number | undefined;
   /** Epoch of the start for which its protection was recorded. */
   readonly epoch: Epoch;
+  /** The master has never reached the VM's namespace object and has only its last known state. The VM may be powered
+   * off, or running in the partition that has the object. */
+  readonly isLastKnown: boolean;
+}
+
+export interface Failure {
   /** The host on which it last ran; null if that is unknown. */
   readonly from: HostId | null;
   /** Time of the last sign of life: of the failed host, or of the guest if its host is alive. */
@@ -28,9 +34,6 @@ export interface Candidate extends Need, HaRules {
   readonly hasLeaseLapsed: boolean;
   /** `from` killed the guest in a drill. */
   readonly isDrilled?: true;
-  /** The master has never reached the VM's namespace object and has only its last known state. The VM may be powered
-   * off, or running in the partition that has the object. */
-  readonly isLastKnown: boolean;
 }
 
 /** How a guest ended on a live host. It completes "its guest ... on h1". */

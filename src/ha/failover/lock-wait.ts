@@ -127,14 +127,8 @@ export class LockWait {
       : this.#untilNextQueryMs(status.remainingMs - leadShare * (status.roundTripMs ?? 0));
     const isSilent = isElsewhere && !isHeld;
     const where = isHeld && status.holder !== null && { runsOn: status.holder };
-    this.#waitList.add(
-      entry,
-      { reason: 'lock', text, queryAtMs: nowMs + waitMs, ...where },
-      nowMs,
-      {
-        isSilent,
-      },
-    );
+    const wait = { reason: 'lock', text, queryAtMs: nowMs + waitMs, ...where } as const;
+    this.#waitList.add(entry, wait, nowMs, { isSilent });
   }
 
   #lockIsFree(entry: Entry, freeLock: LockStatus, nowMs: number): void {

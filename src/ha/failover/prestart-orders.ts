@@ -2,6 +2,7 @@
 // prestarted guests. That only saves time: the start is ordered and checked as without them.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { tally } from '../../model/primitives/totals.ts';
 import { haLimits } from '../limits.ts';
 import { accessibilityOf, type FailoverContext } from './context.ts';
 import { isHeldByDisarm } from './disarm.ts';
@@ -31,8 +32,7 @@ export class PrestartOrders {
     const due = entries.inOrder().filter((it) => awaitsExpiry(it) && !this.#considered.has(it));
     if (due.length === 0) return;
     const plan = this.#plan.current(this.#restartList.capacities(), nowMs);
-    const counts = new Map<HostId, number>();
-    for (const { host } of this.#ordered.values()) counts.set(host, (counts.get(host) ?? 0) + 1);
+    const counts = tally([...this.#ordered.values()].map(({ host }) => host));
     for (const entry of due) {
       this.#considered.add(entry);
       const host = plan.hostOf(entry.vm);

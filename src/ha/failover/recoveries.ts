@@ -1,6 +1,7 @@
 // The timelines of the failovers that this host carried out as master, one for each VM and failure. Times are in
 // milliseconds from the failure. A VM that turns out to run elsewhere leaves no record, because that was no failover.
 
+import { mapValues, pick } from 'es-toolkit/object';
 import type { Recovery, VmRecovery } from '../../model/ha/recovery.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { haLimits } from '../limits.ts';
@@ -8,10 +9,7 @@ import type { Note } from './io.ts';
 
 type Step = Exclude<keyof Recovery, 'failedAtMs'>;
 
-interface Timeline {
-  readonly vm: VmId;
-  readonly name: string;
-  readonly from: HostId | null;
+interface Timeline extends Pick<Note['candidate'], 'vm' | 'name' | 'from'> {
   readonly baseMs: number;
   readonly steps: Record<Step, number | null>;
   to: HostId | null;
@@ -36,9 +34,7 @@ export class Recoveries {
     let timeline = this.#open.get(candidate.vm);
     if (note.type === 'detected') {
       timeline = {
-        vm: candidate.vm,
-        name: candidate.name,
-        from: candidate.from,
+        ...pick(candidate, ['vm', 'name', 'from']),
         baseMs: candidate.failedAtMs,
         steps: {
           detectedAtMs: null,
@@ -95,21 +91,7 @@ export class Recoveries {
   list(): VmRecovery[] {
     return this.#timelines.map(({ vm, name, from, to, baseMs, steps }) => {
       const since = (atMs: number | null) => (atMs === null ? null : Math.round(atMs - baseMs));
-      return {
-        vm,
-        name,
-        from,
-        to,
-        recovery: {
-          failedAtMs: 0,
-          detectedAtMs: since(steps.detectedAtMs),
-          lockFreeAtMs: since(steps.lockFreeAtMs),
-          accessibleAtMs: since(steps.accessibleAtMs),
-          placedAtMs: since(steps.placedAtMs),
-          startedAtMs: since(steps.startedAtMs),
-          guestReadyAtMs: since(steps.guestReadyAtMs),
-        },
-      };
+      return { vm, name, from, to, recovery: { failedAtMs: 0, ...mapValues(steps, since) } };
     });
   }
 

@@ -6,6 +6,7 @@ import { sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { asksForDevices } from '../../model/passthrough/counts.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { noAccessText } from '../../model/storage-problem.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
@@ -142,7 +143,7 @@ export class RestartList {
     for (const { vm, candidate } of this.#context.entries.all()) {
       const { together } = candidate;
       if (together === undefined || this.#plan.hasPlacedMember(vm)) continue;
-      groups.set(together, [...(groups.get(together) ?? []), vm]);
+      append(groups, together, vm);
     }
     return groups;
   }

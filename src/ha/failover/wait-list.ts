@@ -39,15 +39,8 @@ export class WaitList {
     return this.#context.entries.inOrder().flatMap(({ vm, name, stage }) => {
       if (stage.name !== 'waiting') return [];
       const { wait } = stage;
-      return [
-        {
-          vm,
-          name,
-          reason: wait.reason,
-          text: wait.text,
-          ...('runsOn' in wait && { runsOn: wait.runsOn }),
-        },
-      ];
+      const { reason, text } = wait;
+      return [{ vm, name, reason, text, ...('runsOn' in wait && { runsOn: wait.runsOn }) }];
     });
   }
 

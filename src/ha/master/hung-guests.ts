@@ -6,6 +6,7 @@
 
 import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { RunningVm } from '../../runner/api.ts';
 import { haLimits } from '../limits.ts';
 import type { Report } from './dependencies.ts';
 
@@ -16,11 +17,8 @@ export interface HungWorld {
   isAccessible(vm: VmId): boolean;
 }
 
-export interface HungGuest {
-  readonly vm: VmId;
-  readonly name: string;
+export interface HungGuest extends Pick<RunningVm, 'vm' | 'name' | 'epoch'> {
   readonly host: HostId;
-  readonly epoch: Epoch;
 }
 
 interface History {
@@ -96,8 +94,11 @@ export class HungGuests {
   }
 
   #historyOf(vm: VmId, nowMs: number): History {
-    const history = this.#histories.get(vm) ?? { killedAtMs: [], askAtMs: 0, reportedEpoch: null };
-    this.#histories.set(vm, history);
+    const history = this.#histories.getOrInsert(vm, {
+      killedAtMs: [],
+      askAtMs: 0,
+      reportedEpoch: null,
+    });
     history.killedAtMs = history.killedAtMs.filter((atMs) => nowMs - atMs < haLimits.hungWindowMs);
     return history;
   }

@@ -6,28 +6,17 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, Term, VmId } from '../../model/ids.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import { noPayload } from '../../peer/frame.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
-import type { Random } from '../../ports/random.ts';
-import type {
-  LockStatus,
-  StorageAccess,
-  StorageCatalog,
-  StorageLocks,
-} from '../../storage/api/storage.ts';
+import type { LockStatus } from '../../storage/api/storage.ts';
 import type { Waiting } from '../api.ts';
-import type { Emit } from '../events.ts';
+import type { HaContext } from '../context.ts';
 import type { AttemptsToSave } from '../failover/attempts.ts';
 import { Failover } from '../failover/failover.ts';
-import type { Action, Disarm, LockView, Note, OrderedStart } from '../failover/io.ts';
+import type { Action, Disarm, LockView, OrderedStart } from '../failover/io.ts';
 import type { Recoveries } from '../failover/recoveries.ts';
 import { type HostEvidence, proofOfDeath } from '../failover/restart-reason.ts';
 import type { FailoverState } from '../failover/state.ts';
 import { haLimits } from '../limits.ts';
-import type { Membership } from '../membership/membership.ts';
 import type { HaMessages, Handover } from '../messages.ts';
 import type { Targets } from '../targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
@@ -41,15 +30,7 @@ import { Protector } from './protector.ts';
 import { awaitStart } from './start-order.ts';
 import { StorageAccessView } from './storage-access.ts';
 
-interface MasterOptions {
-  readonly self: HostId;
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly probe: Probe;
-  readonly storage: StorageAccess & StorageCatalog & StorageLocks;
-  readonly membership: Membership;
+interface MasterOptions extends Omit<HaContext, 'timings'> {
   readonly targets: Targets;
   /** What this host itself sees of VMs, without proxy agents. */
   readonly own: VmAccess;
@@ -70,9 +51,6 @@ interface MasterOptions {
   readonly term: Term;
   /** When this host entered that election. */
   readonly electionSinceMs: number;
-  readonly emit: Emit;
-  /** Schedules a call of `advance`. */
-  readonly scheduleTurn: () => void;
 }
 
 export class Master {
@@ -99,25 +77,19 @@ export class Master {
 
   constructor(options: MasterOptions) {
     this.#options = options;
-    const { self, storage, membership, targets, random, log, probe, clock } = options;
+    const { self, membership, targets, random, log, probe, clock } = options;
     this.#peer = typedPeer<HaMessages>(options.peer);
     this.#electedAtMs = clock.now();
     this.#events = new FailoverEvents(options);
     this.vmAccess = new PartitionVmAccess({
-      self,
-      own: options.own,
-      storage,
-      membership,
-      clock,
-      log,
+      ...options,
       peer: this.#peer,
       onChange: (vms) => this.#proxyReported(vms),
     });
     const { vmAccess } = this;
     this.#monitor = new Monitor({
-      self,
+      ...options,
       vmAccess,
-      membership,
       isDraining: (host) => targets.isDraining(host),
       isUp: (host) => this.#isUp(host),
       takersOf: (vm) => this.#takersOf(vm),
@@ -160,11 +132,9 @@ export class Master {
       ({ vm, name }, text) => options.emit('vm.hung', text, { id: vm, name }),
     );
     this.protector = new Protector({
+      ...options,
       vmAccess,
-      clock,
       random: random.stream('protector'),
-      log,
-      probe,
       isFailingOver: () => !this.#failover.isIdle,
       onSettled: options.scheduleTurn,
     });
@@ -341,7 +311,8 @@ export class Master {
       case 'save':
         return void this.#saveAttempts(action.save);
       case 'note':
-        return this.#note(action.note);
+        this.#options.recoveries.note(action.note);
+        return this.#events.report(action.note);
     }
   }
 
@@ -481,10 +452,5 @@ export class Master {
         this.#answered((nowMs) => this.#hung.answered(vm, error === null, nowMs));
       },
     );
-  }
-
-  #note(note: Note): void {
-    this.#options.recoveries.note(note);
-    this.#events.report(note);
   }
 }

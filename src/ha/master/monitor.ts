@@ -8,7 +8,8 @@ import { sizingOf } from '../../model/ha/footprint.ts';
 import type { Attempts } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type HaRules, rulesOf } from '../../model/vm/vm.ts';
-import type { Candidate } from '../failover/candidate.ts';
+import type { HaContext } from '../context.ts';
+import type { Candidate, Failure } from '../failover/candidate.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
 import { placeable } from '../placement/placement.ts';
@@ -16,19 +17,26 @@ import type { HaState } from '../view/protection-view.ts';
 import type { VmAccess } from '../view/vm-access.ts';
 import { Dependencies } from './dependencies.ts';
 
+interface MonitorOptions extends Pick<HaContext, 'self' | 'membership'> {
+  readonly vmAccess: VmAccess;
+  readonly isDraining: (host: HostId) => boolean;
+  /** Whether a host that is silent on the HA network is up. The default is whether the storage network reaches it. */
+  readonly isUp?: (host: HostId) => boolean;
+  /** The only targets that may restart a paused guest; null: any. */
+  readonly takersOf?: (vm: VmId) => readonly HostId[] | null;
+  /** Called with the attempts that were read from a VM's record. */
+  readonly onAttempts: (vm: VmId, attempts: Attempts, state: HaState) => void;
+}
+
 export class Monitor {
   readonly dependencies: Dependencies;
-  readonly #self: HostId;
-  readonly #vmAccess: VmAccess;
+  readonly #options: MonitorOptions;
   readonly #membership: Membership;
-  readonly #isDraining: (host: HostId) => boolean;
   readonly #isUp: (host: HostId) => boolean;
   readonly #takersOf: (vm: VmId) => readonly HostId[] | null;
   readonly #known = new Map<VmId, HaState>();
   /** VMs in `#known` whose namespace objects have been inaccessible ever since this master was elected. */
   readonly #lastKnownOnly = new Set<VmId>();
-  /** Called with the attempts that were read from a VM's record. */
-  readonly #onAttempts: (vm: VmId, attempts: Attempts, state: HaState) => void;
   /** Protected VMs that no host reports as running. */
   #missing = new Set<VmId>();
   /** VMs to check in the next comparison, mostly because their states were read since the last one. */
@@ -38,24 +46,11 @@ export class Monitor {
   #comparedAllAtMs = Number.NEGATIVE_INFINITY;
   #watchedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: {
-    readonly self: HostId;
-    readonly vmAccess: VmAccess;
-    readonly membership: Membership;
-    readonly isDraining: (host: HostId) => boolean;
-    /** Whether a host that is silent on the HA network is up. The default is whether the storage network reaches it. */
-    readonly isUp?: (host: HostId) => boolean;
-    /** The only targets that may restart a paused guest; null: any. */
-    readonly takersOf?: (vm: VmId) => readonly HostId[] | null;
-    readonly onAttempts: (vm: VmId, attempts: Attempts, state: HaState) => void;
-  }) {
-    this.#self = options.self;
-    this.#vmAccess = options.vmAccess;
+  constructor(options: MonitorOptions) {
+    this.#options = options;
     this.#membership = options.membership;
-    this.#isDraining = options.isDraining;
     this.#isUp = options.isUp ?? ((host) => options.vmAccess.reaches(host));
     this.#takersOf = options.takersOf ?? (() => null);
-    this.#onAttempts = options.onAttempts;
     this.dependencies = new Dependencies(
       (vm) => options.membership.vms.report(vm),
       (vm) => this.#runsElsewhere(vm),
@@ -65,13 +60,13 @@ export class Monitor {
   /** Reads the protection states of all VMs, or of these, and merges them into what is known. Returns the number of
    * values that were read from accessible objects. */
   readStates(vms: readonly VmId[] | null = null): number {
-    const { current, lastKnown } = this.#vmAccess.states(vms);
+    const { current, lastKnown } = this.#options.vmAccess.states(vms);
     for (const vm of vms ?? current.keys()) {
       const state = current.get(vm);
       if (state === undefined) continue;
       this.#lastKnownOnly.delete(vm);
       this.#remember(vm, state);
-      if (state.attempts !== undefined) this.#onAttempts(vm, state.attempts, state);
+      if (state.attempts !== undefined) this.#options.onAttempts(vm, state.attempts, state);
     }
     for (const vm of vms ?? lastKnown.keys()) {
       const state = lastKnown.get(vm);
@@ -115,7 +110,7 @@ export class Monitor {
         this.#missing.delete(vm);
         continue;
       }
-      const view = this.#vmAccess.vm(vm);
+      const view = this.#options.vmAccess.vm(vm);
       if (view === null) {
         this.#missing.delete(vm);
         this.#forget(vm);
@@ -134,7 +129,7 @@ export class Monitor {
 
   /** True if the host that holds the VM's lock is silent on the HA network, but up. */
   #runsElsewhere(vm: VmId): boolean {
-    const holder = this.#vmAccess.vm(vm)?.lock.holder ?? null;
+    const holder = this.#options.vmAccess.vm(vm)?.lock.holder ?? null;
     if (holder === null || this.#membership.member(holder)?.condition !== 'failed') return false;
     return this.#isUp(holder);
   }
@@ -147,7 +142,7 @@ export class Monitor {
       this.#comparedAllAtMs = nowMs;
       this.#missing = new Set();
       for (const [vm, state] of this.#known) {
-        if (!state.protected && this.#vmAccess.vm(vm) === null) this.#forget(vm);
+        if (!state.protected && this.#options.vmAccess.vm(vm) === null) this.#forget(vm);
         else this.#check(vm);
       }
     } else {
@@ -165,7 +160,7 @@ export class Monitor {
     const before = this.#reached;
     const paused = [...this.#membership.vms.paused()];
     if (paused.length === 0 && before.size === 0) return;
-    const access = this.#vmAccess.accessibility(paused);
+    const access = this.#options.vmAccess.accessibility(paused);
     const reached = paused.filter((vm) => access.get(vm)?.accessible === true);
     this.#reached = new Map(reached.map((vm) => [vm, before.get(vm) ?? nowMs]));
     for (const vm of [...before.keys(), ...reached]) this.#changed.add(vm);
@@ -196,28 +191,14 @@ export class Monitor {
    * record that, and another host has held the lock since. */
   #isOrphan(vm: VmId): boolean {
     const stopped = this.#membership.vms.stoppedOn(vm);
-    const lock = stopped === null ? null : this.#vmAccess.vm(vm)?.lock;
+    const lock = stopped === null ? null : this.#options.vmAccess.vm(vm)?.lock;
     return (
       stopped !== null && lock != null && lock.epoch > stopped.epoch && lock.holder !== stopped.host
     );
   }
 
   /** Where the VM ran, how it failed, and when its last sign of life was. */
-  #failureOf(
-    vm: VmId,
-    holder: HostId | null,
-    nowMs: number,
-  ): Pick<
-    Candidate,
-    | 'from'
-    | 'failedAtMs'
-    | 'prefer'
-    | 'isCutOff'
-    | 'hasHung'
-    | 'hasCheckFailed'
-    | 'hasLeaseLapsed'
-    | 'isDrilled'
-  > {
+  #failureOf(vm: VmId, holder: HostId | null, nowMs: number): Failure {
     const cutOffMs = this.#cutOffSince(vm);
     if (cutOffMs !== null) {
       const from = this.#membership.vms.runsOn(vm);
@@ -227,25 +208,18 @@ export class Monitor {
     return { ...this.#lastSignOfLife(vm, holder, nowMs), isCutOff: false };
   }
 
-  #lastSignOfLife(
-    vm: VmId,
-    holder: HostId | null,
-    nowMs: number,
-  ): Pick<
-    Candidate,
-    'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasCheckFailed' | 'hasLeaseLapsed' | 'isDrilled'
-  > {
+  #lastSignOfLife(vm: VmId, holder: HostId | null, nowMs: number): Omit<Failure, 'isCutOff'> {
     const seen = this.#membership.vms.lastSeen(vm);
     const isLater = holder !== null && holder !== seen?.host; // it moved to the holder, unseen
     const from = isLater ? holder : (seen?.host ?? null);
     const unknown = { prefer: null, hasHung: false, hasLeaseLapsed: false };
     if (from === null) return { from, failedAtMs: nowMs, ...unknown };
     const member = this.#membership.member(from);
-    const isAlive = from === this.#self || member?.condition === 'linked';
+    const isAlive = from === this.#options.self || member?.condition === 'linked';
     const goneAtMs = isLater ? null : (seen?.goneAtMs ?? null);
     if (goneAtMs !== null) {
       // A host that is being emptied shuts its guests down: that is no crash of theirs.
-      const prefer = isAlive && !this.#isDraining(from) ? from : null;
+      const prefer = isAlive && !this.#options.isDraining(from) ? from : null;
       const { hasHung = false, hasLeaseLapsed = false } = seen ?? {};
       return {
         from,

@@ -8,16 +8,10 @@ import type { Attempts } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type {
-  Accessibility,
-  LockStatus,
-  StorageAccess,
-  StorageLocks,
-} from '../../storage/api/storage.ts';
+import type { Accessibility, LockStatus } from '../../storage/api/storage.ts';
+import type { HaContext } from '../context.ts';
 import { haLimits } from '../limits.ts';
-import type { Member, Membership } from '../membership/membership.ts';
+import type { Member } from '../membership/membership.ts';
 import type { HaMessages, ReachabilityResponse, ReportedVm } from '../messages.ts';
 import type { HaStates } from '../view/protection-view.ts';
 import type { SeenVm, VmAccess } from '../view/vm-access.ts';
@@ -35,16 +29,17 @@ interface ProxyAgent {
   pollAtMs: number;
 }
 
-export class PartitionVmAccess implements VmAccess {
-  readonly #self: HostId;
-  readonly #own: VmAccess;
-  readonly #storage: StorageAccess & StorageLocks;
-  readonly #membership: Membership;
-  readonly #peer: TypedPeer<HaMessages>;
-  readonly #clock: Clock;
-  readonly #log: Log;
+interface PartitionVmAccessOptions
+  extends Pick<HaContext, 'storage' | 'self' | 'membership' | 'clock' | 'log'> {
+  readonly own: VmAccess;
+  readonly peer: TypedPeer<HaMessages>;
   /** Called with VMs whose state may have changed. */
-  readonly #onChange: (vms: readonly VmId[]) => void;
+  readonly onChange: (vms: readonly VmId[]) => void;
+}
+
+export class PartitionVmAccess implements VmAccess {
+  readonly #options: PartitionVmAccessOptions;
+  readonly #own: VmAccess;
   readonly #proxies = new Map<HostId, ProxyAgent>();
   /** What proxies reported of VMs that this host's directory may not know. */
   readonly #remembered = new Map<VmId, ReportedVm>();
@@ -55,24 +50,9 @@ export class PartitionVmAccess implements VmAccess {
   #choseAtMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
-  constructor(options: {
-    readonly self: HostId;
-    readonly own: VmAccess;
-    readonly storage: StorageAccess & StorageLocks;
-    readonly membership: Membership;
-    readonly peer: TypedPeer<HaMessages>;
-    readonly clock: Clock;
-    readonly log: Log;
-    readonly onChange: (vms: readonly VmId[]) => void;
-  }) {
-    this.#self = options.self;
+  constructor(options: PartitionVmAccessOptions) {
+    this.#options = options;
     this.#own = options.own;
-    this.#storage = options.storage;
-    this.#membership = options.membership;
-    this.#peer = options.peer;
-    this.#clock = options.clock;
-    this.#log = options.log;
-    this.#onChange = options.onChange;
   }
 
   // ---- VmAccess -----------------------------------------------------------------------------------
@@ -110,26 +90,26 @@ export class PartitionVmAccess implements VmAccess {
   reaches(host: HostId): boolean {
     if (this.#own.reaches(host)) return true;
     return [...this.#proxies.keys()].some(
-      (proxy) => this.#membership.member(proxy)?.list?.reaches.includes(host) === true,
+      (proxy) => this.#options.membership.member(proxy)?.list?.reaches.includes(host) === true,
     );
   }
 
   async lockStatus(vm: VmId): Promise<LockStatus> {
     const via = this.#proxyFor(vm);
     if (via === null) return this.#own.lockStatus(vm);
-    return await this.#peer.ask(via.host, 'ha.lockStatus', { vm }, timeoutMs);
+    return await this.#options.peer.ask(via.host, 'ha.lockStatus', { vm }, timeoutMs);
   }
 
   async protect(vm: VmId, state: ProtectionState): Promise<void> {
     const via = this.#proxyFor(vm);
     if (via === null) return this.#own.protect(vm, state);
-    await this.#peer.ask(via.host, 'ha.setProtection', { vm, state }, timeoutMs);
+    await this.#options.peer.ask(via.host, 'ha.setProtection', { vm, state }, timeoutMs);
   }
 
   async saveAttempts(vm: VmId, attempts: Attempts | null): Promise<void> {
     const via = this.#proxyFor(vm);
     if (via === null) return this.#own.saveAttempts(vm, attempts);
-    await this.#peer.ask(via.host, 'ha.saveAttempts', { vm, attempts }, timeoutMs);
+    await this.#options.peer.ask(via.host, 'ha.saveAttempts', { vm, attempts }, timeoutMs);
   }
 
   /** The proxy to use for this VM; null if this host reaches it itself, or no proxy does. Without a store this host
@@ -137,7 +117,8 @@ export class PartitionVmAccess implements VmAccess {
   #proxyFor(vm: VmId): { readonly host: HostId; readonly reported: ReportedVm } | null {
     if (this.#proxies.size === 0) return null;
     const isOwn =
-      this.#storage.hasStore() && this.#own.accessibility([vm]).get(vm)?.accessible === true;
+      this.#options.storage.hasStore() &&
+      this.#own.accessibility([vm]).get(vm)?.accessible === true;
     return isOwn ? null : this.#newestReport(vm);
   }
 
@@ -178,7 +159,7 @@ export class PartitionVmAccess implements VmAccess {
     const proxy = this.#proxies.get(host);
     if (proxy === undefined) return;
     const earliestMs = proxy.polledAtMs + haLimits.reportPauseMs;
-    proxy.pollAtMs = Math.min(proxy.pollAtMs, Math.max(earliestMs, this.#clock.now()));
+    proxy.pollAtMs = Math.min(proxy.pollAtMs, Math.max(earliestMs, this.#options.clock.now()));
   }
 
   close(): void {
@@ -195,8 +176,8 @@ export class PartitionVmAccess implements VmAccess {
     for (const [host, { vms }] of this.#proxies) {
       if (chosen.has(host)) continue;
       this.#proxies.delete(host);
-      this.#log.info(`${host} is no longer a proxy agent`);
-      this.#onChange([...vms.keys()]);
+      this.#options.log.info(`${host} is no longer a proxy agent`);
+      this.#options.onChange([...vms.keys()]);
     }
     for (const host of chosen) {
       if (this.#proxies.has(host)) continue;
@@ -207,7 +188,9 @@ export class PartitionVmAccess implements VmAccess {
         polledAtMs: Number.NEGATIVE_INFINITY,
       };
       this.#proxies.set(host, { host, ...unpolled, pollAtMs: nowMs, vms: new Map() });
-      this.#log.info(`${host} is the proxy agent for VMs that ${this.#self} cannot reach`);
+      this.#options.log.info(
+        `${host} is the proxy agent for VMs that ${this.#options.self} cannot reach`,
+      );
     }
     if (chosen.size === 0) this.#remembered.clear();
   }
@@ -215,11 +198,13 @@ export class PartitionVmAccess implements VmAccess {
   /** A greedy set cover. Agents that reach most hosts come first, and among equals those that are proxies already. Each
    * one is chosen that reaches a part of the network that those before it do not. */
   #bestProxies(): ReadonlySet<HostId> {
-    const seen = [new Set(this.#storage.hasStore() ? this.#storage.reachableHosts() : [])];
+    const seen = [
+      new Set(this.#options.storage.hasStore() ? this.#options.storage.reachableHosts() : []),
+    ];
     // An agent without a store reaches hosts, but no VM.
-    const able = this.#membership
+    const able = this.#options.membership
       .linked()
-      .filter(({ beat }) => beat?.master === this.#self && beat.reachable > 0);
+      .filter(({ beat }) => beat?.master === this.#options.self && beat.reachable > 0);
     const reached = ({ list }: Member) => list?.reaches ?? [];
     const better = (a: Member, b: Member) =>
       reached(b).length - reached(a).length ||
@@ -237,9 +222,9 @@ export class PartitionVmAccess implements VmAccess {
 
   #poll(proxy: ProxyAgent): void {
     proxy.isPolling = true;
-    proxy.polledAtMs = this.#clock.now();
+    proxy.polledAtMs = this.#options.clock.now();
     proxy.pollAtMs = proxy.polledAtMs + haLimits.reportPollMs;
-    this.#peer.request(
+    this.#options.peer.request(
       proxy.host,
       'ha.outlook',
       { instance: proxy.instance, since: proxy.since },
@@ -248,7 +233,7 @@ export class PartitionVmAccess implements VmAccess {
       (error, answer) => {
         proxy.isPolling = false;
         if (this.#isClosed || this.#proxies.get(proxy.host) !== proxy) return;
-        if (error !== null) this.#log.debug(`proxy agent ${proxy.host}: ${error.message}`);
+        if (error !== null) this.#options.log.debug(`proxy agent ${proxy.host}: ${error.message}`);
         else this.#receive(proxy, answer);
       },
     );
@@ -259,7 +244,7 @@ export class PartitionVmAccess implements VmAccess {
     for (const vm of before) proxy.vms.delete(vm); // a new instance reports everything again
     proxy.instance = answer.instance;
     proxy.since = answer.version;
-    if (answer.isMore) proxy.pollAtMs = this.#clock.now();
+    if (answer.isMore) proxy.pollAtMs = this.#options.clock.now();
     for (const reported of answer.vms) {
       proxy.vms.set(reported.vm, reported);
       this.#remembered.set(reported.vm, reported);
@@ -277,6 +262,6 @@ export class PartitionVmAccess implements VmAccess {
       ...answer.gone,
       ...answer.removed,
     ];
-    if (changed.length > 0) this.#onChange(changed);
+    if (changed.length > 0) this.#options.onChange(changed);
   }
 }

@@ -7,10 +7,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { backoffMs, withJitter } from '../../model/primitives/backoff.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Probe } from '../../ports/probe.ts';
-import type { Random } from '../../ports/random.ts';
+import type { HaContext } from '../context.ts';
 import { haLimits } from '../limits.ts';
 import type { ProtectReport, UnprotectReport } from '../messages.ts';
 import type { VmAccess } from '../view/vm-access.ts';
@@ -23,43 +20,30 @@ interface Pending {
   loggedProblem: string;
 }
 
-export class Protector {
-  readonly #vmAccess: Pick<VmAccess, 'protect'>;
-  readonly #clock: Clock;
-  readonly #random: Random;
-  readonly #log: Log;
-  readonly #probe: Probe;
+interface ProtectorOptions extends Pick<HaContext, 'clock' | 'random' | 'log' | 'probe'> {
+  readonly vmAccess: Pick<VmAccess, 'protect'>;
   /** Called after each write has ended, so that the next step is taken. */
-  readonly #onSettled: () => void;
+  readonly onSettled: () => void;
+  readonly isFailingOver?: () => boolean;
+}
+
+export class Protector {
+  readonly #options: ProtectorOptions;
   readonly #pending = new Map<VmId, Pending>();
   readonly #isFailingOver: () => boolean;
   #batch = { endsAtMs: 0, reports: 0 };
   #isClosed = false;
 
-  constructor(options: {
-    readonly vmAccess: Pick<VmAccess, 'protect'>;
-    readonly clock: Clock;
-    readonly random: Random;
-    readonly log: Log;
-    readonly probe: Probe;
-    readonly onSettled: () => void;
-    readonly isFailingOver?: () => boolean;
-  }) {
-    this.#vmAccess = options.vmAccess;
-    this.#clock = options.clock;
-    this.#random = options.random;
-    this.#log = options.log;
-    this.#probe = options.probe;
-    this.#onSettled = options.onSettled;
+  constructor(options: ProtectorOptions) {
+    this.#options = options;
     this.#isFailingOver = options.isFailingOver ?? (() => false);
   }
 
   report(from: HostId, report: ProtectReport): void {
     const known = this.#pending.get(report.vm);
     if (known !== undefined && !isNewer(report, known.report)) return;
-    this.#log.debug(`${report.name}: ${from} requests protection at epoch ${report.epoch}`, {
-      vm: report.vm,
-    });
+    const { vm, name, epoch } = report;
+    this.#options.log.debug(`${name}: ${from} requests protection at epoch ${epoch}`, { vm });
     this.#pending.set(report.vm, {
       report,
       attempts: 0,
@@ -104,7 +88,7 @@ export class Protector {
   /** In a mass failover, writes wait for each other. A restarted VM is still protected meanwhile, at its former epoch. */
   #firstDueMs(): number {
     if (!this.#isFailingOver()) return 0;
-    const nowMs = this.#clock.now();
+    const nowMs = this.#options.clock.now();
     if (nowMs >= this.#batch.endsAtMs)
       this.#batch = { endsAtMs: nowMs + haLimits.protectBatchMs, reports: 0 };
     this.#batch.reports += 1;
@@ -112,14 +96,15 @@ export class Protector {
   }
 
   async #write(pending: Pending): Promise<void> {
+    const { vmAccess, probe, log, clock, random, onSettled } = this.#options;
     const { vm, name, epoch } = pending.report;
     const { vm: _, ...state } = pending.report;
     const value: ProtectionState = { protected: true, ...state };
     pending.inFlight = true;
     let problem = null;
     try {
-      await this.#vmAccess.protect(vm, value);
-      this.#probe.reached({ at: 'protection.set', vm, protected: true, epoch });
+      await vmAccess.protect(vm, value);
+      probe.reached({ at: 'protection.set', vm, protected: true, epoch });
     } catch (error) {
       problem = asHoldfastError(error);
     }
@@ -130,17 +115,17 @@ export class Protector {
       if (isCurrent) this.#pending.delete(vm);
       const outcome =
         problem === null ? `protected (epoch ${epoch})` : `not protected: ${problem.message}`;
-      this.#log.info(`${name}: ${outcome}`, { vm, epoch });
+      log.info(`${name}: ${outcome}`, { vm, epoch });
     } else {
       pending.attempts += 1;
       const delayMs = backoffMs(haLimits.protectRetry, pending.attempts - 1);
-      pending.dueMs = this.#clock.now() + withJitter(delayMs, this.#random);
+      pending.dueMs = clock.now() + withJitter(delayMs, random);
       const isNew = pending.loggedProblem !== problem.message;
       pending.loggedProblem = problem.message;
       const text = `${name}: could not be protected yet: ${problem.message}`;
-      this.#log[isNew ? 'warn' : 'debug'](text, { vm, epoch });
+      log[isNew ? 'warn' : 'debug'](text, { vm, epoch });
     }
-    this.#onSettled();
+    onSettled();
   }
 }
 

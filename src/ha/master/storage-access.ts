@@ -45,9 +45,7 @@ export class StorageAccessView {
     for (const { host, offer } of this.#targets()) {
       const states = offer?.storages;
       if (states === undefined) continue;
-      const text = this.#texts.get(states) ?? JSON.stringify(states);
-      this.#texts.set(states, text);
-      fingerprint += host + text;
+      fingerprint += host + this.#texts.getOrInsertComputed(states, () => JSON.stringify(states));
     }
     const hasChanged = fingerprint !== this.#fingerprint;
     this.#fingerprint = fingerprint;

@@ -10,30 +10,23 @@ import { type ClusterClock, precisionMs } from './cluster-clock.ts';
 const sameOffsetMs = 100;
 const leastGapMs = 50;
 
-export class ClockExchange {
-  readonly #peer: TypedPeer<HaMessages>;
-  readonly #clock: ClusterClock;
-  readonly #suggested = new Map<HostId, { readonly aheadMs: number; readonly atMs: number }>();
-  readonly #asked = new Set<HostId>();
+export function clockExchange(peer: TypedPeer<HaMessages>, clock: ClusterClock) {
+  const suggested = new Map<HostId, { readonly aheadMs: number; readonly atMs: number }>();
+  const asked = new Set<HostId>();
+  peer.on('ha.clock', (_from, _request, _payload, reply) => reply.ok(clock.report()));
 
-  constructor(peer: TypedPeer<HaMessages>, clock: ClusterClock) {
-    this.#peer = peer;
-    this.#clock = clock;
-    peer.on('ha.clock', (_from, _request, _payload, reply) => reply.ok(clock.report()));
-  }
-
-  receive(from: HostId, report: ClockReport, nowMs: number): void {
-    const aheadMs = this.#clock.heard(from, report);
-    if (aheadMs === null) return void this.#suggested.delete(from);
-    const last = this.#suggested.get(from);
-    this.#suggested.set(from, { aheadMs, atMs: nowMs });
-    if (last === undefined || nowMs - last.atMs < leastGapMs || this.#asked.has(from)) return;
+  return (from: HostId, report: ClockReport, nowMs: number): void => {
+    const aheadMs = clock.heard(from, report);
+    if (aheadMs === null) return void suggested.delete(from);
+    const last = suggested.get(from);
+    suggested.set(from, { aheadMs, atMs: nowMs });
+    if (last === undefined || nowMs - last.atMs < leastGapMs || asked.has(from)) return;
     if (Math.abs(aheadMs - last.aheadMs) > sameOffsetMs) return;
-    this.#asked.add(from);
-    void this.#peer
+    asked.add(from);
+    void peer
       .ask(from, 'ha.clock', null, precisionMs)
-      .then((answer) => this.#clock.measured(from, answer, this.#clock.now() - nowMs))
+      .then((answer) => clock.measured(from, answer, clock.now() - nowMs))
       .catch(() => {}) // the next heartbeat leads to another attempt
-      .finally(() => this.#asked.delete(from));
-  }
+      .finally(() => asked.delete(from));
+  };
 }

@@ -3,7 +3,7 @@
 
 import type { HostKind } from '../../model/host.ts';
 import { type HostId, type Term, term } from '../../model/ids.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Environment } from '../../peer/environment.ts';
 import { haLimits } from '../limits.ts';
 import type { Role } from '../messages.ts';
 import { type Claim, decide } from './election.ts';
@@ -11,12 +11,10 @@ import type { HostStates } from './host-states.ts';
 import { claimOf } from './host-view.ts';
 import type { Membership } from './membership.ts';
 
-interface ElectionStateOptions {
-  readonly self: HostId;
+interface ElectionStateOptions extends Pick<Environment, 'self' | 'log'> {
   readonly kind: HostKind;
   readonly membership: Membership;
   readonly states: HostStates;
-  readonly log: Log;
   /** How many storage hosts this one reaches, itself included. */
   readonly reachable: () => number;
   /** Whether this host is shutting down. */

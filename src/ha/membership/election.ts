@@ -3,18 +3,12 @@
 // wrong for a moment, but it must converge. To that end all agents compute the same ranking, and a reachable master is
 // only replaced by another master that ranks higher.
 
-import type { HostKind } from '../../model/host.ts';
-import type { HostId, Term } from '../../model/ids.ts';
-import { term } from '../../model/ids.ts';
-import type { Role } from '../messages.ts';
+import { type HostId, type Term, term } from '../../model/ids.ts';
+import type { Heartbeat } from '../messages.ts';
 
 /** What one agent says of itself in its heartbeat. */
-export interface Claim {
+export interface Claim extends Pick<Heartbeat, 'kind' | 'role' | 'term' | 'reachable'> {
   readonly host: HostId;
-  readonly kind: HostKind;
-  readonly role: Role;
-  readonly term: Term;
-  readonly reachable: number;
   /** It is shutting down, and leaves the master's role to any host that is not. */
   readonly isLeaving?: boolean;
 }

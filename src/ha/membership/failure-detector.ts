@@ -3,8 +3,7 @@
 // host states and events. They may be wrong: only a VM's lock proves that its guest has stopped.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { Emit } from '../events.ts';
 import type { Heartbeat } from '../messages.ts';
 import type { ElectionState } from './election-state.ts';
@@ -13,14 +12,11 @@ import type { HostStates } from './host-states.ts';
 import { describe, stateOf } from './host-view.ts';
 import type { ConditionChange, Member, Membership } from './membership.ts';
 
-interface FailureDetectorOptions {
-  readonly self: HostId;
+interface FailureDetectorOptions extends Pick<Environment, 'self' | 'clock' | 'log'> {
   readonly membership: Membership;
   readonly states: HostStates;
   readonly election: ElectionState;
   readonly heartbeats: HeartbeatSender;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Hosts that answer on the storage network, this one included. */
   readonly reachableHosts: () => readonly HostId[];
   readonly links: { seemsBeyond(host: HostId): boolean };

@@ -14,13 +14,18 @@ import type { ClusterClock } from './cluster-clock.ts';
 import type { Claim } from './election.ts';
 import type { Membership } from './membership.ts';
 
+interface HeartbeatSenderOptions {
+  readonly peer: Peer;
+  readonly membership: Membership;
+  readonly runner: VmRunner;
+  readonly load?: MeasuredLoad;
+  readonly instance: string;
+  readonly clock: ClusterClock;
+}
+
 export class HeartbeatSender {
   readonly #peer: TypedPeer<HaMessages>;
-  readonly #membership: Membership;
-  readonly #runner: VmRunner;
-  readonly #load: MeasuredLoad | undefined;
-  readonly #instance: string;
-  readonly #clock: ClusterClock;
+  readonly #options: HeartbeatSenderOptions;
   /** Until when each witness gets no further list. */
   readonly #sparedUntilMs = new Map<HostId, number>();
   #sent: VmList;
@@ -30,20 +35,9 @@ export class HeartbeatSender {
   #isListDue = false;
   #listSentAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: {
-    readonly peer: Peer;
-    readonly membership: Membership;
-    readonly runner: VmRunner;
-    readonly load?: MeasuredLoad;
-    readonly instance: string;
-    readonly clock: ClusterClock;
-  }) {
+  constructor(options: HeartbeatSenderOptions) {
     this.#peer = typedPeer<HaMessages>(options.peer);
-    this.#membership = options.membership;
-    this.#runner = options.runner;
-    this.#load = options.load;
-    this.#instance = options.instance;
-    this.#clock = options.clock;
+    this.#options = options;
     this.#sent = { instance: options.instance, version: 0, vms: [], reaches: [] };
   }
 
@@ -54,7 +48,7 @@ export class HeartbeatSender {
     const unheard: HostId[] = [];
     for (const host of to) {
       if (!this.#peer.isConnected(host)) continue;
-      (this.#membership.receivesFrom(host, nowMs) ? heard : unheard).push(host);
+      (this.#options.membership.receivesFrom(host, nowMs) ? heard : unheard).push(host);
     }
     for (const hosts of [heard, unheard]) {
       if (hosts.length === 0) continue;
@@ -65,10 +59,10 @@ export class HeartbeatSender {
 
   #beat(claim: Claim, master: HostId | null, hearsYou: boolean): Heartbeat {
     const { kind, role, term, reachable } = claim;
-    const { cpus, memoryBytes } = kind === 'witness' ? noCapacity : this.#runner.capacity();
-    const drain = this.#runner.drain();
+    const { cpus, memoryBytes } = kind === 'witness' ? noCapacity : this.#options.runner.capacity();
+    const drain = this.#options.runner.drain();
     return {
-      instance: this.#instance,
+      instance: this.#options.instance,
       hearsYou,
       kind,
       role,
@@ -78,10 +72,10 @@ export class HeartbeatSender {
       cpus,
       memoryBytes,
       listVersion: this.#sent.version,
-      clock: this.#clock.report(),
+      clock: this.#options.clock.report(),
       ...(this.#link === healthyLink ? {} : { link: this.#link }),
       ...(drain === null ? {} : { drain }),
-      ...(this.#membership.isFast ? { isFast: true } : {}),
+      ...(this.#options.membership.isFast ? { isFast: true } : {}),
     };
   }
 
@@ -110,7 +104,7 @@ export class HeartbeatSender {
   }
 
   checkOffer(): void {
-    if (this.#runner.offer() !== this.#sent.offer) this.#isListDue = true;
+    if (this.#options.runner.offer() !== this.#sent.offer) this.#isListDue = true;
   }
 
   nextListMs(): number {
@@ -123,14 +117,14 @@ export class HeartbeatSender {
     this.#isListDue = false;
     this.#listSentAtMs = nowMs;
     const version = this.#sent.version + 1;
-    const vms = this.#runner.running();
-    const offer = this.#runner.offer();
-    const incoming = this.#runner.incoming();
-    const unused = this.#load?.unused();
+    const vms = this.#options.runner.running();
+    const offer = this.#options.runner.offer();
+    const incoming = this.#options.runner.incoming();
+    const unused = this.#options.load?.unused();
     const cpuVersion =
       offer?.cpu === this.#sent.offer?.cpu ? (this.#sent.cpuVersion ?? version) : version;
     this.#sent = {
-      instance: this.#instance,
+      instance: this.#options.instance,
       version,
       vms,
       reaches: this.#reaches,
@@ -141,7 +135,7 @@ export class HeartbeatSender {
       ...(this.#handover === null ? {} : { handover: this.#handover }),
     };
     this.sendList(
-      [...this.#membership.hosts()],
+      [...this.#options.membership.hosts()],
       nowMs,
       cpuVersion === version ? this.#sent : withoutCpu(this.#sent),
     );
@@ -154,7 +148,7 @@ export class HeartbeatSender {
     const pauseMs = list.vms.length * haLimits.witnessListPauseMs;
     if (pauseMs <= haLimits.listPauseMs) return;
     for (const host of due) {
-      if (this.#membership.member(host)?.beat?.kind === 'witness')
+      if (this.#options.membership.member(host)?.beat?.kind === 'witness')
         this.#sparedUntilMs.set(host, nowMs + pauseMs);
     }
   }

@@ -1,35 +1,17 @@
 // What the parts of the migration queue get from the rest of HA.
 
 import type { Migration } from '../../model/ha/migration.ts';
-import type { HostKind } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
-import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Random } from '../../ports/random.ts';
-import type { VmRunner } from '../../runner/api.ts';
-import type { HaStorage } from '../api.ts';
-import type { Emit } from '../events.ts';
-import type { Membership } from '../membership/membership.ts';
+import type { HaContext } from '../context.ts';
 import type { FaultHistory } from '../networks/fault-history.ts';
 import type { Target } from '../placement/placement.ts';
 import type { Targets } from '../targets.ts';
 import type { MigrationMessages } from './messages.ts';
 
-export interface MigrationContext {
-  readonly self: HostId;
-  readonly kind: HostKind;
-  /** Identifies this run of the daemon, as in its heartbeats. */
-  readonly instance: string;
+export interface MigrationContext extends Omit<HaContext, 'peer'> {
   readonly peer: TypedPeer<MigrationMessages>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
-  readonly storage: HaStorage;
-  readonly runner: VmRunner;
-  readonly settings: Pick<ClusterSettings, 'get'>;
-  readonly membership: Membership;
   /** As configured. */
   readonly failAfterMs: number;
   /** The master that this host follows; null if there is none, or if this host is stopped or has just stalled. */
@@ -39,8 +21,6 @@ export interface MigrationContext {
   readonly placement: Pick<Targets, 'rules' | 'ruledVms'>;
   readonly faults: FaultHistory;
   readonly hasStalledSince: (atMs: number) => boolean;
-  readonly emit: Emit;
-  readonly scheduleTurn: () => void;
 }
 
 /** Why nothing is migrated automatically; null if VMs may be. */

@@ -17,56 +17,17 @@ interface Search {
   notBeforeMs: number;
 }
 
-export class GroupRelocation {
-  readonly #context: MigrationContext;
-  readonly #queue: MigrationQueue;
-  #searches = new Map<VmId, Search>();
+export function groupRelocation(context: MigrationContext, queue: MigrationQueue) {
+  let searches = new Map<VmId, Search>();
 
-  constructor(context: MigrationContext, queue: MigrationQueue) {
-    this.#context = context;
-    this.#queue = queue;
-  }
-
-  /** `mayMove`: false while a failover is under way. */
-  advance(nowMs: number, mayMove: boolean, absent: readonly AbsentMember[]): void {
-    const before = this.#searches;
-    if (before.size + absent.length === 0) return;
-    this.#searches = new Map();
-    const due: [AbsentMember, Search][] = [];
-    for (const member of absent) {
-      const { candidate, wait } = member;
-      const search = before.get(candidate.vm) ?? {
-        left: new Set<HostId>(),
-        lacksCapacitySinceMs: null,
-        notBeforeMs: nowMs,
-      };
-      this.#searches.set(candidate.vm, search);
-      if (wait === 'capacity') search.lacksCapacitySinceMs ??= nowMs;
-      else if (wait !== null && wait !== 'retry') search.lacksCapacitySinceMs = null;
-      const lacksMs = nowMs - (search.lacksCapacitySinceMs ?? nowMs);
-      const isStuck =
-        wait === 'retry' || (wait === 'capacity' && lacksMs >= migrationLimits.capacityWaitMs);
-      if (isStuck && nowMs >= search.notBeforeMs) due.push([member, search]);
-    }
-    if (!mayMove || standstillOf(this.#context) !== null) return;
-    due.sort(([, a], [, b]) => a.notBeforeMs - b.notBeforeMs);
-    for (const [member, search] of due.slice(0, migrationLimits.forRulesAtOnce)) {
-      search.notBeforeMs = nowMs + migrationLimits.reportMs;
-      this.#relocate(member, search, absent).catch((error: unknown) => {
-        const { name } = member.candidate;
-        this.#context.log.debug(`the group of ${name} stays: ${asHoldfastError(error).message}`);
-      });
-    }
-  }
-
-  async #relocate(
+  async function relocate(
     member: AbsentMember,
     search: Search,
     absent: readonly AbsentMember[],
   ): Promise<void> {
-    const { log, clock, targets } = this.#context;
+    const { log, clock, targets } = context;
     const { vm, name, together } = member.candidate;
-    const planner = this.#queue.planner();
+    const planner = queue.planner();
     const missing = absent.filter(({ candidate }) => candidate.together === together);
     // `migrant` throws while a member is starting or migrating.
     const running = planner
@@ -87,9 +48,41 @@ export class GroupRelocation {
       .map(({ host }) => host)
       .filter((host) => !unfit.has(host));
     if (among.length === 0) return;
-    await this.#queue.request({ vm: first.view.vm, reason: 'rule', request: {}, among });
+    await queue.request({ vm: first.view.vm, reason: 'rule', request: {}, among });
     search.left.add(first.from);
     search.lacksCapacitySinceMs = null;
     log.info(`${name} cannot start on ${first.from}, so its group ${together} is migrated`);
   }
+
+  /** `mayMove`: false while a failover is under way. */
+  return (nowMs: number, mayMove: boolean, absent: readonly AbsentMember[]): void => {
+    const before = searches;
+    if (before.size + absent.length === 0) return;
+    searches = new Map();
+    const due: [AbsentMember, Search][] = [];
+    for (const member of absent) {
+      const { candidate, wait } = member;
+      const search = before.get(candidate.vm) ?? {
+        left: new Set<HostId>(),
+        lacksCapacitySinceMs: null,
+        notBeforeMs: nowMs,
+      };
+      searches.set(candidate.vm, search);
+      if (wait === 'capacity') search.lacksCapacitySinceMs ??= nowMs;
+      else if (wait !== null && wait !== 'retry') search.lacksCapacitySinceMs = null;
+      const lacksMs = nowMs - (search.lacksCapacitySinceMs ?? nowMs);
+      const isStuck =
+        wait === 'retry' || (wait === 'capacity' && lacksMs >= migrationLimits.capacityWaitMs);
+      if (isStuck && nowMs >= search.notBeforeMs) due.push([member, search]);
+    }
+    if (!mayMove || standstillOf(context) !== null) return;
+    due.sort(([, a], [, b]) => a.notBeforeMs - b.notBeforeMs);
+    for (const [member, search] of due.slice(0, migrationLimits.forRulesAtOnce)) {
+      search.notBeforeMs = nowMs + migrationLimits.reportMs;
+      relocate(member, search, absent).catch((error: unknown) => {
+        const { name } = member.candidate;
+        context.log.debug(`the group of ${name} stays: ${asHoldfastError(error).message}`);
+      });
+    }
+  };
 }

@@ -10,6 +10,7 @@ import {
   type MigrationRequest,
 } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import type { TypedReply } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { OrderedStart } from '../failover/io.ts';
@@ -17,7 +18,7 @@ import type { FailoverState } from '../failover/state.ts';
 import { unknownOutcomes } from '../messages.ts';
 import type { HaMigrations, NetworkStay, RuleViolation } from '../migration-api.ts';
 import { awaitsVoters, type MigrationContext } from './context.ts';
-import { GroupRelocation } from './group-relocation.ts';
+import { groupRelocation } from './group-relocation.ts';
 import { migrationLimits } from './limits.ts';
 import type { MigrationMessages, MigrationsUpdate } from './messages.ts';
 import { escapeOf, stayOf, stayOfMigrant } from './network-escape.ts';
@@ -26,7 +27,7 @@ import { NetworkMigrations } from './network-migrations.ts';
 import { isRunning, type MigrationOrder, reservationOf } from './order.ts';
 import { inferOutcome } from './outcome.ts';
 import { MigrationPlanner } from './planner.ts';
-import { Preemption } from './preemption.ts';
+import { type Preempt, preemption } from './preemption.ts';
 import { Publisher } from './publisher.ts';
 import { checkedPlan, MigrationQueue } from './queue.ts';
 import { RuleMigrations } from './rule-migrations.ts';
@@ -38,8 +39,8 @@ interface Mastership {
   readonly publisher: Publisher;
   readonly ruleMigrations: RuleMigrations;
   readonly networkMigrations: NetworkMigrations;
-  readonly relocation: GroupRelocation;
-  readonly preemption: Preemption;
+  readonly relocate: ReturnType<typeof groupRelocation>;
+  readonly preempt: Preempt;
   /** Since when the failovers have been busy; null if they are not. */
   busySinceMs: number | null;
   isReady: boolean;
@@ -141,9 +142,7 @@ export class MigrationModule implements HaMigrations {
     const first = await this.get(id);
     const migration = this.#table.get(id)?.migration ?? first;
     if (hasEnded(migration)) return migration;
-    return new Promise((resolve) => {
-      this.#waiters.set(id, [...(this.#waiters.get(id) ?? []), resolve]);
-    });
+    return new Promise((resolve) => append(this.#waiters, id, resolve));
   }
 
   violations(): readonly RuleViolation[] {
@@ -167,15 +166,13 @@ export class MigrationModule implements HaMigrations {
       publisher.changed(order);
       this.#context.scheduleTurn();
     });
-    const ruleMigrations = new RuleMigrations(this.#context, this.#table, queue);
-    const preemption = new Preemption(this.#context, queue);
     this.#mastership = {
       queue,
       publisher,
-      ruleMigrations,
+      ruleMigrations: new RuleMigrations(this.#context, this.#table, queue),
       networkMigrations: new NetworkMigrations(this.#context, this.#table, queue),
-      relocation: new GroupRelocation(this.#context, queue),
-      preemption,
+      relocate: groupRelocation(this.#context, queue),
+      preempt: preemption(this.#context, queue),
       busySinceMs: null,
       isReady: false,
     };
@@ -199,13 +196,10 @@ export class MigrationModule implements HaMigrations {
     mastership.busySinceMs = failovers.isBusy ? (mastership.busySinceMs ?? nowMs) : null;
     const isHeld =
       nowMs - (mastership.busySinceMs ?? Number.NEGATIVE_INFINITY) < migrationLimits.failoverHoldMs;
-    mastership.preemption.advance(
-      failovers.lackingCapacity,
-      this.#table.active().filter(isRunning),
-    );
+    mastership.preempt(failovers.lackingCapacity, this.#table.active().filter(isRunning));
     mastership.queue.advance(nowMs, !isHeld);
     mastership.networkMigrations.advance(nowMs, !isHeld);
-    mastership.relocation.advance(nowMs, !isHeld, failovers.absentMembers);
+    mastership.relocate(nowMs, !isHeld, failovers.absentMembers);
     mastership.ruleMigrations.advance(nowMs, !isHeld, failovers.absentMembers);
     mastership.publisher.advance(this.violations(), nowMs);
   }

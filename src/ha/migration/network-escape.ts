@@ -65,8 +65,8 @@ export function escapeOf(
   const peers = others.filter(({ offer }) => bridges.every((it) => offer?.bridges.includes(it)));
   if (peers.length > 0 && !peers.some(helps))
     return stay('everywhere', 'the other hosts have the same fault');
-  const held = holdOf(context);
-  if (held !== null) return held;
+  const standstill = standstillOf(context);
+  if (standstill !== null) return stay('standstill', standstill);
   const nowMs = clock.now();
   const isDue = (path: Path): boolean => faults.isDue(source.host, path, nowMs);
   const due = reasons.filter(isDue);
@@ -86,11 +86,6 @@ export function escapeOf(
   return peers.some((it) => helps(it) && faultyPaths(it, kept).length === 0)
     ? stay('unsteady', 'the networks of the other hosts have not worked for long enough')
     : stay('no-target', 'no other host has all its networks in working order');
-}
-
-function holdOf(context: MigrationContext): NetworkStay | null {
-  const standstill = standstillOf(context);
-  return standstill === null ? null : stay('standstill', standstill);
 }
 
 /** Why a VM that is to migrate has not left yet; null if nothing holds it up. */

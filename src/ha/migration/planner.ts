@@ -80,19 +80,14 @@ export class MigrationPlanner {
   /** The rules that bear on the VM. */
   rules(vm: VmId): RuleCheck {
     const { storage, placement, clock } = this.#context;
-    const known = this.#rules.get(vm);
-    if (known !== undefined) return known;
-    const spec = storage.vm(vm)?.spec;
-    const rules = placement.rules(
-      spec === undefined ? [] : [{ ...spec, vm }],
-      clock.now(),
-      (it) => {
-        const migration = this.#orders.get(it)?.migration;
-        return migration === undefined ? null : [migration.from, migration.to];
-      },
-    );
-    this.#rules.set(vm, rules);
-    return rules;
+    const locate = (other: VmId) => {
+      const migration = this.#orders.get(other)?.migration;
+      return migration === undefined ? null : [migration.from, migration.to];
+    };
+    return this.#rules.getOrInsertComputed(vm, () => {
+      const spec = storage.vm(vm)?.spec;
+      return placement.rules(spec === undefined ? [] : [{ ...spec, vm }], clock.now(), locate);
+    });
   }
 
   /** Plans the migration of the VM and its group. Throws the reason if there is no plan. */

@@ -12,40 +12,22 @@ import type { MigrationContext } from './context.ts';
 import type { MigrationOrder } from './order.ts';
 import type { MigrationQueue } from './queue.ts';
 
-export class Preemption {
-  readonly #context: MigrationContext;
-  readonly #queue: MigrationQueue;
-  #considered = new Set<VmId>();
+/** `waiting`: the VMs that wait for capacity. */
+export type Preempt = (
+  waiting: readonly Pick<Waiting, 'vm' | 'name'>[],
+  running: readonly MigrationOrder[],
+) => void;
 
-  constructor(context: MigrationContext, queue: MigrationQueue) {
-    this.#context = context;
-    this.#queue = queue;
-  }
-
-  /** `waiting`: the VMs that wait for capacity. */
-  advance(
-    waiting: readonly Pick<Waiting, 'vm' | 'name'>[],
-    running: readonly MigrationOrder[],
-  ): void {
-    const before = this.#considered;
-    this.#considered = new Set(waiting.map(({ vm }) => vm));
-    let orders = running.filter(({ migration }) => migration.phase !== 'switching');
-    for (const { vm, name } of waiting) {
-      if (orders.length === 0) return;
-      if (before.has(vm)) continue;
-      const victims = this.#inTheWayOf(vm, orders);
-      for (const order of victims) this.#queue.preempt(order, vmSubject({ vm, name }));
-      orders = orders.filter((order) => !victims.includes(order));
-    }
-  }
+export function preemption(context: MigrationContext, queue: MigrationQueue): Preempt {
+  let considered = new Set<VmId>();
 
   /** The fewest migrations to one host without which the VM fits there. */
-  #inTheWayOf(vm: VmId, orders: readonly MigrationOrder[]): MigrationOrder[] {
-    const { storage, membership, targets } = this.#context;
+  function inTheWayOf(vm: VmId, orders: readonly MigrationOrder[]): MigrationOrder[] {
+    const { storage, membership, targets } = context;
     const view = storage.vm(vm);
     if (view === null) return [];
     const need = placeable(restartFacts(view.spec, view.needs), membership);
-    const rules = this.#queue.planner().rules(vm);
+    const rules = queue.planner().rules(vm);
     for (const target of targets()) {
       if (fits(need, target) || rules.startRefusal(vm, target.host) !== null) continue;
       const incoming = orders.filter(({ migration }) => migration.to === target.host);
@@ -57,4 +39,17 @@ export class Preemption {
     }
     return [];
   }
+
+  return (waiting, running) => {
+    const before = considered;
+    considered = new Set(waiting.map(({ vm }) => vm));
+    let orders = running.filter(({ migration }) => migration.phase !== 'switching');
+    for (const { vm, name } of waiting) {
+      if (orders.length === 0) return;
+      if (before.has(vm)) continue;
+      const victims = inTheWayOf(vm, orders);
+      for (const order of victims) queue.preempt(order, vmSubject({ vm, name }));
+      orders = orders.filter((order) => !victims.includes(order));
+    }
+  };
 }

@@ -7,7 +7,6 @@
 import { asHoldfastError } from '../../model/errors.ts';
 import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { append } from '../../model/primitives/multimap.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
 import { type AbsentMember } from '../failover/state.ts';
 import type { RuleViolation } from '../migration-api.ts';
@@ -93,8 +92,7 @@ export class RuleMigrations {
     // Planning is costly, so a check makes few attempts, and those that have waited longest get them.
     const suspectOf = ({ ruled }: Offender) => this.#suspects.get(ruled.vm) as Suspect;
     const due = offenders.toSorted((a, b) => suspectOf(a).attempt - suspectOf(b).attempt);
-    const byHost = new Map<HostId, Offender[]>();
-    for (const offender of offenders) append(byHost, offender.host, offender);
+    const byHost = Map.groupBy(offenders, ({ host }) => host);
     const tried = new Set<Offender>();
     const budget = this.#attempts + migrationLimits.forRulesAtOnce;
     for (const next of due) {

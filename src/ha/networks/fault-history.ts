@@ -72,8 +72,7 @@ export class FaultHistory {
   observe(reports: ReadonlyMap<HostId, FaultReport | null>, nowMs: number): void {
     for (const host of this.#hosts.keys()) if (!reports.has(host)) this.#hosts.delete(host);
     for (const [host, report] of reports) {
-      const record = this.#hosts.get(host) ?? { daemon: null, episodes: new Map() };
-      this.#hosts.set(host, record);
+      const record = this.#hosts.getOrInsert(host, { daemon: null, episodes: new Map() });
       if (report === null) record.daemon = null;
       else update(record, report, nowMs);
     }

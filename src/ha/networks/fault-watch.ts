@@ -12,10 +12,7 @@ import {
   networksOf,
 } from '../../model/network/guest-networks.ts';
 import type { Offer } from '../../model/vm/capabilities.ts';
-import type { VmRunner } from '../../runner/api.ts';
-import type { HaStorage } from '../api.ts';
-import type { Emit } from '../events.ts';
-import type { Membership } from '../membership/membership.ts';
+import type { HaContext } from '../context.ts';
 import {
   type Episode,
   FaultHistory,
@@ -29,31 +26,22 @@ const observeMs = 250;
 /** How soon the VMs are read again for a faulty network that none of them used. */
 const unusedPollMs = 30_000;
 
-interface WatchOptions {
-  readonly self: HostId;
-  readonly instance: string;
-  readonly storage: Pick<HaStorage, 'linkHealth' | 'vms'>;
-  readonly runner: Pick<VmRunner, 'offer'>;
-  readonly membership: Membership;
-  readonly emit: Emit;
-}
-
 export class FaultWatch {
   readonly history = new FaultHistory();
-  readonly #options: WatchOptions;
+  readonly #context: HaContext;
   /** The faults whose beginning was emitted, and whose end was not. */
   #announced = new Set<string>();
   readonly #unusedAtMs = new WeakMap<Episode, number>();
   #observedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: WatchOptions) {
-    this.#options = options;
+  constructor(context: HaContext) {
+    this.#context = context;
   }
 
   advance(nowMs: number): void {
     if (nowMs - this.#observedAtMs < observeMs) return;
     this.#observedAtMs = nowMs;
-    const { self, instance, storage, runner, membership } = this.#options;
+    const { self, instance, storage, runner, membership } = this.#context;
     const reports = new Map<HostId, FaultReport | null>();
     reports.set(self, reportOf(instance, runner.offer(), storage.linkHealth()));
     for (const { host, condition, beat, list } of membership.members()) {
@@ -66,7 +54,7 @@ export class FaultWatch {
 
   /** A fault that flaps has one pair of events. */
   #announce(nowMs: number): void {
-    const { emit } = this.#options;
+    const { emit } = this.#context;
     const before = this.#announced;
     this.#announced = new Set();
     for (const [host, episode] of this.history.latest()) {
@@ -91,7 +79,7 @@ export class FaultWatch {
   /** A host also stops reporting a bridge that is gone or unfit when its last guest has left, and a VLAN that no VM uses.
    * Null: it has not been repaired. */
   #endText(host: HostId, fault: NetworkFault, key: string): string | null {
-    const { self, runner, membership, storage } = this.#options;
+    const { self, runner, membership, storage } = this.#context;
     const offer = host === self ? runner.offer() : membership.member(host)?.list?.offer;
     const { bridge, vlan, cause } = fault;
     if (offer?.bridges.includes(bridge) !== true) return null;
@@ -110,7 +98,7 @@ export class FaultWatch {
 
   #isUsed(episode: Episode, fault: NetworkFault, nowMs: number): boolean {
     if (nowMs - (this.#unusedAtMs.get(episode) ?? -unusedPollMs) < unusedPollMs) return false;
-    for (const { activeSpec } of this.#options.storage.vms()) {
+    for (const { activeSpec } of this.#context.storage.vms()) {
       if (faultsOn({ networkFaults: [fault] }, networksOf(activeSpec.nics)).length > 0) return true;
     }
     this.#unusedAtMs.set(episode, nowMs);

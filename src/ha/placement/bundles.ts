@@ -10,7 +10,6 @@ import {
 import type { HostId, VmId } from '../../model/ids.ts';
 import { networksOf } from '../../model/network/guest-networks.ts';
 import { optionalDevices, type PoolCounts } from '../../model/passthrough/counts.ts';
-import { append } from '../../model/primitives/multimap.ts';
 import { type Labels, noLabels } from './label-counts.ts';
 import type { Preferences, Target } from './placement.ts';
 import type { RuleCheck, Unit } from './rule-check.ts';
@@ -41,11 +40,7 @@ export function bundlesOf(
   rules: RuleCheck,
 ): Bundle[] {
   const hypervisor = hypervisorOf(targets);
-  const lists = new Map<Unit | Demand, Demand[]>();
-  for (const demand of demands) {
-    const key = unplacedUnit(demand, rules) ?? demand;
-    append(lists, key, demand);
-  }
+  const lists = Map.groupBy(demands, (demand) => unplacedUnit(demand, rules) ?? demand);
   return [...lists.values()].map((members) => {
     const joint = members.reduce(joined);
     const unit = unplacedUnit(joint, rules);

@@ -25,10 +25,9 @@ export class LabelCounts<Place> {
 
   count(labels: Labels, place: Place, sign: 1 | -1): void {
     for (const [label, isRequired] of labels) {
-      const byPlace = this.#counts.get(label) ?? new Map();
+      const byPlace = this.#counts.getOrInsertComputed(label, () => new Map());
       for (const covered of this.#cover(label, place)) {
-        const counts = byPlace.get(covered) ?? { all: 0, required: 0 };
-        this.#counts.set(label, byPlace.set(covered, counts));
+        const counts = byPlace.getOrInsert(covered, { all: 0, required: 0 });
         counts.all += sign;
         if (isRequired) counts.required += sign;
       }

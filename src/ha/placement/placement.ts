@@ -147,9 +147,7 @@ export function suitedTargets<Some extends Target>(
   return (need) => {
     const { cpus, affinity, requires } = need;
     const key = JSON.stringify([cpus, affinity?.required === true && affinity.hosts, requires]);
-    const suited = known.get(key) ?? targets.filter((target) => isSuited(need, target));
-    known.set(key, suited);
-    return suited;
+    return known.getOrInsertComputed(key, () => targets.filter((it) => isSuited(need, it)));
   };
 }
 

@@ -51,11 +51,8 @@ function admissionTo(targets: readonly Target[], rules: RuleCheck): Admission {
   const binOf = (host: HostId): number => bins.get(host) as number;
   // Many VMs share one list of hosts.
   const known = new Map<readonly HostId[], readonly number[]>();
-  const binsOf = (hosts: readonly HostId[]): readonly number[] => {
-    const found = known.get(hosts) ?? hosts.map(binOf);
-    known.set(hosts, found);
-    return found;
-  };
+  const binsOf = (hosts: readonly HostId[]): readonly number[] =>
+    known.getOrInsertComputed(hosts, () => hosts.map(binOf));
   const packing = new Packing(targets, (label, bin) =>
     rules.covered(label, (targets[bin] as Target).host).flatMap((host) => bins.get(host) ?? []),
   );
@@ -229,27 +226,12 @@ export class Plan {
   }
 
   #preferences(bundle: Bundle): Preferences {
-    const {
-      cpus,
-      memoryBytes,
-      prefer,
-      failedHosts,
-      affinity,
-      dataHosts,
-      labels,
-      networks = [],
-    } = bundle;
+    const { labels } = bundle;
     const all = labels.size === 0 ? [] : [...labels.keys()].map((label) => this.#countsOf(label));
     const antiAffinityCounts =
       all.length === 0 ? noCounts : all.reduce<typeof noCounts>(summed, noCounts);
     return {
-      cpus,
-      memoryBytes,
-      prefer,
-      failedHosts,
-      affinity,
-      dataHosts,
-      networks,
+      ...bundle,
       antiAffinityCounts,
       lackedDevices: bundle.wishes && ((target) => this.#lackedDevices(bundle, target)),
     };
@@ -264,9 +246,7 @@ export class Plan {
   }
 
   #countsOf(label: string): Map<HostId, number> {
-    const counts = this.#labelled.get(label) ?? this.#rules.labelCounts(label);
-    this.#labelled.set(label, counts);
-    return counts;
+    return this.#labelled.getOrInsertComputed(label, () => this.#rules.labelCounts(label));
   }
 
   #assign(bundle: Bundle, to: HostId): void {

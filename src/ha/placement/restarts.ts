@@ -52,8 +52,7 @@ export function* refusedRestarts(
     if (demands.length % 128 === 0) yield;
     const { vm, affinity, dataHosts } = one;
     const able = suited(one);
-    const hosts = names.get(able) ?? able.map(({ host }) => host);
-    names.set(able, hosts);
+    const hosts = names.getOrInsertComputed(able, () => able.map(({ host }) => host));
     demands.push({
       vm,
       ...sizingOf(one),

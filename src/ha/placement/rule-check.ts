@@ -71,8 +71,7 @@ export class RuleCheck {
         this.#vms.set(ruled.vm, { ruled, unit });
         for (const [label, isRequired] of unit.labels) {
           for (const index of isRequired ? [this.#occupants, this.#requiring] : [this.#occupants]) {
-            const byHost = index.get(label) ?? new Map<HostId, Occupant[]>();
-            index.set(label, byHost);
+            const byHost = index.getOrInsertComputed(label, () => new Map());
             for (const host of ruled.hosts.flatMap((it) => this.covered(label, it)))
               append(byHost, host, { vm: ruled, unit, isRequired });
           }

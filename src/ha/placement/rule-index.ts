@@ -1,6 +1,7 @@
 // An index of the VMs in this host's directory by their `separate` and `together` labels. It finds the few VMs whose
 // rules bear on a placement without reading all 10,000. Nothing is read until it is needed.
 
+import { pick } from 'es-toolkit/object';
 import type { HostSites } from '../../model/host-sites.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
@@ -14,6 +15,16 @@ export type VmRules = Omit<RuledVm, 'hosts'>;
 export function hasLabels({ separate, together }: Pick<VmRules, 'separate' | 'together'>): boolean {
   return separate !== undefined || together !== undefined;
 }
+
+const ruleKeys = [
+  'vm',
+  'name',
+  'separate',
+  'separateRequired',
+  'separateBy',
+  'together',
+  'affinity',
+] as const;
 
 type Cluster = Pick<HostSites, 'has' | 'hostsIn'> & { readonly sites: () => HostSites };
 
@@ -59,20 +70,10 @@ export class RuleIndex {
       }
     }
     return new RuleCheck(
-      [...found.values()].map((rules) => {
-        const { vm, name, separate, separateRequired, separateBy, together } = rules;
-        const { affinity } = placeable(rules, this.#cluster);
-        return {
-          vm,
-          name,
-          separate,
-          separateRequired,
-          separateBy,
-          together,
-          affinity,
-          hosts: locate(vm),
-        } as RuledVm;
-      }),
+      [...found.values()].map((rules) => ({
+        ...pick(placeable(rules, this.#cluster), ruleKeys),
+        hosts: locate(rules.vm),
+      })),
       this.#cluster.sites(),
     );
   }
@@ -105,11 +106,11 @@ export class RuleIndex {
   }
 }
 
-function keysOf(rules: VmRules, kind: 'separate' | 'together'): string[] {
+export function keysOf(rules: VmRules, kind: 'separate' | 'together'): string[] {
   const labels = kind === 'separate' ? separateLabels(rules) : [rules.together ?? []].flat();
   return labels.map((label) => `${kind} ${label}`);
 }
 
-function allKeysOf(rules: VmRules): string[] {
+export function allKeysOf(rules: VmRules): string[] {
   return [...keysOf(rules, 'separate'), ...keysOf(rules, 'together')];
 }

@@ -15,11 +15,9 @@ import {
   stallsGuests,
 } from '../../model/storage-problem.ts';
 import { imagesOf } from '../../model/vm/vm.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { VmRunner } from '../../runner/api.ts';
-import type { StorageCatalog } from '../../storage/api/storage.ts';
+import type { HaContext } from '../context.ts';
 import type { Target } from '../placement/placement.ts';
 import type { CutOffMessages } from './messages.ts';
 
@@ -33,12 +31,8 @@ const validMs = 3000;
 /** The pause after a round in which no host has reached the images. */
 const retryMs = 2000;
 
-export interface CutOffOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly peer: Peer;
-  readonly storagePeer?: Peer;
-  readonly storage: Pick<StorageCatalog, 'vm'>;
+export interface CutOffOptions
+  extends Pick<HaContext, 'self' | 'clock' | 'peer' | 'storage' | 'storagePeer'> {
   readonly runner: Pick<VmRunner, 'running' | 'offer' | 'reachesImages' | 'completedOnCeph'>;
   readonly targets: () => readonly Target[];
   readonly isProtected: (vm: VmId) => boolean;

@@ -3,7 +3,6 @@
 // restarts elsewhere. The guest is killed only when another host has taken its lock; if none does, it resumes. A
 // `together` group is transferred as a whole or not at all.
 
-import type { EventType } from '../../model/events.ts';
 import { footprintOf, less } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -11,8 +10,7 @@ import type { Quarantine } from '../../model/link-health.ts';
 import { majority } from '../../model/record.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
-import type { HaStorage } from '../api.ts';
-import type { Membership } from '../membership/membership.ts';
+import type { HaContext } from '../context.ts';
 import { holds, isSuited, type Need, placeable, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import type { VmRules } from '../placement/rule-index.ts';
@@ -29,14 +27,11 @@ const vmsAtOnce = 8;
 /** A flapping link is a reason to restart only those VMs whose leases have lapsed within this time. */
 const recentLapseMs = 60_000;
 
-interface EvacuationOptions extends CutOffOptions {
+interface EvacuationOptions extends CutOffOptions, Pick<HaContext, 'emit' | 'membership'> {
   readonly leaseDurationMs: number;
-  readonly storage: HaStorage;
-  readonly membership: Membership;
   /** The hosts on which this host's master can start VMs. */
   readonly targets: () => readonly Target[];
   readonly rules: (vms: readonly VmRules[]) => RuleCheck;
-  readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
 }
 
 /** A host that is not quarantined. */

@@ -4,29 +4,20 @@ import type { HostId } from '../../model/ids.ts';
 import type { Quarantine, QuarantineCause } from '../../model/link-health.ts';
 import { type Emit } from '../events.ts';
 
-export class QuarantineEvents {
-  readonly #emit: Emit;
-  readonly #causes = new Map<HostId, QuarantineCause>();
-
-  constructor(emit: Emit) {
-    this.#emit = emit;
-  }
-
-  /** Takes what the host has reported last. */
-  update(host: HostId, quarantine: Quarantine | null): void {
-    if (quarantine?.cause === this.#causes.get(host)) return;
+/** The result takes what a host has reported last. */
+export function quarantineEvents(emit: Emit) {
+  const causes = new Map<HostId, QuarantineCause>();
+  return (host: HostId, quarantine: Quarantine | null): void => {
+    if (quarantine?.cause === causes.get(host)) return;
     if (quarantine === null) {
-      this.#causes.delete(host);
-      this.#emit('host.quarantineEnded', `The quarantine of ${host} has ended.`);
+      causes.delete(host);
+      emit('host.quarantineEnded', `The quarantine of ${host} has ended.`);
       return;
     }
-    this.#causes.set(host, quarantine.cause);
+    causes.set(host, quarantine.cause);
     const end = `The quarantine ends ${Math.round(quarantine.remainingMs / 60_000)} min after the last fault`;
-    this.#emit(
-      'host.quarantined',
-      `${host} is quarantined: ${quarantine.reason}. ${end}.`,
-      undefined,
-      { host },
-    );
-  }
+    emit('host.quarantined', `${host} is quarantined: ${quarantine.reason}. ${end}.`, undefined, {
+      host,
+    });
+  };
 }

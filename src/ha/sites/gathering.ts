@@ -22,12 +22,10 @@ const validMs = 5000;
 const withheldIntervals = 3;
 
 interface GatheringContext extends SiteContext {
-  readonly timings: Timings;
   readonly links: SiteLinks;
   readonly preferredSite: () => string | null;
   /** Called when `handover` returns something else. */
   readonly onHandover: () => void;
-  readonly scheduleTurn: () => void;
 }
 
 /** From when the preferred site falls silent until it is heard again. */
@@ -190,12 +188,10 @@ export class Gathering implements EvictionDelay {
   }
 
   #grouped(rows: readonly RunningVm[]): Unit[] {
-    const units = new Map<string, RunningVm[]>();
-    for (const row of rows) {
-      const group = this.#context.storage.vm(row.vm)?.spec.together;
-      const key = group === undefined ? row.vm : `group ${group}`;
-      units.set(key, [...(units.get(key) ?? []), row]);
-    }
+    const units = Map.groupBy(rows, ({ vm }) => {
+      const group = this.#context.storage.vm(vm)?.spec.together;
+      return group === undefined ? vm : `group ${group}`;
+    });
     return [...units.values()];
   }
 

@@ -4,22 +4,16 @@
 
 import type { HostId } from '../../model/ids.ts';
 import { append } from '../../model/primitives/multimap.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { LostLink } from '../api.ts';
-import type { Emit } from '../events.ts';
-import type { Membership } from '../membership/membership.ts';
+import type { HaContext } from '../context.ts';
 
 /** Hosts notice the loss or the return of a site up to a heartbeat interval apart, and a list takes time to arrive. */
 const confirmIntervals = 4;
 
-interface SiteLinksOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
+interface SiteLinksOptions extends Pick<HaContext, 'self' | 'clock' | 'membership' | 'emit'> {
   readonly heartbeatIntervalMs: number;
-  readonly membership: Membership;
   readonly siteOf: (host: HostId) => string | null;
   readonly reachableHosts: () => readonly HostId[];
-  readonly emit: Emit;
 }
 
 type Sites = LostLink['sites'];

@@ -9,26 +9,21 @@ const waitMs = 1000;
 /** A host finishes the probe that is under way, and makes another. */
 const validMs = 8000;
 
-export class FullProbes {
-  readonly #context: Pick<StuckContext, 'clock' | 'runner'>;
+export type FullProbe = (images: ImagesByStorage) => Promise<boolean>;
+
+export function fullProbes({ clock, runner }: StuckContext): FullProbe {
   /** Until when a late probe vouches for the images. */
-  readonly #passed = new Map<string, number>();
-
-  constructor(context: Pick<StuckContext, 'clock' | 'runner'>) {
-    this.#context = context;
-  }
-
-  async reach(images: ImagesByStorage): Promise<boolean> {
-    const { clock, runner } = this.#context;
+  const passed = new Map<string, number>();
+  return async (images) => {
     const key = JSON.stringify(images);
     const beganAtMs = clock.now();
-    for (const [one, untilMs] of this.#passed) if (untilMs < beganAtMs) this.#passed.delete(one);
+    for (const [one, untilMs] of passed) if (untilMs < beganAtMs) passed.delete(one);
     const probe = runner.reachesImages(images).then((isReached) => {
       const isLate = clock.now() - beganAtMs >= waitMs;
-      if (isReached && isLate) this.#passed.set(key, clock.now() + validMs);
-      else if (!isReached) this.#passed.delete(key);
+      if (isReached && isLate) passed.set(key, clock.now() + validMs);
+      else if (!isReached) passed.delete(key);
       return isReached;
     });
-    return (await within(clock, waitMs, probe)) ?? this.#passed.has(key);
-  }
+    return (await within(clock, waitMs, probe)) ?? passed.has(key);
+  };
 }

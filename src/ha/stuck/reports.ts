@@ -5,7 +5,7 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { StuckGuest } from '../api.ts';
 import { peerFor, type StuckContext } from './context.ts';
-import { FullProbes } from './full-probes.ts';
+import { type FullProbe, fullProbes } from './full-probes.ts';
 import type { StuckMessages, StuckReport, TakeoverAnswer } from './messages.ts';
 import { answerTakeover } from './takeover.ts';
 
@@ -23,12 +23,12 @@ interface Received {
 export class StuckReports {
   readonly #context: StuckContext;
   readonly #received = new Map<HostId, Received>();
-  readonly #probes: FullProbes;
+  readonly #probe: FullProbe;
   #round = 0;
 
   constructor(context: StuckContext) {
     this.#context = context;
-    this.#probes = new FullProbes(context);
+    this.#probe = fullProbes(context);
     for (const peer of [context.peer, context.storagePeer]) {
       if (peer) typedPeer<StuckMessages>(peer).serve('ha.stuck', (it) => this.#receive(it));
     }
@@ -57,7 +57,7 @@ export class StuckReports {
         round,
         guests: new Map(guests.map((it) => [it.vm, it])),
         atMs: this.#context.clock.now(),
-        answer: answerTakeover(this.#context, units, this.#probes),
+        answer: answerTakeover(this.#context, units, this.#probe),
       };
       this.#received.set(host, received);
     }

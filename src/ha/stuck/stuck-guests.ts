@@ -12,7 +12,7 @@ import type { ObjectView } from '../../storage/api/storage.ts';
 import type { StuckGuest } from '../api.ts';
 import { isServed } from '../quarantine/evacuation.ts';
 import type { StuckContext } from './context.ts';
-import { DiskStalls } from './disk-stalls.ts';
+import { diskStalls } from './disk-stalls.ts';
 import { outOfReach, type TakeoverAnswer } from './messages.ts';
 import { obstacleToLeaving } from './obstacle.ts';
 import { StuckReports } from './reports.ts';
@@ -37,7 +37,7 @@ type Unit = readonly Stuck[];
 
 export class StuckGuests {
   readonly #context: StuckContext;
-  readonly #stalls: DiskStalls;
+  readonly #sampleStalls: ReturnType<typeof diskStalls>;
   readonly #reports: StuckReports;
   readonly #stuck = new Map<VmId, Stuck>();
   #sampleAtMs = 0;
@@ -47,7 +47,7 @@ export class StuckGuests {
 
   constructor(context: StuckContext) {
     this.#context = context;
-    this.#stalls = new DiskStalls(context.storage, context.runner);
+    this.#sampleStalls = diskStalls(context);
     this.#reports = new StuckReports(context);
   }
 
@@ -81,7 +81,7 @@ export class StuckGuests {
     const rows = runner
       .running()
       .filter((row) => evacuation.holdsLease(row) || evacuation.isOnOffer(row, nowMs));
-    const causes = this.#stalls.sample(rows);
+    const causes = this.#sampleStalls(rows);
     const before = new Map(this.#stuck);
     this.#stuck.clear();
     for (const row of rows) {

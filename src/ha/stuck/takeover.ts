@@ -9,14 +9,14 @@ import { imagesOf } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { holds, isSuited, placeable, type Target } from '../placement/placement.ts';
 import type { StuckContext } from './context.ts';
-import type { FullProbes } from './full-probes.ts';
+import type { FullProbe } from './full-probes.ts';
 import { outOfReach, type StuckReport, type TakeoverAnswer } from './messages.ts';
 
 /** Returns no answer if this host runs no VMs. */
 export async function answerTakeover(
   context: StuckContext,
   units: StuckReport['units'],
-  probes: FullProbes,
+  probe: FullProbe,
 ): Promise<TakeoverAnswer[]> {
   const { self, storage, targets } = context;
   const own = targets.reported().find(({ host }) => host === self);
@@ -25,7 +25,7 @@ export async function answerTakeover(
   const wanted = units.map((vms) => vms.filter((vm) => own.running.every((it) => it.vm !== vm)));
   const problems = await Promise.all(
     wanted.map(
-      async (vms) => (await refusalOf(context, own, vms)) ?? cephRefusal(context, probes, vms),
+      async (vms) => (await refusalOf(context, own, vms)) ?? cephRefusal(context, probe, vms),
     ),
   );
   let left = own;
@@ -64,11 +64,11 @@ export async function refusalOf(
 /** This host's last probe may have missed a silent placement group, at which the start would wait. */
 async function cephRefusal(
   { storage }: StuckContext,
-  probes: FullProbes,
+  probe: FullProbe,
   vms: readonly VmId[],
 ): Promise<string | null> {
   const images = imagesOf(vms.flatMap((vm) => storage.vm(vm)?.spec.disks ?? []));
-  return images === undefined || (await probes.reach(images)) ? null : 'Ceph does not answer';
+  return images === undefined || (await probe(images)) ? null : 'Ceph does not answer';
 }
 
 function placementRefusal(context: StuckContext, own: Target, view: VmView): string | null {

@@ -13,14 +13,12 @@ import type {
   StorageCatalog,
   StorageLocks,
   StorageMetadata,
+  VmView,
 } from '../../storage/api/storage.ts';
 import type { HaStates, ProtectionView } from './protection-view.ts';
 
-export interface SeenVm {
-  readonly name: string;
-  readonly revision: number;
+export interface SeenVm extends Pick<VmView, 'name' | 'revision' | 'dataHosts'> {
   readonly lock: Pick<Lock, 'holder' | 'epoch'>;
-  readonly dataHosts: readonly HostId[];
 }
 
 export interface VmAccess {
