@@ -35,7 +35,7 @@ import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { Runner } from '../runner/api.ts';
 import { createTransfers } from '../runner/capture/transfers.ts';
-import { ImageIndex } from '../runner/ceph/image-index.ts';
+import { imageIndex } from '../runner/ceph/image-index.ts';
 import { createVmImages } from '../runner/ceph/vm-images.ts';
 import { CephPools } from '../runner/ceph-pools.ts';
 import type { RunnerContext } from '../runner/context.ts';
@@ -103,7 +103,7 @@ export async function openBase(ports: HostPorts, given: HostOptions, onLevelChan
     emit: events.emit,
     runsVms: options.kind !== 'witness',
     hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
-    imagesIn: (name): readonly string[] => images.of(name),
+    imagesIn: (name): readonly string[] => imagesIn(name),
   });
   const common = {
     ...pick(options, ['kind', 'cluster', 'clusterId', 'timings', 'socketPath']),
@@ -132,7 +132,7 @@ export async function openBase(ports: HostPorts, given: HostOptions, onLevelChan
     restart: (reason) => ports.restart(reason),
   });
   opened = storage;
-  const images = new ImageIndex(storage, ports.clock);
+  const imagesIn = imageIndex(storage, ports.clock);
   const upgrade = new Upgrade({
     ...common,
     build,

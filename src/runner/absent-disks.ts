@@ -7,20 +7,14 @@
 // driver. So the list may lag, and a hot-plug that an earlier daemon began is simply repeated.
 
 import { asHoldfastError, isError } from '../model/errors.ts';
-import type { Epoch, VmId } from '../model/ids.ts';
 import { type DetachedDisks, detachedKey, runnerService } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
+import type { LockedVm } from './ceph/image-writers.ts';
 import type { RunnerContext, RunnerStorage } from './context.ts';
 
-interface Vm {
-  readonly vm: VmId;
-  readonly name: string;
-  readonly epoch: Epoch;
-}
-
 interface Hotplug {
-  readonly vm: Vm;
+  readonly vm: LockedVm;
   readonly guest: Guest;
   readonly absent: readonly string[];
   /** Disks that may be only partly attached, because an earlier daemon may have died during the hot-plug. */
@@ -35,7 +29,7 @@ interface Hotplug {
  * guest without saying what it lacks. */
 export async function recordAbsentDisks(
   { storage, emit }: RunnerContext,
-  vm: Vm,
+  vm: LockedVm,
   missing: OpenDisks['missing'],
 ): Promise<void> {
   if (missing.length === 0) return;
@@ -110,7 +104,7 @@ export function hotplugAbsentDisks(
 
 async function record(
   storage: RunnerStorage,
-  { vm, epoch }: Vm,
+  { vm, epoch }: LockedVm,
   disks: readonly string[],
 ): Promise<void> {
   const value: DetachedDisks | null = disks.length === 0 ? null : { epoch, disks };

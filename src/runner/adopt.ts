@@ -5,34 +5,23 @@ import { asHoldfastError, isError } from '../model/errors.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { PowerListener } from './api.ts';
 import { fenceDeadClients } from './ceph/dead-clients.ts';
-import type { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
 import { gatherScratchDisks } from './disk-changes/scratch.ts';
 import type { DiskMoves } from './disk-move/disk-moves.ts';
-import type { Fencing } from './fencing.ts';
-import type { GuestDisks } from './guest-disks.ts';
-import type { GuestEvents } from './guest-events.ts';
-import type { LocalVm, LocalVms } from './local-vms.ts';
+import type { LocalVm } from './local-vms.ts';
 import { type Sweepable, startSweep } from './operations/sweep.ts';
-import type { PathFence } from './path-fence.ts';
+import type { SharedParts } from './parts.ts';
 import type { Suspensions } from './saved-memory/suspensions.ts';
 import type { Snapshots } from './snapshots/snapshots.ts';
-import { closeRelays, type Teardown } from './teardown.ts';
+import { closeRelays } from './teardown.ts';
 
-interface Parts {
-  readonly vms: LocalVms;
-  readonly teardown: Teardown;
-  readonly fencing: Fencing;
-  readonly disks: GuestDisks;
-  readonly writers: ImageWriters;
-  readonly pathFence: PathFence;
+interface Parts extends SharedParts {
   readonly diskMoves: DiskMoves;
   readonly sweeps: readonly Sweepable[];
   readonly snapshots: Pick<Snapshots, 'chains'>;
   readonly liveRestores: { watch(): void };
   readonly captures: { adopt(entry: LocalVm): void };
   readonly suspensions: Pick<Suspensions, 'settleAdopted'>;
-  readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
 }
 

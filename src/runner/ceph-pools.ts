@@ -3,8 +3,6 @@
 // admission read the last result. Without a storage, this does nothing and loads nothing.
 
 import { HoldfastError } from '../model/errors.ts';
-import type { Emit } from '../model/events.ts';
-import type { HostId } from '../model/ids.ts';
 import { sameJson } from '../model/json.ts';
 import { currentConf, monitorsToStore } from '../model/settings/followed-monitors.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
@@ -22,8 +20,9 @@ import {
   type StorageState,
   type StorageStates,
 } from '../model/storage-problem.ts';
+import type { Environment } from '../peer/environment.ts';
 import type { CephPort, ImageProvider, ProbeResult } from '../ports/disk-provider.ts';
-import type { Job, Jobs } from '../ports/jobs.ts';
+import type { Job } from '../ports/jobs.ts';
 
 const probeIntervalMs = 2000;
 /** While there is a problem, VMs may be waiting for its end. */
@@ -43,8 +42,7 @@ const noDriver: StorageProblem = {
   package: 'qemu-block-extra',
 };
 
-export interface CephPoolsOptions {
-  readonly self: HostId;
+export interface CephPoolsOptions extends Pick<Environment, 'self' | 'jobs' | 'emit'> {
   /** A witness connects only on demand, and probes nothing. */
   readonly runsVms: boolean;
   readonly ceph: CephPort | undefined;
@@ -55,8 +53,6 @@ export interface CephPoolsOptions {
   readonly hasRbdDriver: () => boolean;
   /** The images of all known VMs in this storage. */
   readonly imagesIn: (storage: string) => readonly string[];
-  readonly jobs: Jobs;
-  readonly emit: Emit;
 }
 
 interface Connection {

@@ -1,25 +1,23 @@
 // What every part of the runner gets from its host.
 
 import { HoldfastError } from '../model/errors.ts';
-import type { Emit } from '../model/events.ts';
 import type { Feature } from '../model/features.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostSites } from '../model/host-sites.ts';
-import type { HostId, VmId } from '../model/ids.ts';
-import type { Timings } from '../model/limits.ts';
+import type { VmId } from '../model/ids.ts';
+import { diskMovesKey, type MoveState, readMoveState } from '../model/storage/disk-move.ts';
+import { runnerService } from '../model/vm/vm.ts';
+import type { Environment } from '../peer/environment.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { BackupRepositories } from '../ports/backup-repositories.ts';
-import type { Clock } from '../ports/clock.ts';
 import { type ImageExport } from '../ports/disk-provider.ts';
 import type { GuestConverter } from '../ports/guest-converter.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { HistoryFiles } from '../ports/history-files.ts';
-import type { Jobs } from '../ports/jobs.ts';
-import type { Log } from '../ports/log.ts';
-import type { Probe } from '../ports/probe.ts';
 import { type ExportAddress } from '../storage/api/export-copy.ts';
 import type { StorageLimits } from '../storage/api/limits.ts';
 import { type BaseServer, type LocalNbd, type ServedImage } from '../storage/api/local-nbd.ts';
+import { knownValue } from '../storage/api/metadata.ts';
 import type { StorageRelocation } from '../storage/api/relocation.ts';
 import {
   type RecycleBinStore,
@@ -46,8 +44,8 @@ export type RunnerStorage = StorageLocks &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &
   Pick<StorageDisks, 'openDisks' | 'spareDisks' | 'diskSizes' | 'secondCopies' | 'space'>;
 
-export interface RunnerContext {
-  readonly self: HostId;
+export interface RunnerContext
+  extends Pick<Environment, 'self' | 'clock' | 'jobs' | 'log' | 'probe' | 'timings' | 'emit'> {
   /** Counts the machines that have had this host's name. */
   readonly installation: number;
   /** A witness runs no VMs. */
@@ -72,20 +70,18 @@ export interface RunnerContext {
   readonly peer: Peer;
   /** Both networks. */
   readonly peers: readonly Peer[];
-  readonly clock: Clock;
-  readonly jobs: Jobs;
   /** Until then a lapsed lease may be due to a stall of this daemon, and its keeper holds the lock. */
   readonly lastStall?: { readonly regainByMs: number };
-  readonly log: Log;
-  readonly probe: Probe;
-  readonly timings: Timings;
-  readonly emit: Emit;
 }
 
 export function viewOf({ storage }: RunnerContext, vm: VmId): VmView {
   const view = storage.vm(vm);
   if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
   return view;
+}
+
+export function moveStateIn(storage: Pick<StorageMetadata, 'getMetadata'>, vm: VmId): MoveState {
+  return readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
 }
 
 export function repositoriesOf({ self, repositories }: RunnerContext): BackupRepositories {

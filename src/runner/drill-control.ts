@@ -2,13 +2,11 @@
 
 import type { DrillControl } from './api.ts';
 import type { RunnerContext } from './context.ts';
-import type { LocalVms } from './local-vms.ts';
-import type { Admission } from './start/admission.ts';
-import type { Teardown } from './teardown.ts';
+import type { StartParts } from './start/parts.ts';
 
 export function createDrillControl(
   { storage, emit }: RunnerContext,
-  { vms, admission, teardown }: { vms: LocalVms; admission: Admission; teardown: Teardown },
+  { vms, admission, teardown }: Pick<StartParts, 'vms' | 'admission' | 'teardown'>,
 ): DrillControl {
   return {
     async assertRestartable(vm) {

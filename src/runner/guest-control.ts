@@ -10,15 +10,13 @@ import type { Guest } from '../ports/guests.ts';
 import type { GuestControl } from './api.ts';
 import { assertMayReboot, assertMayReset } from './ceph/restart-checks.ts';
 import type { RunnerContext } from './context.ts';
-import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
-import type { Operations } from './operations/operations.ts';
+import { changeHardware, type LocalVm } from './local-vms.ts';
+import type { SharedParts } from './parts.ts';
 import type { PowerOff } from './power-off.ts';
 import type { Admission } from './start/admission.ts';
 import type { Starter } from './start/start.ts';
 
-interface Parts {
-  readonly vms: LocalVms;
-  readonly operations: Operations;
+interface Parts extends Pick<SharedParts, 'vms' | 'operations'> {
   readonly admission: Admission;
   readonly starter: Starter;
   readonly powerOff: PowerOff;

@@ -4,7 +4,7 @@ import type { HoldfastError } from '../model/errors.ts';
 import { operationRules } from '../model/operations/conflicts.ts';
 import { chainOf, deviceDisks, isSnapshotPart, layersOf } from '../model/snapshots/chain.ts';
 import { dormantObjects } from '../model/snapshots/dependence.ts';
-import { diskMovesKey, movedAt, readMoveState } from '../model/storage/disk-move.ts';
+import { movedAt } from '../model/storage/disk-move.ts';
 import { isSwap } from '../model/vm/swap.ts';
 import {
   type DiskSpec,
@@ -13,15 +13,13 @@ import {
   isObjectDisk,
   isRbdDisk,
   objectDisks,
-  runnerService,
 } from '../model/vm/vm.ts';
 import { type ServedDisk } from '../ports/guests.ts';
-import { knownValue } from '../storage/api/metadata.ts';
 import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { BackendOf } from './backends/backend.ts';
 import { serveToGuest } from './backends/guest-bases.ts';
-import type { RunnerContext } from './context.ts';
+import { moveStateIn, type RunnerContext } from './context.ts';
 import { killUnable } from './kills.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { PathFence } from './path-fence.ts';
@@ -35,20 +33,14 @@ interface Parts {
 }
 
 export class GuestDisks {
-  readonly #pathFence: PathFence;
   readonly #context: RunnerContext;
-  readonly #vms: LocalVms;
-  readonly #teardown: Teardown;
-  readonly #backendOf: BackendOf;
+  readonly #parts: Parts;
   /** The latest call of `hotplugLater` for each VM, which ends the retries of earlier ones. */
   readonly #latest = new WeakMap<LocalVm, object>();
 
-  constructor(context: RunnerContext, { vms, teardown, backendOf, pathFence }: Parts) {
-    this.#pathFence = pathFence;
-    this.#backendOf = backendOf;
+  constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
-    this.#vms = vms;
-    this.#teardown = teardown;
+    this.#parts = parts;
   }
 
   /** `runningWithout`: for a guest that runs already, the disks that it was started without. */
@@ -89,7 +81,7 @@ export class GuestDisks {
     const call = {};
     this.#latest.set(entry, call);
     const isOver = () =>
-      this.#vms.isStopping(entry) ||
+      this.#parts.vms.isStopping(entry) ||
       entry.guest !== guest ||
       entry.disks !== disks ||
       this.#latest.get(entry) !== call;
@@ -156,7 +148,7 @@ export class GuestDisks {
       if (layers.length < names.length - 1 || mustWait() || chainNow().join() !== names.join())
         return false;
       const plug = async () => {
-        if ('path' in disk) await this.#pathFence.addDisk(entry, disk);
+        if ('path' in disk) await this.#parts.pathFence.addDisk(entry, disk);
         await hotplug.plug(disk, await this.#relay(entry, disk), layers);
       };
       await changeHardware(entry, plug());
@@ -182,8 +174,7 @@ export class GuestDisks {
     const bases = layers?.atLaunch.filter((name) => disks?.includes(name) !== false);
     const served = [...(hotplug?.served ?? []), ...(bases ?? [])];
     const plugged = hardDisks(this.#recorded(entry)).filter(({ name }) => served.includes(name));
-    const state = knownValue(storage, runnerService, diskMovesKey, entry.vm);
-    const moved = movedAt(readMoveState(state), entry.epoch);
+    const moved = movedAt(moveStateIn(storage, entry.vm), entry.epoch);
     for (const disk of plugged) {
       if (moved[disk.name] === undefined)
         await this.#relay(entry, disk, bases?.includes(disk.name));
@@ -192,7 +183,7 @@ export class GuestDisks {
 
   /** Returns the socket; null if the disk needs no relay. The guest must not have a client of its own for it: that is fenced. */
   async #relay(entry: LocalVm, disk: DiskSpec, wasBase = false): Promise<string | null> {
-    const backend = this.#backendOf(disk);
+    const backend = this.#parts.backendOf(disk);
     if (backend.relay === undefined) return null;
     const { name } = disk;
     const hasLayers = layersOf({ disks: this.#recorded(entry) }, name).length > 0;
@@ -200,8 +191,8 @@ export class GuestDisks {
       return (await serveToGuest(this.#context, entry, disk)).served.socket;
     const id = `plugged-${name}`;
     const onError = ({ message }: HoldfastError): void => {
-      if (!this.#vms.isStopping(entry))
-        killUnable(this.#teardown, entry, 'storage', `${name} has failed: ${message}`);
+      if (!this.#parts.vms.isStopping(entry))
+        killUnable(this.#parts.teardown, entry, 'storage', `${name} has failed: ${message}`);
     };
     if (!entry.relays.has(id)) {
       await closeRelays(entry, (_id, relayed) => relayed === name);
@@ -225,9 +216,9 @@ export class GuestDisks {
     // The guest's process may be coming up. The start kills it once it is there, before the lock is released.
     if (entry.life.is('starting')) return entry.start?.cancel('writesLost');
     // A reset would be faster, but it would wait for replies that the disk must not send any more.
-    const wasStopping = this.#vms.isStopping(entry);
+    const wasStopping = this.#parts.vms.isStopping(entry);
     killUnable(
-      this.#teardown,
+      this.#parts.teardown,
       entry,
       'storage',
       'a disk lost acknowledged writes that were not flushed',

@@ -1,14 +1,10 @@
 // Monitors one guest of this host, and emits events when it responds, falls silent or hangs. It combines the guest's
 // heartbeat (heartbeat.ts) with its other signs of life (hang-watch.ts).
 
-import type { Emit } from '../model/events.ts';
 import type { VmId } from '../model/ids.ts';
-import type { Timings } from '../model/limits.ts';
 import { type DiskSpec, imagesOf, isObjectDisk, pathDisks, rbdDisks } from '../model/vm/vm.ts';
-import type { Clock } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
 import { slowdownOf } from '../ports/hypervisor/cpu-share.ts';
-import type { Jobs } from '../ports/jobs.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import { HangWatch } from './hang-watch.ts';
@@ -19,20 +15,18 @@ export interface GuestWatch {
   readonly hang: HangWatch;
 }
 
-export function watchGuest(options: {
+interface WatchOptions extends Pick<RunnerContext, 'clock' | 'jobs' | 'timings' | 'emit'> {
   readonly vm: { readonly vm: VmId; readonly name: string };
-  readonly clock: Clock;
-  readonly jobs: Jobs;
-  readonly timings: Timings;
   readonly isRunning: () => boolean;
   readonly guest: () => Guest | null;
   readonly activity: () => Promise<DiskActivity | null>;
   /** See `ServiceWatch.isPassing`. */
   readonly isServing: () => boolean;
-  readonly emit: Emit;
   /** Called when the guest's row in the VM list has changed. */
   readonly changed: () => void;
-}): GuestWatch {
+}
+
+export function watchGuest(options: WatchOptions): GuestWatch {
   const { vm, clock, jobs, timings, isRunning, guest, activity, emit, changed } = options;
   const stalledMs = (): number => guest()?.stalls.totalMs ?? 0;
   const signsOfLife = async (): Promise<DiskActivity | null> => {

@@ -12,9 +12,10 @@
 // are usually told to wait before they reboot.
 
 import type { VmId } from '../model/ids.ts';
-import { type Clock, pause } from '../ports/clock.ts';
+import type { Environment } from '../peer/environment.ts';
+import { pause } from '../ports/clock.ts';
 import type { DiskActivity } from '../ports/guests.ts';
-import type { Job, Jobs } from '../ports/jobs.ts';
+import type { Job } from '../ports/jobs.ts';
 
 /** Number of polls within `hungAfterMs`. */
 const polls = 6;
@@ -26,10 +27,8 @@ const panicQuietMs = 15_000;
 /** Heartbeats from before a panic may be read this much later than its report. */
 const lateHeartbeatMs = 5000;
 
-interface HangWatchOptions {
+interface HangWatchOptions extends Pick<Environment, 'clock' | 'jobs'> {
   readonly vm: VmId;
-  readonly clock: Clock;
-  readonly jobs: Jobs;
   readonly hungAfterMs: number;
   /** The guest's disk requests and frames together; null if that is unknown now. */
   readonly activity: () => Promise<DiskActivity | null>;

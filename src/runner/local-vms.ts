@@ -161,7 +161,7 @@ export class LocalVms {
 
   /** Creates an entry that is not in the table yet. */
   newEntry(vm: VmId, name: string, epoch: Epoch, state: GuestState): LocalVm {
-    const { storage, clock, log, emit, timings } = this.#context;
+    const { storage, log } = this.#context;
     const changed = () => this.changed(entry);
     const life = new LifeCycle(name, state, log, () => {
       entry.service.guestChanged();
@@ -175,11 +175,8 @@ export class LocalVms {
       },
     };
     const watch = watchGuest({
-      clock,
-      jobs: this.#context.jobs,
-      emit,
+      ...this.#context,
       changed,
-      timings,
       vm: named,
       isRunning: () => life.is('running') && entry.guest?.stalls.current.length === 0,
       guest: () => entry.guest,

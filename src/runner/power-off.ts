@@ -1,20 +1,17 @@
 // Shuts guests down at a user's request, for a power-off or a reboot: ACPI first, and a kill after the grace period.
 // Concurrent requests for one VM join the shutdown in progress. power-off-recorder.ts makes a power-off durable.
 
-import { HoldfastError, isError } from '../model/errors.ts';
+import { HoldfastError, ifError, isError } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import { shutdownGraceOf } from '../model/vm/shutdown-grace.ts';
 import type { LockOptions } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
-import { isSuperseded, type LocalVm, type LocalVms } from './local-vms.ts';
-import { lockToKeepOff, type PowerOffRecorder } from './power-off-recorder.ts';
-import { powerOffGuest, type Teardown } from './teardown.ts';
+import { isSuperseded, type LocalVm } from './local-vms.ts';
+import type { SharedParts } from './parts.ts';
+import { lockToKeepOff } from './power-off-recorder.ts';
+import { powerOffGuest } from './teardown.ts';
 
-interface Parts {
-  readonly vms: LocalVms;
-  readonly teardown: Teardown;
-  readonly recorder: PowerOffRecorder;
-}
+type Parts = Pick<SharedParts, 'vms' | 'teardown' | 'recorder'>;
 
 export class PowerOff {
   readonly #context: RunnerContext;
@@ -171,9 +168,7 @@ export class PowerOff {
     await this.#markReboot(entry, false);
     await shutdown;
     if (this.#parts.vms.has(entry.vm)) return; // the power-off is being recorded
-    await this.#keepOff(entry.vm).catch((error: unknown) => {
-      if (!isError(error, 'not-running')) throw error;
-    });
+    await this.#keepOff(entry.vm).catch(ifError('not-running', undefined));
   }
 
   /** Tells a later daemon whether the guest's exit is part of a reboot. */

@@ -89,23 +89,17 @@ function createSharedParts(context: RunnerContext) {
   const writers = new ImageWriters(context);
   const tracker = new ChangeTracker(context);
   const pathFence = new PathFence(context, vms);
-  const teardown = new Teardown(context, vms, writers, tracker, pathFence);
+  const teardown = new Teardown(context, { vms, writers, tracker, pathFence });
   const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
   const fencing = new Fencing(context, vms, teardown);
   pathFence.onSuperseded = (vm, epoch) => fencing.superseded(vm, epoch);
   const backendOf = createBackendOf(context, writers);
-  const disks = new GuestDisks(context, { vms, teardown, backendOf, pathFence });
+  const base = { vms, operations, writers, tracker, pathFence, teardown, recorder, fencing };
+  const disks = new GuestDisks(context, { ...base, backendOf });
   const garbage = new MoveGarbage(context, vms, backendOf);
   garbage.onSwept = (entry) => disks.followRecord(entry);
   const diskSets = new DiskSets(context, garbage, backendOf);
-  const guestEvents = new GuestEvents(context, {
-    vms,
-    teardown,
-    fencing,
-    recorder,
-    disks,
-    tracker,
-  });
+  const guestEvents = new GuestEvents(context, { ...base, disks });
   const pathIdentities = new PathIdentities(context);
   const admission = new Admission(context, {
     vms,
@@ -115,19 +109,12 @@ function createSharedParts(context: RunnerContext) {
     hasLeft: () => fencing.hasLeft,
   });
   return {
-    vms,
-    operations,
-    writers,
-    pathFence,
+    ...base,
     backendOf,
-    teardown,
-    fencing,
     disks,
     garbage,
     diskSets,
     guestEvents,
-    tracker,
-    recorder,
     admission,
     pathIdentities,
     repositoryProbes,
@@ -140,7 +127,7 @@ function createSharedParts(context: RunnerContext) {
 
 function createParts(context: RunnerContext) {
   const shared = createSharedParts(context);
-  const { operations, writers, backendOf, garbage, diskSets } = shared;
+  const { writers, backendOf, garbage, diskSets } = shared;
   const prestartedGuests = new PrestartedGuests(context, shared);
   const imageSnapshots = new ImageSnapshots(context, writers);
   const snapshots: Snapshots = new Snapshots(context, {
@@ -153,23 +140,10 @@ function createParts(context: RunnerContext) {
   });
   const starter = new Starter(context, { ...shared, snapshots, prestartedGuests });
   const diskMoves = new DiskMoves(context, shared);
-  const diskResizes = new DiskResizes(context, operations, backendOf, diskSets);
+  const diskResizes = new DiskResizes(context, shared);
   const captures = new Captures(context, { ...shared, snapshots, imageSnapshots });
   const suspensions = new Suspensions(context, shared);
   const liveRestores = new LiveRestores(context, { ...shared, snapshots });
-  const adopter = new Adopter(context, {
-    liveRestores,
-    ...shared,
-    captures,
-    suspensions,
-    snapshots,
-    diskMoves,
-    sweeps: [...garbage.sweeps(), ...diskResizes.sweeps(), ...snapshots.sweeps()],
-  });
-  const powerOff = new PowerOff(context, shared);
-  const control = createGuestControl(context, { ...shared, starter, powerOff });
-  const outgoing = new OutgoingMigrations(context, shared);
-  const incoming = new IncomingMigrations(context, { ...shared, prestartedGuests });
   const features = {
     prestartedGuests,
     diskMoves,
@@ -179,6 +153,12 @@ function createParts(context: RunnerContext) {
     captures,
     liveRestores,
   };
+  const sweeps = [...garbage.sweeps(), ...diskResizes.sweeps(), ...snapshots.sweeps()];
+  const adopter = new Adopter(context, { ...shared, ...features, sweeps });
+  const powerOff = new PowerOff(context, shared);
+  const control = createGuestControl(context, { ...shared, starter, powerOff });
+  const outgoing = new OutgoingMigrations(context, shared);
+  const incoming = new IncomingMigrations(context, { ...shared, prestartedGuests });
   return { ...shared, features, starter, adopter, powerOff, control, outgoing, incoming };
 }
 

@@ -7,30 +7,20 @@ import type { LocalVm } from './local-vms.ts';
 
 const timeoutMs = 60_000;
 
-export class SettleTimeout {
-  readonly #context: RunnerContext;
-  readonly #entry: LocalVm;
-  #sinceMs: number;
+/** Returns whether the timeout has passed. Call that after each failed attempt, with `isExcused` if the failure has another known cause. */
+export function settleTimeout(context: RunnerContext, entry: LocalVm) {
+  let sinceMs = context.clock.now();
   /** Ceph has passed a full probe before the latest attempt. */
-  #hasCephAnswered = false;
-
-  constructor(context: RunnerContext, entry: LocalVm) {
-    this.#context = context;
-    this.#entry = entry;
-    this.#sinceMs = context.clock.now();
-  }
-
-  /** Whether the timeout has passed. Call it after each failed attempt, with `isExcused` if the failure has another known cause. */
-  async hasPassed(isExcused = false): Promise<boolean> {
-    const [context, entry] = [this.#context, this.#entry];
+  let hasCephAnswered = false;
+  return async (isExcused = false): Promise<boolean> => {
     if (!isExcused && entry.guest?.state !== 'paused' && !waitsForCeph(context, entry)) {
-      if (context.clock.now() - this.#sinceMs <= timeoutMs) return false;
-      if (this.#hasCephAnswered) return true;
-      this.#hasCephAnswered = !(await mayWaitForCeph(context, entry));
-      if (this.#hasCephAnswered) return false;
+      if (context.clock.now() - sinceMs <= timeoutMs) return false;
+      if (hasCephAnswered) return true;
+      hasCephAnswered = !(await mayWaitForCeph(context, entry));
+      if (hasCephAnswered) return false;
     }
-    this.#sinceMs = context.clock.now();
-    this.#hasCephAnswered = false;
+    sinceMs = context.clock.now();
+    hasCephAnswered = false;
     return false;
-  }
+  };
 }

@@ -45,25 +45,20 @@ export interface Kill {
   readonly evidence: string;
 }
 
+interface Parts {
+  readonly vms: LocalVms;
+  readonly writers: ImageWriters;
+  readonly tracker: ChangeTracker;
+  readonly pathFence: PathFence;
+}
+
 export class Teardown {
   readonly #context: RunnerContext;
-  readonly #vms: LocalVms;
-  readonly #writers: ImageWriters;
-  readonly #tracker: ChangeTracker;
-  readonly #pathFence: PathFence;
+  readonly #parts: Parts;
 
-  constructor(
-    context: RunnerContext,
-    vms: LocalVms,
-    writers: ImageWriters,
-    tracker: ChangeTracker,
-    pathFence: PathFence,
-  ) {
-    this.#pathFence = pathFence;
-    this.#tracker = tracker;
+  constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
-    this.#vms = vms;
-    this.#writers = writers;
+    this.#parts = parts;
   }
 
   /** `locked`: the epoch of the lock to release; null if none was taken. */
@@ -72,7 +67,7 @@ export class Teardown {
     const stamping = this.noteClientsEnded(entry);
     if (stamping !== null) await stamping;
     if (locked !== null) await this.releaseLock(entry, locked);
-    this.#vms.remove(entry);
+    this.#parts.vms.remove(entry);
   }
 
   /** Call it when the guest's process is gone. The result is the work that comes before the release of the lock, if there is
@@ -80,9 +75,9 @@ export class Teardown {
   noteClientsEnded(entry: LocalVm): Promise<unknown> | null {
     const { vm, epoch, exit } = entry;
     const state = exit === 'clean' ? 'idle' : 'killed';
-    void this.#writers.ended(vm, (client) => client.epoch === epoch, state);
-    const stamping = this.#tracker.stampImages(entry);
-    const unlisting = this.#pathFence.ended(entry);
+    void this.#parts.writers.ended(vm, (client) => client.epoch === epoch, state);
+    const stamping = this.#parts.tracker.stampImages(entry);
+    const unlisting = this.#parts.pathFence.ended(entry);
     return unlisting === null ? stamping : Promise.all([stamping, unlisting]);
   }
 
@@ -110,6 +105,6 @@ export class Teardown {
   crashed(entry: LocalVm): void {
     if (entry.life.is('stopping')) return entry.onExit?.();
     if (!entry.life.become('stopping', 'its guest failed')) return;
-    this.#vms.step(entry, 'teardown after a crash', () => this.run(entry, entry.epoch));
+    this.#parts.vms.step(entry, 'teardown after a crash', () => this.run(entry, entry.epoch));
   }
 }

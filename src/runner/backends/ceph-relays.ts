@@ -4,15 +4,12 @@
 import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
 import { isImageOf } from '../../model/storage/backing.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
-import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { runnerService } from '../../model/vm/vm.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
-import type { RunnerContext } from '../context.ts';
+import { moveStateIn, type RunnerContext } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
 import type { RelayName } from './backend.ts';
 import { PatientClient } from './patient-client.ts';
@@ -35,7 +32,7 @@ export async function openRelay(
   const { vm, epoch } = entry;
   const use = (): RelayUse => {
     if (!entry.relays.has(id)) return 'closed';
-    const { spares } = readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
+    const { spares } = moveStateIn(storage, vm);
     return spares.some((spare) => spare.id === id) ? 'copy' : 'disk';
   };
   const openAfter = (isFormer: (client: CephClient) => boolean): Promise<OpenImage> =>

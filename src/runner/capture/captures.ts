@@ -9,15 +9,12 @@ import { backoffMs } from '../../model/primitives/backoff.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
-import type { BackendOf } from '../backends/backend.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
 import { CaptureChanges } from '../changes/capture-changes.ts';
-import type { ChangeTracker } from '../changes/tracker.ts';
 import type { RunnerContext } from '../context.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { LocalVm } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
-import type { Operations } from '../operations/operations.ts';
 import { stallOf } from '../operations/readiness.ts';
+import type { SharedParts } from '../parts.ts';
 import type { ImageSnapshots } from '../snapshots/image-snapshots.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
@@ -35,12 +32,8 @@ const operationFor = {
   copied: 'diskCopy',
 } as const;
 
-interface Parts {
-  readonly vms: LocalVms;
-  readonly operations: Operations;
-  readonly backendOf: BackendOf;
-  readonly writers: ImageWriters;
-  readonly tracker: ChangeTracker;
+interface Parts
+  extends Pick<SharedParts, 'vms' | 'operations' | 'backendOf' | 'writers' | 'tracker'> {
   readonly snapshots: Pick<Snapshots, 'hold' | 'chains'>;
   readonly imageSnapshots: ImageSnapshots;
 }

@@ -1,6 +1,7 @@
 // The RBD snapshots that a capture takes for a linked clone. They belong to a snapshot of the VM that has no layers, and
 // never leaves the state `creating`. So after any interruption it is removed like every other unfinished snapshot.
 
+import { mapValues } from 'es-toolkit/object';
 import { presentSizes } from '../../model/snapshots/disk-history.ts';
 import { newSnapshot, withoutSnapshot } from '../../model/snapshots/edits.ts';
 import {
@@ -51,9 +52,7 @@ export class LinkSnapshot {
     const { activeSpec, spec, revision: id } = viewOf(context, held.vm);
     const name = rbdSnapshotName(held.vm, id);
     this.parents = Object.fromEntries(disks.map((disk) => [disk.name, parentAt(disk, name)]));
-    const sizes = Object.keys(presentSizes(spec)).map(
-      (disk) => [disk, this.parents[disk]?.sizeBytes ?? null] as const,
-    );
+    const sizes = mapValues(presentSizes(spec), (_, disk) => this.parents[disk]?.sizeBytes ?? null);
     this.#snapshot = newSnapshot(
       activeSpec,
       { name: `clone-${id}`, description: 'Temporary, for a linked clone' },
@@ -61,7 +60,7 @@ export class LinkSnapshot {
         id,
         createdAtMs: context.clock.wallTime(),
         guest: held.running === null ? 'off' : 'running',
-        disks: Object.fromEntries(sizes),
+        disks: sizes,
         isForClone: true,
       },
     );

@@ -8,31 +8,24 @@ import type { StorageCatalog } from '../../storage/api/storage.ts';
 
 const freshForMs = 10_000;
 
-export class ImageIndex {
-  readonly #catalog: Pick<StorageCatalog, 'vms'>;
-  readonly #clock: Clock;
-  #images = new Map<string, string[]>();
-  #readAtMs = Number.NEGATIVE_INFINITY;
+export function imageIndex(catalog: Pick<StorageCatalog, 'vms'>, clock: Clock) {
+  let images = new Map<string, string[]>();
+  let readAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(catalog: Pick<StorageCatalog, 'vms'>, clock: Clock) {
-    this.#catalog = catalog;
-    this.#clock = clock;
-  }
-
-  of(storage: string): readonly string[] {
-    if (this.#clock.now() - this.#readAtMs >= freshForMs) this.#read();
-    return this.#images.get(storage) ?? [];
-  }
-
-  #read(): void {
-    this.#readAtMs = this.#clock.now();
-    this.#images = new Map();
-    for (const { spec, lifecycle } of this.#catalog.vms()) {
+  function read(): void {
+    readAtMs = clock.now();
+    images = new Map();
+    for (const { spec, lifecycle } of catalog.vms()) {
       // A base image of the library that is missing is filled again at its next use.
       if (lifecycle !== 'ready' || spec.libraryImage !== undefined) continue;
       for (const { storage, image } of rbdDisks(spec.disks ?? [])) {
-        append(this.#images, storage, image);
+        append(images, storage, image);
       }
     }
   }
+
+  return (storage: string): readonly string[] => {
+    if (clock.now() - readAtMs >= freshForMs) read();
+    return images.get(storage) ?? [];
+  };
 }

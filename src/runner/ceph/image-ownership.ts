@@ -1,7 +1,7 @@
 // Which VM owns an RBD image, by the image's own metadata. The VM's lock keeps apart the hosts of one cluster; this keeps
 // apart two clusters that share a pool. The other half of the protocol is manager/data/ceph/take-over.ts.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, ifError } from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import {
   claimEntry,
@@ -107,10 +107,7 @@ export async function removeStraySnapshots(
   vm: VmId,
   isStray: (id: number) => boolean,
 ): Promise<void> {
-  const names = await provider.snapshots(image).catch((error: unknown) => {
-    if (isError(error, 'unknown-object')) return [];
-    throw error;
-  });
+  const names = await provider.snapshots(image).catch(ifError('unknown-object', []));
   for (const name of names) {
     const id = rbdSnapshotId(vm, name);
     if (id !== null && isStray(id)) await provider.removeSnapshot(image, name);
@@ -125,10 +122,7 @@ export async function releaseImage(
   vm: VmId,
   snapshots: readonly string[] = [],
 ): Promise<void> {
-  const metadata = await ownMetadata(provider, image).catch((error: unknown) => {
-    if (isError(error, 'unknown-object')) return {};
-    throw error;
-  });
+  const metadata = await ownMetadata(provider, image).catch(ifError('unknown-object', {}));
   const isOurs = !isOwnedByOther(metadata, vm);
   const own = isBase === true ? [baseSnapshot] : snapshots;
   for (const name of isOurs ? own : []) await provider.removeSnapshot(image, name);

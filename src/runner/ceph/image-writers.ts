@@ -16,12 +16,11 @@ import {
   isLiveWriter,
   readClients,
 } from '../../model/storage/clients.ts';
-import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { isRbdDisk, isRemovedDisk, rbdDisks, runnerService } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
-import type { RunnerContext } from '../context.ts';
+import { moveStateIn, type RunnerContext } from '../context.ts';
 import { ImageFence } from './image-fence.ts';
 
 /** Ceph drops the watch of a client that is silent for 30 s. A list that is taken later may lack the guest's client. */
@@ -70,7 +69,7 @@ export class ImageWriters {
     // The target of an interrupted disk move is never used, and is fenced before its removal.
     // So is a disk that only snapshots have, also before a revert.
     const targets = [
-      ...readMoveState(this.#value(vm, diskMovesKey)).spares.flatMap(({ disk, keepsImage }) =>
+      ...moveStateIn(this.#context.storage, vm).spares.flatMap(({ disk, keepsImage }) =>
         keepsImage ? [] : disk,
       ),
       ...(this.#context.storage.vm(vm)?.spec.disks.filter(isRemovedDisk) ?? []),
@@ -301,8 +300,8 @@ export class ImageWriters {
     return this.#context.storage.vmIds().some((vm) => vm !== own && lists(vm));
   }
 
-  #value(vm: VmId, key = cephClientsKey): JsonValue {
-    return knownValue(this.#context.storage, runnerService, key, vm);
+  #value(vm: VmId): JsonValue {
+    return knownValue(this.#context.storage, runnerService, cephClientsKey, vm);
   }
 
   /** Returns whether the record is known to have the change. */

@@ -1,7 +1,7 @@
 // Protects the guest of a linked disk's parent. To remove or flatten a snapshot's last child, librbd takes the parent's exclusive
 // lock. It breaks the lock of a guest that has lost its watch in a stall, and that guest's writes may then wait for ever.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, ifError } from '../../model/errors.ts';
 import { cephClientsKey, isLiveWriter, readClients } from '../../model/storage/clients.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import type { ImageProvider } from '../../ports/disk-provider.ts';
@@ -16,10 +16,7 @@ export async function assertParentGuestWatches(
   provider: ImageProvider,
   image: string,
 ): Promise<void> {
-  const owner = await provider.silentParentOwner(image).catch((error: unknown) => {
-    if (isError(error, 'unknown-object')) return null;
-    throw error;
-  });
+  const owner = await provider.silentParentOwner(image).catch(ifError('unknown-object', null));
   if (owner === null) return;
   const parent = knownValues(storage, runnerService, cephClientsKey).find(({ value }) =>
     readClients(value).some((client) => client.address === owner && isLiveWriter(client)),

@@ -6,20 +6,20 @@ import type { PoolSurvey } from '../../model/storage-problem.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { Job } from '../../ports/jobs.ts';
 import type { RunnerContext } from '../context.ts';
-import { ImageIndex } from './image-index.ts';
+import { imageIndex } from './image-index.ts';
 
 const intervalMs = 30_000;
 /** Every list of VMs that the host sends names the missing images. */
 const maxMissing = 64;
 
 export function watchPools({ cephPools, storage, clock, jobs }: RunnerContext): void {
-  const index = new ImageIndex(storage, clock);
+  const imagesIn = imageIndex(storage, clock);
 
   /** A call that fails leaves its last finding as it is. */
   async function survey(name: string, last: PoolSurvey = {}): Promise<void> {
     const provider = cephPools.provider(name);
     // Before the list: an image exists before a VM's definition names it.
-    const wanted = index.of(name);
+    const wanted = imagesIn(name);
     const [missing = [], nearlyFull] = await Promise.all([
       provider.list().then(
         (listed) => missingOf(wanted, listed),

@@ -4,17 +4,12 @@ import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import { isRbdDisk } from '../../model/vm/vm.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { CephPools } from '../ceph-pools.ts';
+import type { RunnerContext } from '../context.ts';
 import { ImageFence } from './image-fence.ts';
 import { releaseImage } from './image-ownership.ts';
 import { assertParentGuestWatches, type VmRecords } from './parent-guest.ts';
 
-interface Parts {
-  readonly cephPools: CephPools;
-  readonly clock: Clock;
-  readonly log: Log;
+interface Parts extends Pick<RunnerContext, 'cephPools' | 'clock' | 'log'> {
   readonly storage: VmRecords;
 }
 

@@ -2,12 +2,10 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { OperationRule } from '../../model/operations/conflicts.ts';
-import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { type ImageProblem, stallsGuests } from '../../model/storage-problem.ts';
-import { type DiskSpec, imagesOf, runnerService } from '../../model/vm/vm.ts';
+import { type DiskSpec, imagesOf } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
-import type { RunnerContext } from '../context.ts';
+import { moveStateIn, type RunnerContext } from '../context.ts';
 
 export type Drain = Pick<OperationRule, 'drains' | 'freesPool'>;
 
@@ -41,7 +39,7 @@ function disksInGuest(
 ): readonly DiskSpec[] {
   const disks = storage.vm(vm)?.spec.disks ?? [];
   if (operation === null && guest?.blockCopy?.last?.isSettled !== false) return disks;
-  const { spares } = readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
+  const { spares } = moveStateIn(storage, vm);
   return [...disks, ...spares.flatMap(({ disk, role }) => (role === 'binned' ? [] : disk))];
 }
 

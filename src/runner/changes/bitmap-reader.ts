@@ -65,12 +65,8 @@ export class BitmapReader {
     // The tracks share their file, and each attempt to load it may wait for a silent device or host.
     const loads = new Map<string, ReturnType<Files['load']>>();
     const once: Files = {
-      load(_vm, file) {
-        const key = JSON.stringify(file);
-        const loaded = loads.get(key) ?? files.load(vm, file);
-        loads.set(key, loaded);
-        return loaded;
-      },
+      load: (_vm, file) =>
+        loads.getOrInsertComputed(JSON.stringify(file), () => files.load(vm, file)),
     };
     for (const track of tracks) {
       for (const changes of await earlierChanges(once, vm, track)) {

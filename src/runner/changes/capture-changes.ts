@@ -15,20 +15,17 @@ import {
   withTrack,
 } from '../../model/capture/tracks.ts';
 import { isError } from '../../model/errors.ts';
-import type { Epoch, VmId } from '../../model/ids.ts';
 import { type DiskSpec, hardDisks, isObjectDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import { captureBitmap, type DirtyBitmaps } from '../../ports/capture/dirty-bitmaps.ts';
 import type { Guest } from '../../ports/guests.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
+import type { LockedVm } from '../ceph/image-writers.ts';
 import { earlierChanges } from './bitmap-reader.ts';
 import type { DiskChanges } from './changes-format.ts';
 import { stampOf } from './image-stamps.ts';
 import type { ChangeTracker } from './tracker.ts';
 
-interface Subject {
-  readonly vm: VmId;
-  readonly name: string;
-  readonly epoch: Epoch;
+interface Subject extends LockedVm {
   /** Null: the VM is off. */
   readonly guest: Guest | null;
   readonly consumer: string;

@@ -1,6 +1,7 @@
 // Lets tracks cover an RBD image while its VM is off. Other programs can write to an image without the VM's lock, so a track
 // has the image's stamp, and counts only while that is unchanged. See docs/internals/protocols/changed-blocks.md.
 
+import { mapValues } from 'es-toolkit/object';
 import { type Track, withDisks } from '../../model/capture/tracks.ts';
 import type { VmId } from '../../model/ids.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
@@ -35,11 +36,10 @@ export async function stamped(
 ): Promise<Track[]> {
   const stamps = await stampsOf(context, vm, tracks);
   return tracks.map((track) => {
-    const disks = Object.entries(track.disks).map(([name, disk]) => {
-      const stamp = stamps.get(name) ?? null;
-      return [name, disk.stamp === undefined ? disk : { ...disk, stamp }] as const;
-    });
-    return { ...track, disks: Object.fromEntries(disks) };
+    const disks = mapValues(track.disks, (disk, name) =>
+      disk.stamp === undefined ? disk : { ...disk, stamp: stamps.get(name) ?? null },
+    );
+    return { ...track, disks };
   });
 }
 

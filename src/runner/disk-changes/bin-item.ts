@@ -3,19 +3,15 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { isImageOf } from '../../model/storage/backing.ts';
 import { requireItem, sparesOf } from '../../model/storage/disk-items.ts';
-import { type DiskItem, diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
-import { isRbdDisk, isRemovedDisk, runnerService } from '../../model/vm/vm.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
+import type { DiskItem } from '../../model/storage/disk-move.ts';
+import { isRbdDisk, isRemovedDisk } from '../../model/vm/vm.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import { assertAdoptable } from '../ceph/image-ownership.ts';
 import type { ImageWriters, LockedVm } from '../ceph/image-writers.ts';
-import { type RunnerContext, viewOf } from '../context.ts';
-
-const stateOf = ({ storage }: RunnerContext, { vm }: LockedVm) =>
-  readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
+import { moveStateIn, type RunnerContext, viewOf } from '../context.ts';
 
 export function itemOf(context: RunnerContext, held: LockedVm, id: string): DiskItem {
-  return requireItem(stateOf(context, held), id);
+  return requireItem(moveStateIn(context.storage, held.vm), id);
 }
 
 /** Throws unless all of the item is there. Its images' former clients are fenced, because no start has done that since. */
@@ -28,7 +24,7 @@ export async function prepareReturn(
   const { storage, cephPools, clock } = context;
   const obstacle = storage.bin.diskItem(held.vm, item.mark.id)?.obstacle ?? null;
   if (obstacle !== null) throw new HoldfastError('inaccessible', obstacle);
-  const spares = sparesOf(stateOf(context, held), item);
+  const spares = sparesOf(moveStateIn(context.storage, held.vm), item);
   const retired = viewOf(context, held.vm).spec.disks.filter(
     (disk) => isRemovedDisk(disk) && disk.name in (item.tops ?? {}),
   );

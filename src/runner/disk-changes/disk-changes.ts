@@ -28,34 +28,23 @@ import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
 import { type BinChange, type KeptDisks } from '../../storage/api/disk-moves.ts';
 import type { DiskChanger, FillDisk } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
-import { type ImageWriters } from '../ceph/image-writers.ts';
 import { type RunnerContext, viewOf } from '../context.ts';
-import type { GuestDisks } from '../guest-disks.ts';
-import type { LocalVms } from '../local-vms.ts';
-import { explained } from '../operations/explained.ts';
+import { explainedChange } from '../operations/explained.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
-import type { Operations } from '../operations/operations.ts';
 import { identityProblem } from '../path-identities.ts';
 import { closeRelays } from '../teardown.ts';
 import { itemOf, prepareReturn } from './bin-item.ts';
-import { type DiskSets, isNewImage } from './disk-set.ts';
+import { isNewImage } from './disk-set.ts';
 import { fillTarget } from './fill.ts';
 import { IsoChanges, needsStop } from './iso-changes.ts';
+import type { DiskParts } from './parts.ts';
 
 const pollMs = 100;
 /** A guest that is booting misses the request to release a disk. */
 const askAgainMs = 5000;
 const releaseTimeoutMs = 30_000;
 
-interface Parts {
-  readonly vms: LocalVms;
-  readonly operations: Operations;
-  readonly backendOf: BackendOf;
-  readonly disks: GuestDisks;
-  readonly diskSets: DiskSets;
-  readonly writers: ImageWriters;
-}
+type Parts = Pick<DiskParts, 'vms' | 'operations' | 'backendOf' | 'disks' | 'diskSets' | 'writers'>;
 
 interface Running extends RunningGuest {
   readonly hotplug: DiskHotplug;
@@ -83,7 +72,7 @@ export class DiskChanges implements DiskChanger {
     content?: FillDisk | LinkParent,
   ): Promise<AddedDisk> {
     const [fill, parent] = typeof content === 'function' ? [content] : [undefined, content];
-    return this.#run(vm, 'diskAdd', control, 'Cannot add a disk to VM ', async (held) => {
+    return this.#run(vm, 'diskAdd', control, 'Cannot add a disk to', async (held) => {
       const { self, emit } = this.#context;
       const disk = linkedTo(await this.#named(held, wanted), parent);
       await check();
@@ -118,7 +107,7 @@ export class DiskChanges implements DiskChanger {
     check: () => void,
     { keep, purge }: Disposal = {},
   ): Promise<void> {
-    return this.#run(vm, 'diskRemove', control, `Cannot remove ${name} from VM `, async (held) => {
+    return this.#run(vm, 'diskRemove', control, `Cannot remove ${name} from`, async (held) => {
       const { spec } = viewOf(this.#context, vm);
       const isRemoved = spec.disks.some((disk) => disk.name === name && isRemovedDisk(disk));
       check();
@@ -137,7 +126,7 @@ export class DiskChanges implements DiskChanger {
   }
 
   bringBack(vm: VmId, id: string, control: Control): Promise<AddedDisk> {
-    const what = 'Cannot bring the disk back to VM ';
+    const what = 'Cannot bring the disk back to';
     return this.#run(vm, 'diskReturn', control, what, async (held) => {
       const { diskSets, writers } = this.#parts;
       const item = itemOf(this.#context, held, id);
@@ -165,7 +154,7 @@ export class DiskChanges implements DiskChanger {
     fill: FillDisk,
     { keep, purge }: Disposal = {},
   ): Promise<void> {
-    return this.#run(vm, 'restore', control, 'Cannot replace the disks of VM ', async (held) => {
+    return this.#run(vm, 'restore', control, 'Cannot replace the disks of', async (held) => {
       const { backendOf, diskSets } = this.#parts;
       withReplacedDisks(viewOf(this.#context, vm).spec, replacement); // throws before anything is copied
       const replaces = replacement.disks.map(({ name }) => name);
@@ -194,13 +183,13 @@ export class DiskChanges implements DiskChanger {
     control: Control,
     fill: FillDisk,
   ): Promise<boolean> {
-    return this.#run(vm, 'cdromInsert', control, 'Cannot insert the ISO image into VM ', (held) =>
+    return this.#run(vm, 'cdromInsert', control, 'Cannot insert the ISO image into', (held) =>
       new IsoChanges(this.#context, this.#parts, held).insert(iso, fill),
     );
   }
 
   eject(vm: VmId, drive: CdromName, control: Control): Promise<void> {
-    return this.#run(vm, 'cdromEject', control, 'Cannot eject the ISO image of VM ', (held) => {
+    return this.#run(vm, 'cdromEject', control, 'Cannot eject the ISO image of', (held) => {
       held.commit();
       return new IsoChanges(this.#context, this.#parts, held).eject(drive);
     });
@@ -219,10 +208,7 @@ export class DiskChanges implements DiskChanger {
         this.#withHotplug(it, work),
       );
     } catch (error) {
-      const subject = isError(error, 'outcome-unknown')
-        ? 'The disks may or may not have changed in VM '
-        : what;
-      const failure = explained(error, subject + name);
+      const failure = explainedChange(error, what, name);
       this.#context.log.info(failure.message, { vm });
       throw failure;
     }

@@ -1,15 +1,13 @@
 // Serves a new disk to the client that imports its content, before it becomes a disk of its VM.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
-import { runnerService } from '../../model/vm/vm.ts';
+import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import { unlessObstacle } from '../../ports/clock.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { FillDisk } from '../api.ts';
 import type { BackendOf, OpenTarget } from '../backends/backend.ts';
 import { writeMetered } from '../backends/metered-writes.ts';
-import type { RunnerContext } from '../context.ts';
+import { moveStateIn, type RunnerContext } from '../context.ts';
 import type { Operation } from '../operations/held.ts';
 
 /** Another host's sweep, begun while the lock was free, may have made the target garbage. Writes to it then wait forever. */
@@ -18,7 +16,7 @@ export function abandonmentOf(
   { vm }: Operation,
   target: SpareDisk,
 ): HoldfastError | null {
-  const { spares } = readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
+  const { spares } = moveStateIn(storage, vm);
   const isTarget = spares.some(({ id, role }) => id === target.id && role === 'target');
   return isTarget ? null : new HoldfastError('conflict', 'it was abandoned; try again');
 }

@@ -8,12 +8,11 @@ import { assertNotReverting } from '../../model/snapshots/chain.ts';
 import { withObject } from '../../model/snapshots/edits.ts';
 import type { FirmwareEdit } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
-import type { Operations } from '../operations/operations.ts';
-import type { DiskSets } from './disk-set.ts';
+import type { DiskParts } from './parts.ts';
 
 export async function changeFirmware(
   { storage }: RunnerContext,
-  { operations, diskSets }: { readonly operations: Operations; readonly diskSets: DiskSets },
+  { operations, diskSets }: Pick<DiskParts, 'operations' | 'diskSets'>,
   vm: VmId,
   { objects, edit }: FirmwareEdit,
 ): Promise<void> {

@@ -3,11 +3,9 @@
 
 import type { VmId } from '../../model/ids.ts';
 import { allEnded } from '../../model/primitives/all-ended.ts';
-import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
-import { runnerService } from '../../model/vm/vm.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
+import { diskMovesKey, type SpareDisk } from '../../model/storage/disk-move.ts';
 import type { BackendOf } from '../backends/backend.ts';
-import type { RunnerContext } from '../context.ts';
+import { moveStateIn, type RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 
@@ -64,8 +62,8 @@ export class MoveGarbage {
   }
 
   #hasSpares(vm: VmId): boolean {
-    const state = knownValue(this.#context.storage, runnerService, diskMovesKey, vm);
-    return readMoveState(state).spares.some(({ role }) => role === 'target' || role === 'garbage');
+    const { spares } = moveStateIn(this.#context.storage, vm);
+    return spares.some(({ role }) => role === 'target' || role === 'garbage');
   }
 
   async #sweep(vm: VmId): Promise<void> {

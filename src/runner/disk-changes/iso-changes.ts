@@ -6,19 +6,13 @@ import { action, advise } from '../../model/facts/action.ts';
 import { withEmptyDrive, withIso } from '../../model/vm/drives.ts';
 import { type CdromName, cdromOf, type DiskSpec } from '../../model/vm/vm.ts';
 import type { FillDisk } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
-import type { GuestDisks } from '../guest-disks.ts';
 import { changeHardware } from '../local-vms.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
-import type { DiskSets } from './disk-set.ts';
 import { fillTarget } from './fill.ts';
+import type { DiskParts } from './parts.ts';
 
-interface Parts {
-  readonly backendOf: BackendOf;
-  readonly disks: GuestDisks;
-  readonly diskSets: DiskSets;
-}
+type Parts = Pick<DiskParts, 'backendOf' | 'disks' | 'diskSets'>;
 
 export class IsoChanges {
   readonly #context: RunnerContext;

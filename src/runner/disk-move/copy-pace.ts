@@ -11,34 +11,19 @@ const neededBytes = 64 * 1024;
 /** More than any copy writes in a second. */
 const wantedBytes = 2 ** 40;
 
-export class CopyPace {
-  readonly #space: StorageSpace;
-  readonly #clock: Clock;
-  readonly #object: ObjectId;
-  #last = { copiedBytes: 0, atMs: 0, bytesPerSecond: 0 };
+/** The limit in bytes per second until the next call. A grant is spread over a second, so a late call does no harm. */
+export type CopyPace = (copiedBytes: number) => number;
 
-  /** The object's space must be reserved. */
-  constructor(space: StorageSpace, clock: Clock, object: ObjectId) {
-    this.#space = space;
-    this.#clock = clock;
-    this.#object = object;
-  }
-
-  /** The limit in bytes per second until the next call. A grant is spread over a second, so a late call does no harm. */
-  next(copiedBytes: number): number {
-    const last = this.#last;
-    const atMs = this.#clock.now();
+/** The object's space must be reserved. */
+export function copyPace(space: StorageSpace, clock: Clock, object: ObjectId): CopyPace {
+  let last = { copiedBytes: 0, atMs: 0, bytesPerSecond: 0 };
+  return (copiedBytes) => {
+    const atMs = clock.now();
     // Progress beyond the limit was over zeros, which take no space.
     const mostBytes = (last.bytesPerSecond * (atMs - last.atMs)) / 1000 + stepBytes;
     const writtenBytes = Math.min(Math.max(0, copiedBytes - last.copiedBytes), mostBytes);
-    const request = {
-      object: this.#object,
-      neededBytes,
-      wantedBytes,
-      writtenBytes,
-      inFlightBytes: 0,
-    };
-    this.#last = { copiedBytes, atMs, bytesPerSecond: this.#space.grant(request) };
-    return this.#last.bytesPerSecond;
-  }
+    const request = { object, neededBytes, wantedBytes, writtenBytes, inFlightBytes: 0 };
+    last = { copiedBytes, atMs, bytesPerSecond: space.grant(request) };
+    return last.bytesPerSecond;
+  };
 }

@@ -13,23 +13,19 @@ import { type DiskSpec, isObjectDisk } from '../../model/vm/vm.ts';
 import type { BlockCopy } from '../../ports/hypervisor/block-copy.ts';
 import type { DiskMoveOrder, DiskMover } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
 import { explained } from '../operations/explained.ts';
 import { type Operation } from '../operations/held.ts';
-import type { Operations } from '../operations/operations.ts';
-import { LiveMoves, type LiveParts } from './live-moves.ts';
+import { LiveMoves } from './live-moves.ts';
 import { Move } from './move.ts';
-import { moveOffline, type OfflineParts } from './offline-move.ts';
-
-interface Parts extends LiveParts, OfflineParts {
-  readonly operations: Operations;
-}
+import { moveOffline } from './offline-move.ts';
 
 export class DiskMoves implements DiskMover {
   readonly #context: RunnerContext;
-  readonly #parts: Parts;
+  readonly #parts: DiskParts;
   readonly #live: LiveMoves;
 
-  constructor(context: RunnerContext, parts: Parts) {
+  constructor(context: RunnerContext, parts: DiskParts) {
     this.#context = context;
     this.#parts = parts;
     this.#live = new LiveMoves(context, parts);

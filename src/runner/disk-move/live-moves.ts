@@ -1,51 +1,38 @@
 // Copies disks of this host's guests to other storage, and resolves the moves that an earlier daemon has left. The safety
 // argument is in docs/internals/protocols/disk-move.md.
 
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, ifError, isError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { movedAt } from '../../model/storage/disk-move.ts';
 import { hardDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
-import type { BackendOf } from '../backends/backend.ts';
 import { waitsForCeph } from '../ceph/stall.ts';
 import type { RunnerContext } from '../context.ts';
-import type { MoveGarbage } from '../disk-changes/garbage.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
 import { killUnable } from '../kills.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { LocalVm } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
-import type { PathFence } from '../path-fence.ts';
-import { SettleTimeout } from '../settle-timeout.ts';
-import { closeRelays, type Teardown } from '../teardown.ts';
-import { CopyPace } from './copy-pace.ts';
+import { settleTimeout } from '../settle-timeout.ts';
+import { closeRelays } from '../teardown.ts';
+import { type CopyPace, copyPace } from './copy-pace.ts';
 import type { Move } from './move.ts';
 
 const pollMs = 200;
-
-export interface LiveParts {
-  readonly vms: LocalVms;
-  readonly backendOf: BackendOf;
-  readonly teardown: Teardown;
-  readonly garbage: MoveGarbage;
-  readonly pathFence: PathFence;
-}
 
 interface CopyingGuest extends RunningGuest {
   readonly blockCopy: BlockCopy;
 }
 
 /** QEMU is busy, and is asked again. */
-function ifBusy(error: unknown): null {
-  if (isError(error, 'timeout')) return null;
-  throw error;
-}
+const ifBusy = ifError('timeout', null);
 
 export class LiveMoves {
   readonly #context: RunnerContext;
-  readonly #parts: LiveParts;
+  readonly #parts: DiskParts;
 
-  constructor(context: RunnerContext, parts: LiveParts) {
+  constructor(context: RunnerContext, parts: DiskParts) {
     this.#context = context;
     this.#parts = parts;
   }
@@ -111,7 +98,7 @@ export class LiveMoves {
     // The target is open already, so this does not meter the guest's writes to it.
     const release =
       spare.object && storage.space.reserve({ objects: [spare.object.id] }, move.fail);
-    const pace = spare.object && new CopyPace(storage.space, clock, spare.object.id);
+    const pace = spare.object && copyPace(storage.space, clock, spare.object.id);
     scanned?.setScanned(true);
     await this.#copy(move, running, target, pace).finally(() => {
       release?.();
@@ -129,7 +116,7 @@ export class LiveMoves {
     pace: CopyPace | undefined,
   ): Promise<void> {
     move.assertWanted();
-    await blockCopy.start(move.source.name, move.id, target, pace?.next(0));
+    await blockCopy.start(move.source.name, move.id, target, pace?.(0));
     for (let isReady = false; !isReady;) {
       await pause(this.#context.clock, pollMs);
       move.assertWanted();
@@ -137,7 +124,7 @@ export class LiveMoves {
       if (progress === null) continue;
       move.operation.report(progress.copiedBytes, progress.totalBytes);
       // The guest is about to be held, and must not wait for a limit then.
-      const limit = progress.isReady ? null : pace?.next(progress.copiedBytes);
+      const limit = progress.isReady ? null : pace?.(progress.copiedBytes);
       const isSet =
         pace === undefined || (await blockCopy.limit(limit ?? null).catch(ifBusy)) !== null;
       isReady = progress.isReady && isSet && !waitsForCeph(this.#context, entry);
@@ -164,13 +151,13 @@ export class LiveMoves {
   /** Never rejects. False: the guest has ended, or is left to the next daemon. */
   async #settle(entry: LocalVm, blockCopy: BlockCopy, isCommitted: boolean): Promise<boolean> {
     const { clock } = this.#context;
-    const timeout = new SettleTimeout(this.#context, entry);
+    const hasTimedOut = settleTimeout(this.#context, entry);
     while (!this.#parts.vms.isClosed && entry.guest !== null && entry.guest.state !== 'exited') {
       try {
         await blockCopy.settle(isCommitted ? 'target' : 'source');
         return true;
       } catch (error) {
-        if (isError(error, 'conflict') || (await timeout.hasPassed())) {
+        if (isError(error, 'conflict') || (await hasTimedOut())) {
           this.#kill(entry, asHoldfastError(error));
           return false;
         }

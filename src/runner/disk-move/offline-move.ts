@@ -7,22 +7,15 @@ import type { BackendOf } from '../backends/backend.ts';
 import { servePath } from '../backends/path.ts';
 import { CaptureScope } from '../capture/scope.ts';
 import type { RunnerContext } from '../context.ts';
-import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { fillTarget } from '../disk-changes/fill.ts';
-import type { MoveGarbage } from '../disk-changes/garbage.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
 import { VmObjects } from '../snapshots/objects.ts';
 import type { Move } from './move.ts';
-
-export interface OfflineParts {
-  readonly backendOf: BackendOf;
-  readonly diskSets: DiskSets;
-  readonly garbage: MoveGarbage;
-}
 
 /** Resolves with whether the disk has moved. */
 export async function moveOffline(
   context: RunnerContext,
-  { backendOf, diskSets, garbage }: OfflineParts,
+  { backendOf, diskSets, garbage }: DiskParts,
   move: Move,
 ): Promise<boolean> {
   const { operation } = move;

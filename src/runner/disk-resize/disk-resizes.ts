@@ -8,12 +8,10 @@ import { diskResizeKey, type SizeChange } from '../../model/storage/disk-resize.
 import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { GrowableDisk } from '../../storage/api/disk-sizes.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
-import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
-import type { DiskSets } from '../disk-changes/disk-set.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
 import { explained } from '../operations/explained.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
-import type { Operations } from '../operations/operations.ts';
 import { pendingResize } from '../operations/readiness.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { VmObjects } from '../snapshots/objects.ts';
@@ -24,26 +22,18 @@ import { Resizer } from './resizer.ts';
 /** A partial replica that takes longer is completed by repair. */
 const secondCopyMs = 15_000;
 
+type Parts = Pick<DiskParts, 'operations' | 'backendOf' | 'diskSets'>;
 type Work<Result> = (resizer: Resizer) => Promise<Result>;
 
 export class DiskResizes {
   readonly #context: RunnerContext;
-  readonly #operations: Operations;
-  readonly #backendOf: BackendOf;
-  readonly #diskSets: DiskSets;
+  readonly #parts: Parts;
   /** The disks that are open for each stopped VM. */
   readonly #offline = new Map<VmId, Map<string, OpenDisks>>();
 
-  constructor(
-    context: RunnerContext,
-    operations: Operations,
-    backendOf: BackendOf,
-    diskSets: DiskSets,
-  ) {
-    this.#diskSets = diskSets;
+  constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
-    this.#operations = operations;
-    this.#backendOf = backendOf;
+    this.#parts = parts;
     // After a lapse the disk waits until the lease is valid again.
     context.storage.onLease({ lost: (vm) => void this.#closeOffline(vm) });
   }
@@ -61,7 +51,7 @@ export class DiskResizes {
         key: diskResizeKey,
         intervalMs: 3000,
         isPending: (vm) => pendingResize(storage, vm) !== null,
-        finish: (vm) => this.#operations.runIfIdle(vm, 'recovery', settle),
+        finish: (vm) => this.#parts.operations.runIfIdle(vm, 'recovery', settle),
       },
     ];
   }
@@ -79,7 +69,7 @@ export class DiskResizes {
         return resized;
       });
     };
-    return this.#operations.run(vm, 'diskResize', control, resize).catch((error: unknown) => {
+    return this.#parts.operations.run(vm, 'diskResize', control, resize).catch((error: unknown) => {
       throw hasBegun
         ? error
         : explained(error, `Cannot resize ${storage.vm(vm)?.name ?? vm}/${disk}`);
@@ -100,7 +90,8 @@ export class DiskResizes {
 
   async #with<Result>(operation: Operation, disk: string, work: Work<Result>): Promise<Result> {
     const { running } = operation;
-    const held = { ...operation, objects: new VmObjects(this.#context, this.#diskSets, operation) };
+    const objects = new VmObjects(this.#context, this.#parts.diskSets, operation);
+    const held = { ...operation, objects };
     if (running !== null) return work(this.#ofGuest(held, running));
     try {
       return await this.#withoutGuest(held, disk, work);
@@ -110,7 +101,7 @@ export class DiskResizes {
   }
 
   #ofGuest(locked: SnapshotVm, { entry, guest, disks }: RunningGuest): Resizer {
-    return new Resizer(this.#context, this.#backendOf, {
+    return new Resizer(this.#context, this.#parts.backendOf, {
       locked,
       guest,
       async object(disk) {
@@ -140,9 +131,9 @@ export class DiskResizes {
     try {
       const spec = storage.vm(vm)?.spec.disks.find((one) => one.name === disk);
       // A former guest may have a resize on its way.
-      if (spec !== undefined) await this.#backendOf(spec).fence?.(locked);
+      if (spec !== undefined) await this.#parts.backendOf(spec).fence?.(locked);
       const holder = { locked, guest: null, object, isRelayed: () => false };
-      return await work(new Resizer(this.#context, this.#backendOf, holder));
+      return await work(new Resizer(this.#context, this.#parts.backendOf, holder));
     } finally {
       await this.#closeOffline(vm);
       this.#offline.delete(vm);

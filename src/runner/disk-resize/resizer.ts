@@ -1,7 +1,7 @@
 // The steps that grow one disk, for the holder of its VM's lock. The disk's own size decides; the VM's definition and its
 // guest follow. See docs/internals/protocols/disk-resize.md.
 
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, ifError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { limits } from '../../model/limits.ts';
 import { hasDefect } from '../../model/qemu/defects.ts';
@@ -143,9 +143,7 @@ export class Resizer {
     if (ofChain !== undefined && disk && !isPathDisk(disk))
       return this.#settleChain(name, disk.sizeBytes, ofChain);
     const size = await (disk && this.#backendOf(disk).size(this.#holder, client))?.catch(
-      (error: unknown) => {
-        if (!isError(error, 'unknown-object')) throw error;
-      },
+      ifError('unknown-object', undefined),
     );
     if (disk === undefined || size === undefined || isPathDisk(disk)) {
       await storage.diskSizes.settle(locked.vm, locked.epoch, null);

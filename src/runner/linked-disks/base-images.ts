@@ -6,32 +6,20 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { freeDiskNames } from '../../model/storage/disk-list.ts';
-import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { baseSnapshot, type LinkParent, parentAt } from '../../model/storage/links.ts';
 import { imageNameOf, type RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { isRbdDisk, objectDisks, rbdDisks, runnerService } from '../../model/vm/vm.ts';
+import { isRbdDisk, objectDisks, rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
 import type { FillDisk } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
-import { type RunnerContext, viewOf } from '../context.ts';
-import type { DiskSets } from '../disk-changes/disk-set.ts';
+import { moveStateIn, type RunnerContext, viewOf } from '../context.ts';
 import { fillTarget } from '../disk-changes/fill.ts';
-import type { MoveGarbage } from '../disk-changes/garbage.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
 import type { Operation } from '../operations/held.ts';
-import type { Operations } from '../operations/operations.ts';
 import { withListedClient } from './listed-client.ts';
 
 const askAgainMs = 500;
 
-interface Parts {
-  readonly operations: Operations;
-  readonly diskSets: DiskSets;
-  readonly garbage: MoveGarbage;
-  readonly backendOf: BackendOf;
-  readonly writers: ImageWriters;
-}
+type Parts = Pick<DiskParts, 'operations' | 'diskSets' | 'garbage' | 'backendOf' | 'writers'>;
 
 export class BaseImages {
   readonly #context: RunnerContext;
@@ -67,8 +55,7 @@ export class BaseImages {
   /** Call it before the library image is removed: that deletes only its complete bases. Rejects during a filling. */
   async removeUnfinished(libraryImage: VmId): Promise<void> {
     const { storage } = this.#context;
-    const state = knownValue(storage, runnerService, diskMovesKey, libraryImage);
-    if (readMoveState(state).spares.length === 0) return;
+    if (moveStateIn(storage, libraryImage).spares.length === 0) return;
     if ((await storage.lockStatus(libraryImage)).remainingMs > 0) {
       const text = `${viewOf(this.#context, libraryImage).name} is being copied to Ceph for a new disk`;
       throw new HoldfastError('conflict', text, { hint: 'Try again when that has ended.' });

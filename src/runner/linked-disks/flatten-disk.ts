@@ -11,9 +11,9 @@ import { unlessObstacle } from '../../ports/clock.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import { assertParentGuestWatches } from '../ceph/parent-guest.ts';
 import { type RunnerContext, viewOf } from '../context.ts';
-import { explained } from '../operations/explained.ts';
+import { explaining } from '../operations/explained.ts';
 import type { Operation } from '../operations/held.ts';
-import type { Operations } from '../operations/operations.ts';
+import type { SharedParts } from '../parts.ts';
 import { withListedClient } from './listed-client.ts';
 
 const pollMs = 200;
@@ -21,7 +21,7 @@ const pollMs = 200;
 /** Resolves with whether the disk was linked. The VM must run on this host, or be off. */
 export function flattenDisk(
   context: RunnerContext,
-  { operations, writers }: { readonly operations: Operations; readonly writers: ImageWriters },
+  { operations, writers }: Pick<SharedParts, 'operations' | 'writers'>,
   vm: VmId,
   name: string,
   control: Control,
@@ -39,9 +39,9 @@ export function flattenDisk(
     emit('vm.diskFlattened', `Flattened ${what}`, held, { disk: name });
     return true;
   };
-  return operations.run(vm, 'diskFlatten', control, flatten).catch((error: unknown) => {
-    throw explained(error, `Cannot flatten ${what}`);
-  });
+  return operations
+    .run(vm, 'diskFlatten', control, flatten)
+    .catch(explaining(`Cannot flatten ${what}`));
 }
 
 async function copyFromParent(

@@ -14,10 +14,9 @@ import type { Job } from '../../ports/jobs.ts';
 import { knownValues } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { BackupBase, LiveRestorer, UnrestoredDisk } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
 import { type RunnerContext, repositoriesOf, viewOf } from '../context.ts';
-import type { DiskSets } from '../disk-changes/disk-set.ts';
-import { type LocalVms, servedActivity } from '../local-vms.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
+import { servedActivity } from '../local-vms.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { openBackupBase } from './backup-base.ts';
@@ -37,10 +36,7 @@ const freeLockMs = 3000;
 const unpinAttempts = 60;
 const unpinRetryMs = 60_000;
 
-interface Parts {
-  readonly diskSets: DiskSets;
-  readonly backendOf: BackendOf;
-  readonly vms: LocalVms;
+interface Parts extends Pick<DiskParts, 'diskSets' | 'backendOf' | 'vms'> {
   readonly repositoryProbes: RepositoryProbes;
   readonly snapshots: Pick<Snapshots, 'createFirst' | 'hold' | 'holdIfIdle'>;
 }

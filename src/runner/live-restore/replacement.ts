@@ -3,40 +3,29 @@
 
 import { withFormerDisks } from '../../model/backup/live-replacement.ts';
 import { type Replacement, withReplacedDisks } from '../../model/backup/replacement.ts';
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { presentSizes } from '../../model/snapshots/disk-history.ts';
 import { newSnapshot } from '../../model/snapshots/edits.ts';
 import { quotaBytesOf } from '../../model/snapshots/quota-bytes.ts';
-import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { type Disposal, markAt } from '../../model/vm/disk-mark.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import type { RestoreSource } from '../../model/vm/snapshot.ts';
-import {
-  hardDisks,
-  isPathDisk,
-  runnerService,
-  type VmSnapshot,
-  type VmSpec,
-} from '../../model/vm/vm.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
+import { hardDisks, isPathDisk, type VmSnapshot, type VmSpec } from '../../model/vm/vm.ts';
 import type { FillDisk, LiveReplacer } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
-import { type RunnerContext, viewOf } from '../context.ts';
-import type { DiskSets } from '../disk-changes/disk-set.ts';
+import { moveStateIn, type RunnerContext, viewOf } from '../context.ts';
 import { fillTarget } from '../disk-changes/fill.ts';
-import { explained } from '../operations/explained.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
+import { explainedChange } from '../operations/explained.ts';
 import { pendingResize } from '../operations/readiness.ts';
 import { layerFormatOf } from '../snapshots/guest-chains.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { layerOf, withLayerPolicy } from '../snapshots/steps.ts';
 
-interface Parts {
+interface Parts extends Pick<DiskParts, 'diskSets' | 'backendOf'> {
   readonly snapshots: Pick<Snapshots, 'hold'>;
-  readonly diskSets: DiskSets;
-  readonly backendOf: BackendOf;
 }
 
 /** The snapshot that stands for the backup. `id` is the revision of the VM's record. */
@@ -80,7 +69,7 @@ export class LiveReplacements implements LiveReplacer {
     const { name } = viewOf(this.#context, vm);
     return snapshots
       .hold(vm, 'restoreUndo', new Control(), async (held) => {
-        const state = readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
+        const state = moveStateIn(storage, vm);
         const { former } = state;
         if (former === undefined) throw new HoldfastError('conflict', 'it has ended meanwhile');
         held.commit();
@@ -148,9 +137,6 @@ export class LiveReplacements implements LiveReplacer {
 
 function explainedAs(what: string, name: string): (error: unknown) => never {
   return (error) => {
-    const lead = isError(error, 'outcome-unknown')
-      ? 'The disks may or may not have changed in'
-      : what;
-    throw explained(error, `${lead} VM ${name}`);
+    throw explainedChange(error, what, name);
   };
 }

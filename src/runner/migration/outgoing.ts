@@ -14,12 +14,9 @@ import { Control } from '../../model/operations/control.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Migrations } from '../api.ts';
-import type { ChangeTracker } from '../changes/tracker.ts';
 import type { RunnerContext } from '../context.ts';
-import type { Fencing } from '../fencing.ts';
-import type { LocalVms } from '../local-vms.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
-import type { Operations } from '../operations/operations.ts';
+import type { SharedParts } from '../parts.ts';
 import { type Departure, type MigratingGuest, MigrationSource, ordered } from './source.ts';
 
 const endedKept = 100;
@@ -34,12 +31,7 @@ const rankOf: Readonly<Record<MigrationReason, Rank>> = {
   balance: 'scheduled',
 };
 
-interface Parts {
-  readonly tracker: ChangeTracker;
-  readonly vms: LocalVms;
-  readonly operations: Operations;
-  readonly fencing: Fencing;
-}
+type Parts = Pick<SharedParts, 'tracker' | 'vms' | 'operations' | 'fencing'>;
 
 interface Known {
   state: Migration;

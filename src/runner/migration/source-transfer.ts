@@ -10,8 +10,8 @@ import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { TransferTicket } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
-import type { Fencing } from '../fencing.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { LocalVm } from '../local-vms.ts';
+import type { SharedParts } from '../parts.ts';
 import type { Abort } from './abort.ts';
 import type { Arrived, Attempt, MigrationMessages } from './messages.ts';
 
@@ -28,9 +28,7 @@ export type TransferEnd =
   | { readonly is: 'kept' }
   | { readonly is: 'lost'; readonly error: string };
 
-interface Transfer {
-  readonly vms: LocalVms;
-  readonly fencing: Fencing;
+interface Transfer extends Pick<SharedParts, 'vms' | 'fencing'> {
   readonly entry: LocalVm;
   readonly guest: Guest;
   readonly to: HostId;

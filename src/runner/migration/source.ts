@@ -19,12 +19,10 @@ import { pause, settlesWithin, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { OutgoingMigration } from '../../ports/hypervisor/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
-import type { OpenDisks } from '../../storage/api/storage.ts';
 import { Handover } from '../changes/handover.ts';
-import type { ChangeTracker } from '../changes/tracker.ts';
 import type { RunnerContext } from '../context.ts';
-import type { Fencing } from '../fencing.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { RunningGuest } from '../operations/held.ts';
+import type { SharedParts } from '../parts.ts';
 import { Abort } from './abort.ts';
 import { Convergence } from './convergence.ts';
 import type { Attempt, MigrationMessages, Prepared } from './messages.ts';
@@ -38,17 +36,12 @@ const baseSwitchTimeoutMs = 10_000;
 export type MigratingGuest = Guest & Required<Pick<Guest, 'machineState' | 'migrate'>>;
 
 /** The VM as it runs when its migration begins. */
-export interface Departure {
-  readonly entry: LocalVm;
+export interface Departure extends RunningGuest {
   readonly guest: MigratingGuest;
-  readonly disks: OpenDisks;
   readonly spec: VmSpec;
 }
 
-interface Parts {
-  readonly vms: LocalVms;
-  readonly fencing: Fencing;
-  readonly tracker: ChangeTracker;
+interface Parts extends Pick<SharedParts, 'vms' | 'fencing' | 'tracker'> {
   readonly onChange: (migration: Migration) => void;
 }
 

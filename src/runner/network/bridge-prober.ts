@@ -12,20 +12,18 @@ import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { AnyNetwork } from '../../peer/any-network.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
+import { pause } from '../../ports/clock.ts';
 import type { ProbePorts } from '../../ports/hypervisor/probe-ports.ts';
-import type { Random } from '../../ports/random.ts';
 import { Inbox } from './inbox.ts';
 import type { Challenge, ProbeMessages, Testimony } from './messages.ts';
 import { type RoundTrip, Segment } from './segment.ts';
 
-export interface ProberContext {
+export interface ProberContext extends Pick<Environment, 'clock' | 'random'> {
   readonly ports: ProbePorts;
   readonly network: AnyNetwork<ProbeMessages>;
   /** The other hosts that are connected. */
   readonly others: () => readonly HostId[];
-  readonly clock: Clock;
-  readonly random: Random;
   /** The time that a frame may take. */
   readonly transitMs: number;
   readonly periodMs: number;

@@ -10,30 +10,22 @@ import type {
 } from '../../model/network/guest-networks.ts';
 import { isTestBridge } from '../../model/network/private-networks.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { type Clock } from '../../ports/clock.ts';
+import type { Environment } from '../../peer/environment.ts';
 import type { ProbePorts } from '../../ports/hypervisor/probe-ports.ts';
-import type { Job, Jobs } from '../../ports/jobs.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Random } from '../../ports/random.ts';
+import type { Job } from '../../ports/jobs.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import { BridgeProber, type ProberContext } from './bridge-prober.ts';
 import type { ProbeMessages } from './messages.ts';
 import { MtuProbers } from './mtu-probers.ts';
 import { UsedVlans } from './used-vlans.ts';
 
-export interface NetworkProbesOptions {
-  readonly self: HostId;
+export interface NetworkProbesOptions
+  extends Pick<Environment, 'self' | 'peers' | 'clock' | 'jobs' | 'random' | 'log'> {
   readonly ports: ProbePorts;
-  readonly peers: readonly Peer[];
   readonly catalog: Pick<StorageCatalog, 'vmIds' | 'vm'>;
   /** The bridges of this host. */
   readonly bridges: () => readonly string[];
   readonly timings: Pick<Timings, 'heartbeatIntervalMs' | 'suspectAfterMs'>;
-  readonly clock: Clock;
-  readonly jobs: Jobs;
-  readonly random: Random;
-  readonly log: Log;
 }
 
 const minTransitMs = 500;
@@ -126,9 +118,10 @@ export class NetworkProbes {
       this.#probers.delete(bridge);
     }
     for (const [bridge, list] of vlans) {
-      const probers =
-        this.#probers.get(bridge) ?? new MtuProbers(new BridgeProber(bridge, this.#context));
-      this.#probers.set(bridge, probers);
+      const probers = this.#probers.getOrInsertComputed(
+        bridge,
+        () => new MtuProbers(new BridgeProber(bridge, this.#context)),
+      );
       probers.small.setVlans(list);
       probers.want(this.#used.byMtu(bridge), ports.mtuOf(bridge));
     }

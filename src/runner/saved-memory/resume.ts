@@ -11,9 +11,9 @@ import type { OpenDisks } from '../../storage/api/storage.ts';
 import { assertMayRun } from '../assertions.ts';
 import type { RunnerContext } from '../context.ts';
 import { catchUpRules } from '../devices/port-rule-sync.ts';
-import type { DiskSets } from '../disk-changes/disk-set.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
 import { gatherScratchDisks } from '../disk-changes/scratch.ts';
-import { changeHardware, type LocalVm, type LocalVms } from '../local-vms.ts';
+import { changeHardware, type LocalVm } from '../local-vms.ts';
 import type { HeldVm } from '../operations/held.ts';
 import { consumeSavedMemory } from './record.ts';
 import { watched } from './watched.ts';
@@ -22,16 +22,18 @@ import { watched } from './watched.ts';
 const leaseWaitMs = 60_000;
 const leasePollMs = 100;
 
+type Parts = Pick<DiskParts, 'vms' | 'diskSets'>;
+
 export class Resume {
   readonly #context: RunnerContext;
-  readonly #parts: { readonly vms: LocalVms; readonly diskSets: DiskSets };
+  readonly #parts: Parts;
   readonly #entry: LocalVm;
   readonly #held: HeldVm;
   readonly #object: string;
 
   constructor(
     context: RunnerContext,
-    parts: { readonly vms: LocalVms; readonly diskSets: DiskSets },
+    parts: Parts,
     { entry, held, object }: { entry: LocalVm; held: HeldVm; object: string },
   ) {
     this.#context = context;

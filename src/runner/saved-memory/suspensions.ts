@@ -18,27 +18,18 @@ import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import { pause } from '../../ports/clock.ts';
 import type { SavedMemoryStep } from '../../ports/probe.ts';
 import type { Suspender } from '../api.ts';
-import type { ChangeTracker } from '../changes/tracker.ts';
 import { namespaceOf, type RunnerContext, viewOf } from '../context.ts';
-import type { DiskSets } from '../disk-changes/disk-set.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
+import type { LocalVm } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
 import { hasEnded, holdEnded, type Operation, type RunningGuest } from '../operations/held.ts';
-import type { Operations } from '../operations/operations.ts';
-import type { PowerOffRecorder } from '../power-off-recorder.ts';
 import { powerOffGuest } from '../teardown.ts';
 import { assertMaySaveMemory, MemorySave } from './memory-save.ts';
 import { consumeSavedMemory } from './record.ts';
 
 const askAgainMs = 200;
 
-interface Parts {
-  readonly tracker: ChangeTracker;
-  readonly vms: LocalVms;
-  readonly operations: Operations;
-  readonly diskSets: DiskSets;
-  readonly recorder: PowerOffRecorder;
-}
+type Parts = Pick<DiskParts, 'tracker' | 'vms' | 'operations' | 'diskSets' | 'recorder'>;
 
 interface Attempt extends RunningGuest {
   readonly operation: Operation;

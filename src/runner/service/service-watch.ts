@@ -2,7 +2,7 @@
 // See docs/internals/protocols/service-checks.md.
 
 import type { EventDetails, EventType } from '../../model/events.ts';
-import type { Epoch, VmId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import { checkLimits, type ServiceStatus } from '../../model/vm/service-checks.ts';
 import { vmSettings } from '../../model/vm/settings/table.ts';
 import { checkSettingsOf, hasChecks } from '../../model/vm/settings/values.ts';
@@ -10,6 +10,7 @@ import type { DiskActivity, Guest } from '../../ports/guests.ts';
 import { slowdownOf } from '../../ports/hypervisor/cpu-share.ts';
 import type { CheckOutcome } from '../../ports/hypervisor/service-checks.ts';
 import type { Job } from '../../ports/jobs.ts';
+import type { LockedVm } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LifeCycle } from '../life-cycle.ts';
 import { runChecks } from './check-round.ts';
@@ -17,10 +18,7 @@ import { runChecks } from './check-round.ts';
 /** Other VMs and users wait for a starting service. */
 const startingIntervalMs = 500;
 
-interface WatchedVm {
-  readonly vm: VmId;
-  readonly name: string;
-  readonly epoch: Epoch;
+interface WatchedVm extends LockedVm {
   readonly life: LifeCycle;
   readonly guest: Guest | null;
   readonly addresses: readonly string[];

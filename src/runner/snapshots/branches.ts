@@ -23,19 +23,17 @@ import {
   type VmSnapshot,
   type VmSpec,
 } from '../../model/vm/vm.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
 import { type RunnerContext, viewOf } from '../context.ts';
 import { prepareReturn } from '../disk-changes/bin-item.ts';
-import type { DiskSetChange, DiskSets } from '../disk-changes/disk-set.ts';
+import type { DiskSetChange } from '../disk-changes/disk-set.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
 import type { ImageSnapshots } from './image-snapshots.ts';
 import type { SnapshotVm } from './participant.ts';
 
 /** The revert could not go on after these either, so its next attempt keeps the branch. */
 const passing: readonly ErrorCode[] = ['storage-unavailable', 'outcome-unknown', 'fenced'];
 
-export interface BranchParts {
-  readonly diskSets: DiskSets;
-  readonly writers: ImageWriters;
+export interface BranchParts extends Pick<DiskParts, 'diskSets' | 'writers'> {
   readonly imageSnapshots: ImageSnapshots;
 }
 

@@ -10,7 +10,7 @@ import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
-import { SettleTimeout } from '../settle-timeout.ts';
+import { settleTimeout } from '../settle-timeout.ts';
 import type { Teardown } from '../teardown.ts';
 
 const pollMs = 200;
@@ -64,7 +64,7 @@ export class GuestChains {
       isKnown = (await storage.spareDisks.abandon(entry.vm).catch(() => null)) !== null;
       if (!isKnown) await pause(clock, pollMs);
     }
-    const timeout = new SettleTimeout(this.#context, entry);
+    const hasTimedOut = settleTimeout(this.#context, entry);
     while (isThere()) {
       const work = layers.unsettled;
       const spec = storage.vm(entry.vm)?.spec;
@@ -77,7 +77,7 @@ export class GuestChains {
         }
         if (layers.unsettled === null) return true;
       } catch (error) {
-        if (isError(error, 'conflict') || (await timeout.hasPassed(this.#waitsForSpace(entry)))) {
+        if (isError(error, 'conflict') || (await hasTimedOut(this.#waitsForSpace(entry)))) {
           const why = `its layers cannot be put in order: ${asHoldfastError(error).message}`;
           if (this.#mayKill(entry)) killUnable(this.#teardown, entry, 'storage', why);
           return false;

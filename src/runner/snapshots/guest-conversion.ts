@@ -26,10 +26,9 @@ import { overwriteDisks } from './overwrite.ts';
 import type { SnapshotVm } from './participant.ts';
 import type { SnapshotSteps } from './steps.ts';
 
-interface Parts {
+interface Parts extends Pick<ConverterJob, 'onStep'> {
   readonly steps: SnapshotSteps;
   readonly backendOf: BackendOf;
-  readonly onStep: ConverterJob['onStep'];
   readonly staticIp: StaticIp;
 }
 

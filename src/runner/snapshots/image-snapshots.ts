@@ -8,26 +8,17 @@ import type { VmId } from '../../model/ids.ts';
 import { layersOf } from '../../model/snapshots/chain.ts';
 import { sizeAt } from '../../model/snapshots/disk-history.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
-import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { problemText } from '../../model/storage-problem.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
-import {
-  imagesOf,
-  isRbdDisk,
-  rbdDisks,
-  runnerService,
-  type VmSnapshot,
-  type VmSpec,
-} from '../../model/vm/vm.ts';
+import { imagesOf, isRbdDisk, rbdDisks, type VmSnapshot, type VmSpec } from '../../model/vm/vm.ts';
 import { inTime, type Timer } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
 import { fenceDeadClients } from '../ceph/dead-clients.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import { removeStraySnapshots } from '../ceph/image-ownership.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
-import type { RunnerContext } from '../context.ts';
+import { moveStateIn, type RunnerContext } from '../context.ts';
 import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
 
 const watchMs = 1000;
@@ -129,8 +120,8 @@ export class ImageSnapshots implements SnapshotParticipant {
     const { id, restored } = snapshot;
     if (restored !== undefined) return; // its images have had layers instead
     const { spec } = held.objects;
-    const state = knownValue(this.#context.storage, runnerService, diskMovesKey, held.vm);
-    const binned = readMoveState(state).spares.flatMap(({ snapshots = [] }) => snapshots);
+    const { spares } = moveStateIn(this.#context.storage, held.vm);
+    const binned = spares.flatMap(({ snapshots = [] }) => snapshots);
     const disks = spec.disks
       .filter(isRbdDisk)
       .filter(({ name }) => sizeAt(spec, snapshot, name) !== null);

@@ -1,7 +1,7 @@
 // Merges one layer into the element below it: in the guest if that has the disk, and otherwise with a tool. See
 // docs/internals/protocols/snapshots.md.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, ifError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import { chainOf, layeredImages, partsOf } from '../../model/snapshots/chain.ts';
 import { sizeAbove, sizeAt } from '../../model/snapshots/disk-history.ts';
@@ -181,10 +181,7 @@ class Merge {
     for (let isReady = false; !isReady;) {
       await pause(this.#context.clock, pollMs);
       this.#assertWanted();
-      const progress = await layers.mergeProgress().catch((error: unknown) => {
-        if (isError(error, 'timeout')) return null; // QEMU is busy
-        throw error;
-      });
+      const progress = await layers.mergeProgress().catch(ifError('timeout', null)); // QEMU is busy
       if (progress !== null) this.#held.report(progress.copiedBytes, progress.totalBytes);
       // The guest is about to be held, and would stay so until Ceph takes writes again.
       const isStalled = this.#isIntoImage && this.#held.objects.lossOf([this.#below]) !== null;

@@ -6,8 +6,13 @@ import { type HostId } from '../../model/ids.ts';
 import { chainOf, layeredImages } from '../../model/snapshots/chain.ts';
 import { withObject, withSize } from '../../model/snapshots/edits.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
-import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
-import { hardDisks, isRemovedDisk, objectDisks } from '../../model/vm/vm.ts';
+import {
+  hardDisks,
+  isRemovedDisk,
+  type ObjectDisk,
+  objectDisks,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
 import { unlessObstacle } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SpecEditor } from '../../storage/api/catalog.ts';

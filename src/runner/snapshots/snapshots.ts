@@ -42,17 +42,15 @@ import { objectDisks, type VmSnapshot, type VmSpec } from '../../model/vm/vm.ts'
 import { pause } from '../../ports/clock.ts';
 import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
 import type { NextPoint, Snapshotter } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
 import { cephStallOf } from '../ceph/stall.ts';
 import { type RunnerContext, viewOf } from '../context.ts';
 import { itemOf } from '../disk-changes/bin-item.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
-import { explained } from '../operations/explained.ts';
+import type { LocalVm } from '../local-vms.ts';
+import { explained, explaining } from '../operations/explained.ts';
 import { type HeldVm, type Operation, withoutGuest } from '../operations/held.ts';
-import type { Operations } from '../operations/operations.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { Turn } from '../operations/turn.ts';
-import type { Teardown } from '../teardown.ts';
+import type { SharedParts } from '../parts.ts';
 import { Branches, type BranchParts } from './branches.ts';
 import { assertRevertible } from './disk-revert.ts';
 import { GuestChains } from './guest-chains.ts';
@@ -70,11 +68,9 @@ const afterFailedMerge = advise`${action('GET /v1/objects', { query: { problems:
 
 type Report = SnapshotVm['report'];
 
-interface Parts extends BranchParts {
-  readonly vms: LocalVms;
-  readonly operations: Operations;
-  readonly teardown: Teardown;
-  readonly backendOf: BackendOf;
+interface Parts
+  extends BranchParts,
+    Pick<SharedParts, 'vms' | 'operations' | 'teardown' | 'backendOf'> {
   readonly participants: readonly SnapshotParticipant[];
   /** Kills the guest and starts the VM again here, as a reboot does. `prepare` runs once that start is known to fit. */
   readonly restart: (vm: VmId, prepare: () => Promise<void>) => Promise<void>;
@@ -247,9 +243,9 @@ export class Snapshots implements Snapshotter {
         throw error;
       }
     };
-    return operations.run(vm, 'guestConversion', control, work).catch((error: unknown) => {
-      throw explained(error, `Cannot convert VM ${name}`);
-    });
+    return operations
+      .run(vm, 'guestConversion', control, work)
+      .catch(explaining(`Cannot convert VM ${name}`));
   }
 
   async updateStandby(
@@ -282,9 +278,7 @@ export class Snapshots implements Snapshotter {
         return withPromotion(spec, backup);
       });
       await this.#revertNow(held);
-    }).catch((error: unknown) => {
-      throw explained(error, `Cannot promote VM ${name}`);
-    });
+    }).catch(explaining(`Cannot promote VM ${name}`));
   }
 
   async remove(vm: VmId, name: string, control: Control, mayPurge = false): Promise<void> {
@@ -304,9 +298,7 @@ export class Snapshots implements Snapshotter {
       }, mayPurge);
     };
     if (state !== 'removing') {
-      await this.hold(vm, 'snapshotRemoval', control, mark).catch((error: unknown) => {
-        throw explained(error, what);
-      });
+      await this.hold(vm, 'snapshotRemoval', control, mark).catch(explaining(what));
     }
     if (stopped !== undefined)
       await storage.changeSpec(vm, (it) => withRemovalStopped(it, id, null));

@@ -24,16 +24,14 @@ import {
 } from '../../model/standby/reshape.ts';
 import { standbyOf } from '../../model/standby/standby.ts';
 import { snapshotsUnder } from '../../model/storage/disk-items.ts';
-import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { type RecoveryPoint, type Standby } from '../../model/vm/standby-mark.ts';
-import { type DiskSpec, isScratch, runnerService, type VmSpec } from '../../model/vm/vm.ts';
+import { type DiskSpec, isScratch, type VmSpec } from '../../model/vm/vm.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { NextPoint } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
-import type { RunnerContext } from '../context.ts';
-import type { DiskSets } from '../disk-changes/disk-set.ts';
+import { moveStateIn, type RunnerContext } from '../context.ts';
 import { fillTarget } from '../disk-changes/fill.ts';
+import type { DiskParts } from '../disk-changes/parts.ts';
 import { Resizer } from '../disk-resize/resizer.ts';
 import type { Operation } from '../operations/held.ts';
 import { pendingResize } from '../operations/readiness.ts';
@@ -43,10 +41,8 @@ import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Readers } from '../snapshots/readers.ts';
 import type { SnapshotSteps } from '../snapshots/steps.ts';
 
-interface Parts {
+interface Parts extends Pick<DiskParts, 'diskSets' | 'backendOf'> {
   readonly steps: SnapshotSteps;
-  readonly diskSets: DiskSets;
-  readonly backendOf: BackendOf;
 }
 
 export class StandbyUpdate {
@@ -285,5 +281,5 @@ export function neededSnapshots(
   vm: VmId,
   spec: VmSpec,
 ): number[] {
-  return snapshotsUnder(spec, readMoveState(knownValue(storage, runnerService, diskMovesKey, vm)));
+  return snapshotsUnder(spec, moveStateIn(storage, vm));
 }

@@ -16,13 +16,11 @@ import { packetFilterNeed } from '../../model/network/card-security.ts';
 import { passthroughNeed } from '../../model/passthrough/requests.ts';
 import { machineKeys, settingNeeds } from '../../model/vm/settings/values.ts';
 import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
-import type { Timer } from '../../ports/clock.ts';
-import { settlesWithin } from '../../ports/clock.ts';
+import { settlesWithin, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { ParkedDisks, VmView } from '../../storage/api/storage.ts';
-import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
-import type { LocalVms } from '../local-vms.ts';
+import type { SharedParts } from '../parts.ts';
 import type { Admission } from './admission.ts';
 import { launchOf } from './launch.ts';
 
@@ -48,10 +46,8 @@ function allowsPrestart({ spec, needs }: VmView): boolean {
   );
 }
 
-interface Parts {
-  readonly vms: LocalVms;
+interface Parts extends Pick<SharedParts, 'vms' | 'backendOf'> {
   readonly admission: Admission;
-  readonly backendOf: BackendOf;
 }
 
 export class PrestartedGuest {
