@@ -197,7 +197,9 @@ export async function cachedProbe(
   guestsRun: () => Promise<boolean> = async () => false,
 ): Promise<string | null> {
   const boot = bootId();
-  const known = await readKept(file);
+  const known = await readFile(file, 'utf8')
+    .then((text) => JSON.parse(text) as Kept | null)
+    .catch(() => null); // the file is missing or incomplete
   if (known?.boot === boot && known.subject === subject) {
     if (known.problem === null) return null;
     if (Math.abs(Date.now() - known.foundAtMs) < failureCacheMs) {
@@ -218,12 +220,4 @@ interface Kept {
   readonly subject: string;
   readonly problem: string | null;
   readonly foundAtMs: number;
-}
-
-async function readKept(file: string): Promise<Kept | null> {
-  try {
-    return JSON.parse(await readFile(file, 'utf8')) as Kept | null;
-  } catch {
-    return null; // the file is missing or incomplete
-  }
 }

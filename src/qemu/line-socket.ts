@@ -3,7 +3,7 @@
 
 import { connect, type Socket } from 'node:net';
 import { HoldfastError } from '../model/errors.ts';
-import type { Clock } from '../ports/clock.ts';
+import type { Clock, Timer } from '../ports/clock.ts';
 import { LineReader } from './lines.ts';
 
 export interface LineEvents {
@@ -20,6 +20,14 @@ export function hasNoListener(error: unknown): boolean {
   if (!(error instanceof HoldfastError) || !(error.cause instanceof Error)) return false;
   const { code } = error.cause as NodeJS.ErrnoException;
   return code === 'ECONNREFUSED' || code === 'ENOENT';
+}
+
+/** A command that awaits its answer. */
+export interface Pending<Answer> {
+  readonly command: string;
+  readonly timer: Timer;
+  resolve(answer: Answer): void;
+  reject(error: HoldfastError): void;
 }
 
 export class LineSocket {

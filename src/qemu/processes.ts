@@ -121,12 +121,8 @@ export async function vmsWithProcesses(runDir: string): Promise<Set<VmId>> {
  * guard shares with all of the guest. */
 async function isLogInUse(files: RunFiles): Promise<boolean> {
   if (!existsSync(files.launch)) return false; // the files were removed after all of the guest had ended
-  const log = await outlastingShortage(() => open(files.guestLog)).catch(ifMissing(null)); // no guard was ever started
-  try {
-    return log !== null && !flock(log.fd, files.guestLog);
-  } finally {
-    await log?.close();
-  }
+  await using log = await outlastingShortage(() => open(files.guestLog)).catch(ifMissing(null)); // no guard was ever started
+  return log !== null && !flock(log.fd, files.guestLog);
 }
 
 /** Paths of logs that somebody has deleted, but that are still open in the guest or its guard, and grow. */

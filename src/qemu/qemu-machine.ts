@@ -6,10 +6,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { unmetCpu } from '../model/cpu/cpu.ts';
 import { aboutVm, HoldfastError } from '../model/errors.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
-import { type Clock, settlesWithin } from '../ports/clock.ts';
+import { settlesWithin } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';
-import type { Log } from '../ports/log.ts';
 import { failureCacheMs, probeAccelerator } from './accelerator.ts';
 import { type BootImage, commandLine } from './command-line.ts';
 import type { Accelerator } from './devices/cpu.ts';
@@ -18,6 +17,7 @@ import { checkNics } from './devices/nic-problems.ts';
 import { writeSeed } from './devices/seed.ts';
 import { seedFiles } from './devices/seed-files.ts';
 import { canUseVhost } from './devices/vhost.ts';
+import type { DriverEnvironment } from './environment.ts';
 import type { GuestCommand, GuestMachine, MachineFacts } from './guest-machine.ts';
 import { jailedCommand } from './jail/jailed-command.ts';
 import { Jailer, type JailSettings } from './jail/jailer.ts';
@@ -28,21 +28,16 @@ import { queryFacts } from './migration/machine-state.ts';
 import { BridgeWatch } from './network/bridge-watch.ts';
 import { PacketFilter } from './network/filter/packet-filter.ts';
 import { type BridgedGuest, GuestNetworks } from './network/guest-networks.ts';
-import type { PathKind } from './path-kind.ts';
 import { vmsWithProcesses } from './processes.ts';
 import { type QemuFeatures, qemuFeatures } from './qemu-features.ts';
 import type { RunFiles } from './run-files.ts';
 
-export interface QemuMachineOptions {
-  readonly host: string;
-  readonly runDir: string;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface QemuMachineOptions
+  extends Pick<DriverEnvironment, 'host' | 'runDir' | 'clock' | 'log' | 'guardPath'> {
   readonly bootImages: Readonly<Record<string, BootImage>>;
   /** Default: KVM if a test guest boots in it, else TCG. */
   readonly accelerator?: Accelerator;
   readonly qemuPath?: string;
-  readonly guardPath: string;
   readonly jail?: JailSettings;
 }
 
@@ -50,6 +45,8 @@ export interface QemuMachineOptions {
 const featuresAtRestartMs = 200;
 /** QEMU may be installed or upgraded while the daemon runs. */
 const featuresRefreshMs = 60_000;
+
+type Start = Parameters<GuestMachine['commandLine']>;
 
 export class QemuMachine implements GuestMachine {
   readonly program: string;
@@ -144,21 +141,11 @@ export class QemuMachine implements GuestMachine {
     });
   }
 
-  async commandLine(
-    launch: MachineLaunch,
-    files: RunFiles,
-    image: BootImage | null,
-    kinds: ReadonlyMap<string, PathKind>,
-  ): Promise<string[]> {
+  async commandLine(...[launch, files, image, kinds]: Start): Promise<string[]> {
     return commandLine(await this.#onThisHost(launch), files, this.#accelerator, image, kinds);
   }
 
-  async jailedCommand(
-    launch: MachineLaunch,
-    files: RunFiles,
-    image: BootImage | null,
-    kinds: ReadonlyMap<string, PathKind>,
-  ): Promise<GuestCommand | null> {
+  async jailedCommand(...[launch, files, image, kinds]: Start): Promise<GuestCommand | null> {
     if (!(await this.#jailer.isUsed())) return null;
     const { program, accelerator } = this;
     const machine = { ...this.#options, settings: this.#options.jail ?? {}, program, accelerator };

@@ -4,9 +4,11 @@
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { mapValues } from 'es-toolkit/object';
 import type { Track } from '../model/capture/tracks.ts';
 import { aboutVm, HoldfastError, ifMissing, type Statement } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
+import { KeyedMutex } from '../model/primitives/mutex.ts';
 import {
   copyOf,
   judge,
@@ -15,6 +17,7 @@ import {
   unseal,
   type Verdict,
 } from '../model/primitives/seal.ts';
+import { valueOr } from '../model/primitives/value-or.ts';
 import { physicalBlockBytesOf } from '../model/vm/hardware.ts';
 import { mergedRules, type PortRules } from '../model/vm/port-rules.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
@@ -74,8 +77,7 @@ export type RunFiles = Readonly<typeof fileNames & { dir: string }>;
 
 export function runFiles(runDir: string, vm: VmId): RunFiles {
   const dir = join(runDir, vm);
-  const paths = Object.entries(fileNames).map(([file, name]) => [file, join(dir, name)]);
-  return { dir, ...Object.fromEntries(paths) };
+  return { dir, ...mapValues(fileNames, (name) => join(dir, name)) };
 }
 
 /** `sun_path` has 108 bytes, the last of which is zero (unix(7)). */
@@ -206,22 +208,12 @@ export interface LaunchRecord {
   readonly logOffset: number;
 }
 
-/** By folder: the last of the calls that make or remove it. They take turns. */
-const turns = new Map<string, Promise<unknown>>();
-
-async function inTurn<T>({ dir }: RunFiles, work: () => Promise<T>): Promise<T> {
-  const turn = turns.get(dir)?.then(work, work) ?? work();
-  turns.set(dir, turn);
-  try {
-    return await turn;
-  } finally {
-    if (turns.get(dir) === turn) turns.delete(dir);
-  }
-}
+/** By folder: the calls that make or remove it take turns. */
+const turns = new KeyedMutex<string>();
 
 /** Removes the folder with the logs, unless a guest has been launched meanwhile. Files of others stay. */
 export function removeIdleFolder(files: RunFiles): Promise<void> {
-  return inTurn(files, async () => {
+  return turns.run(files.dir, async () => {
     if (existsSync(files.launch)) return;
     await removeRunFiles(files);
     for (const log of [files.guestLog, files.serialLog]) await rm(log, { force: true });
@@ -231,7 +223,7 @@ export function removeIdleFolder(files: RunFiles): Promise<void> {
 
 /** Makes the folder and writes `launch.json`, whole or not at all. */
 export const writeLaunch: typeof prepareFolder = (files, ...rest) =>
-  inTurn(files, () => prepareFolder(files, ...rest));
+  turns.run(files.dir, () => prepareFolder(files, ...rest));
 
 async function prepareFolder(
   files: RunFiles,
@@ -321,16 +313,12 @@ export async function readLaunch(files: RunFiles): Promise<LaunchRecord | null> 
 }
 
 function parseRecord(text: string | null): LaunchRecord | null {
-  try {
-    const record: unknown = JSON.parse(text ?? 'null');
-    if (typeof record !== 'object' || record === null) return null;
-    const { memoryBytes, disks, logOffset } = record as Partial<LaunchRecord>;
-    if (typeof memoryBytes !== 'number' || typeof logOffset !== 'number') return null;
-    if (!Array.isArray(disks)) return null;
-    return record as LaunchRecord;
-  } catch {
-    return null;
-  }
+  const record = valueOr((): unknown => JSON.parse(text ?? 'null'), null);
+  if (typeof record !== 'object' || record === null) return null;
+  const { memoryBytes, disks, logOffset } = record as Partial<LaunchRecord>;
+  if (typeof memoryBytes !== 'number' || typeof logOffset !== 'number') return null;
+  if (!Array.isArray(disks)) return null;
+  return record as LaunchRecord;
 }
 
 /** Removes all but the logs. */
@@ -363,17 +351,13 @@ export function tailOf(path: string, clock: Clock, offset = 0): Promise<string> 
 }
 
 async function readTail(path: string, offset: number): Promise<string> {
-  const file = await open(path, 'r').catch(() => null);
+  await using file = await open(path, 'r').catch(() => null);
   if (file === null) return '';
-  try {
-    const { size } = await file.stat();
-    const start = Math.max(offset, size - tailBytes);
-    const bytes = Buffer.alloc(Math.max(0, size - start));
-    const { bytesRead } = await file.read(bytes, 0, bytes.length, start);
-    return bytes.subarray(0, bytesRead).toString('utf8').trim();
-  } finally {
-    await file.close();
-  }
+  const { size } = await file.stat();
+  const start = Math.max(offset, size - tailBytes);
+  const bytes = Buffer.alloc(Math.max(0, size - start));
+  const { bytesRead } = await file.read(bytes, 0, bytes.length, start);
+  return bytes.subarray(0, bytesRead).toString('utf8').trim();
 }
 
 /** The error for a guest or guard that could not be started or used. */

@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
@@ -25,18 +25,14 @@ const script = `cd "$0" && mkdir tpm && cd tpm &&
 /** Resolves with why swtpm does not work, or null. */
 export async function tpmProblem(jail: Jail | null): Promise<string | null> {
   // /run if possible, because AppArmor's profile lets swtpm write anywhere in /tmp.
-  const home = await mkdtemp('/run/holdfast-tpm-').catch(() =>
-    mkdtemp(join(tmpdir(), 'holdfast-tpm-')),
+  await using home = await mkdtempDisposable('/run/holdfast-tpm-').catch(() =>
+    mkdtempDisposable(join(tmpdir(), 'holdfast-tpm-')),
   );
-  try {
-    const args = ['-c', script, home];
-    if (jail === null) return await initialise('/bin/sh', args);
-    await mkdir(join(home, 'jail'));
-    const options = [...toolJailOptions('swtpm', jail.settings), '--home', home];
-    return await initialise(jail.guardPath, ['--tool', ...options, '--', '/bin/sh', ...args]);
-  } finally {
-    await rm(home, { recursive: true, force: true });
-  }
+  const args = ['-c', script, home.path];
+  if (jail === null) return await initialise('/bin/sh', args);
+  await mkdir(join(home.path, 'jail'));
+  const options = [...toolJailOptions('swtpm', jail.settings), '--home', home.path];
+  return await initialise(jail.guardPath, ['--tool', ...options, '--', '/bin/sh', ...args]);
 }
 
 async function initialise(program: string, args: readonly string[]): Promise<string | null> {

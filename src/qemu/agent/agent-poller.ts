@@ -7,6 +7,7 @@
 // request is outstanding, and a timeout closes the connection; the next connection starts over. A guest may also flood
 // the port, so it is read only while a request is outstanding, and only up to a limit.
 
+import { valueOr } from '../../model/primitives/value-or.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { LineSocket } from '../line-socket.ts';
 import { addressesIn } from './addresses.ts';
@@ -184,9 +185,9 @@ export class AgentPoller {
 }
 
 function answerIn(text: string): unknown {
-  try {
-    return (JSON.parse(text) as { readonly return?: unknown } | null)?.return;
-  } catch {
-    return undefined; // a guest may say anything
-  }
+  // A guest may say anything.
+  return valueOr(
+    () => (JSON.parse(text) as { readonly return?: unknown } | null)?.return,
+    undefined,
+  );
 }

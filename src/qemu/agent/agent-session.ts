@@ -7,7 +7,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { agentLimits } from '../../model/vm/guest-agent.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { LineReader } from '../lines.ts';
-import { StringClipper } from './string-clipper.ts';
+import { stringClipper } from './string-clipper.ts';
 
 /** The base64 of a little more than the limit of output, so that a cut can be noticed. */
 const maxStringLength = 4 * Math.ceil((agentLimits.maxOutputBytes + 1) / 3);
@@ -20,7 +20,7 @@ export type AgentReply = { readonly value: unknown } | { readonly error: string 
 
 export class AgentSession {
   readonly #socket: Socket;
-  readonly #clipper = new StringClipper(maxStringLength);
+  readonly #clip = stringClipper(maxStringLength);
   readonly #lines = new LineReader(maxKeptBytes);
   readonly #clock: Clock;
   #onReply: ((reply: AgentReply | null) => void) | null = null;
@@ -66,7 +66,7 @@ export class AgentSession {
   }
 
   #read(bytes: Buffer): void {
-    const kept = this.#clipper.push(bytes);
+    const kept = this.#clip(bytes);
     this.#keptBytes += kept.length;
     if (this.#socket.bytesRead > maxReadBytes || this.#keptBytes > maxKeptBytes)
       return this.close();

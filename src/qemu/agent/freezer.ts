@@ -3,9 +3,9 @@
 // agent carries out commands in order, so a thaw also undoes a freeze that was too slow to be waited for.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import { type Clock, pause, type Timer } from '../../ports/clock.ts';
+import { pause, type Timer } from '../../ports/clock.ts';
 import type { GuestFreezer } from '../../ports/hypervisor/guest-agent.ts';
-import type { Log } from '../../ports/log.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { type AgentReply, AgentSession } from './agent-session.ts';
 
 const answerMs = 5000;
@@ -20,11 +20,8 @@ const quickAttempts = 10;
 const thawCommand = 'guest-fsfreeze-thaw';
 const thawedEarly = 'the guest was thawed too early';
 
-export interface FreezerOptions {
-  readonly vm: string;
+export interface FreezerOptions extends Pick<GuestAccess, 'vm' | 'clock' | 'log'> {
   readonly path: string;
-  readonly clock: Clock;
-  readonly log: Log;
   /** The port takes one connection at a time. */
   readonly polling: { start(): void; stop(): void };
   /** Whether a program in the guest has the agent's port open. */

@@ -2,8 +2,7 @@
 // untrusted and may flood the port, so bytes and lines per second are rate-limited, counting empty and unfinished lines
 // too. Over the limit the port is not read for a second, which blocks the guest's writes.
 
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import { LineSocket } from '../line-socket.ts';
 
 const maxLineBytes = 1024;
@@ -12,10 +11,8 @@ const maxBytesPerSecond = maxLinesPerSecond * maxLineBytes;
 const timeoutMs = 5000;
 const retryMs = 250;
 
-export interface HeartbeatOptions {
+export interface HeartbeatOptions extends Pick<DriverEnvironment, 'clock' | 'log'> {
   readonly path: string;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly onLine: (line: string) => void;
 }
 

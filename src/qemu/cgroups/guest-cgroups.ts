@@ -6,6 +6,7 @@ import { readdir, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type VmId, vmId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 
 const mount = '/sys/fs/cgroup';
 /** packaging/debian/holdfast.service has this name too. */
@@ -14,11 +15,7 @@ export const vcpusName = 'vcpus';
 
 /** Empty if the file cannot be read. Only for files of /proc and /sys that never wait. */
 export function textOf(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
+  return valueOr(() => readFileSync(path, 'utf8'), '');
 }
 
 const listsCpu = (file: string): boolean => textOf(file).split(/\s/).includes('cpu');

@@ -7,30 +7,27 @@ import { connect } from 'node:net';
 import { resolve } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { GuestConsoles, LogSource } from '../../ports/hypervisor/consoles.ts';
-import type { Log } from '../../ports/log.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import { isPlainWord, type RunFiles, runFiles } from '../run-files.ts';
 import { readLog, statLog, tailOffset } from './log-file.ts';
 import { captureScreen } from './screenshot.ts';
 import { sendSerialInput } from './serial-input.ts';
 import { streamChannel } from './stream-channel.ts';
-import { TaskQueue } from './task-queue.ts';
+import { taskQueue } from './task-queue.ts';
 
 const fileTimeoutMs = 5000;
 const inputTimeoutMs = 5000;
 const screenshotTimeoutMs = 10_000;
 
-export function createGuestConsoles(options: {
-  readonly runDir: string;
-  readonly clock: Clock;
-  readonly log: Log;
-}): GuestConsoles {
+export function createGuestConsoles(
+  options: Pick<DriverEnvironment, 'runDir' | 'clock' | 'log'>,
+): GuestConsoles {
   const { clock, log } = options;
   const runDir = resolve(options.runDir);
-  const fileTasks = new TaskQueue(clock, fileTimeoutMs);
-  const inputs = new TaskQueue(clock, inputTimeoutMs);
-  const screenshots = new TaskQueue(clock, screenshotTimeoutMs);
+  const runFileTask = taskQueue(clock, fileTimeoutMs);
+  const runInput = taskQueue(clock, inputTimeoutMs);
+  const runScreenshot = taskQueue(clock, screenshotTimeoutMs);
 
   function filesOf(vm: VmId): RunFiles {
     if (!isPlainWord(vm)) throw new HoldfastError('bad-request', `"${vm}" is not a VM ID`);
@@ -44,7 +41,7 @@ export function createGuestConsoles(options: {
   function onDevice<T>(task: () => Promise<T>): Promise<T> {
     const hung = () =>
       new HoldfastError('disk-error', `The device that holds ${runDir} is not responding`);
-    return fileTasks.run(runDir, task, hung);
+    return runFileTask(runDir, task, hung);
   }
 
   return {
@@ -58,7 +55,7 @@ export function createGuestConsoles(options: {
     },
     async writeSerial(vm, bytes) {
       const { serialSocket } = filesOf(vm);
-      await inputs.run(vm, (signal) => sendSerialInput(serialSocket, bytes, signal), inputNotRead);
+      await runInput(vm, (signal) => sendSerialInput(serialSocket, bytes, signal), inputNotRead);
     },
     async openVnc(vm) {
       const socket = connect(filesOf(vm).vncSocket);
@@ -68,7 +65,7 @@ export function createGuestConsoles(options: {
     async openScreenshot(vm) {
       const files = filesOf(vm);
       const capture = (signal: AbortSignal) => captureScreen(files, { clock, log }, signal);
-      return streamChannel(await screenshots.run(vm, capture, noScreenshot));
+      return streamChannel(await runScreenshot(vm, capture, noScreenshot));
     },
   };
 }

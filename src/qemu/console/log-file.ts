@@ -17,34 +17,32 @@ export async function statLog(path: string): Promise<LogFile | null> {
   return found && { id: found.ino % 2 ** 32, sizeBytes: found.size, modifiedMs: found.mtimeMs };
 }
 
-export function readLog(path: string, offset: number, maxBytes: number): Promise<LogChunk> {
-  return withFile(path, async (file) => {
-    const bytes = await readAt(file, offset, maxBytes);
-    if (bytes[0] !== 0) return { offset, bytes };
-    const start = await holeEnd(file);
-    if (start <= offset) return { offset, bytes };
-    return { offset: start, bytes: await readAt(file, start, maxBytes) };
-  });
+export async function readLog(path: string, offset: number, maxBytes: number): Promise<LogChunk> {
+  await using file = await open(path, 'r');
+  const bytes = await readAt(file, offset, maxBytes);
+  if (bytes[0] !== 0) return { offset, bytes };
+  const start = await holeEnd(file);
+  if (start <= offset) return { offset, bytes };
+  return { offset: start, bytes: await readAt(file, start, maxBytes) };
 }
 
 /** Returns the offset at which the last `lines` lines begin. An unfinished last line counts as one. */
-export function tailOffset(path: string, lines: number): Promise<number> {
-  return withFile(path, async (file) => {
-    const { size } = await file.stat();
-    if (lines === 0) return size;
-    const reachBytes = Math.max(blockBytes, lines * averageLineBytes);
-    const floor = Math.max(await holeEnd(file), size - reachBytes);
-    let missing = lines;
-    // A newline in the last byte ends the last line and begins no other.
-    for (let end = size - 1; end > floor; end -= blockBytes) {
-      const start = Math.max(floor, end - blockBytes);
-      const block = await readAt(file, start, end - start);
-      for (let index = block.length - 1; index >= 0; index -= 1) {
-        if (block[index] === newline && --missing === 0) return start + index + 1;
-      }
+export async function tailOffset(path: string, lines: number): Promise<number> {
+  await using file = await open(path, 'r');
+  const { size } = await file.stat();
+  if (lines === 0) return size;
+  const reachBytes = Math.max(blockBytes, lines * averageLineBytes);
+  const floor = Math.max(await holeEnd(file), size - reachBytes);
+  let missing = lines;
+  // A newline in the last byte ends the last line and begins no other.
+  for (let end = size - 1; end > floor; end -= blockBytes) {
+    const start = Math.max(floor, end - blockBytes);
+    const block = await readAt(file, start, end - start);
+    for (let index = block.length - 1; index >= 0; index -= 1) {
+      if (block[index] === newline && --missing === 0) return start + index + 1;
     }
-    return floor;
-  });
+  }
+  return floor;
 }
 
 /** Returns the offset of the first byte after the leading zeros, by binary search over blocks. */
@@ -68,13 +66,4 @@ async function readAt(file: FileHandle, offset: number, length: number): Promise
   const bytes = new Uint8Array(length);
   const { bytesRead } = await file.read(bytes, 0, length, offset);
   return bytes.subarray(0, bytesRead);
-}
-
-async function withFile<T>(path: string, work: (file: FileHandle) => Promise<T>): Promise<T> {
-  const file = await open(path, 'r');
-  try {
-    return await work(file);
-  } finally {
-    await file.close();
-  }
 }

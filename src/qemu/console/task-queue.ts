@@ -5,33 +5,25 @@ import type { HoldfastError } from '../../model/errors.ts';
 import { KeyedMutex } from '../../model/primitives/mutex.ts';
 import type { Clock } from '../../ports/clock.ts';
 
-export class TaskQueue {
-  readonly #clock: Clock;
-  readonly #timeoutMs: number;
-  readonly #turns = new KeyedMutex<string>();
-
-  constructor(clock: Clock, timeoutMs: number) {
-    this.#clock = clock;
-    this.#timeoutMs = timeoutMs;
-  }
-
-  /** Tasks with different keys run in parallel. At the deadline the task's signal is aborted. */
-  run<T>(
+/** Tasks with different keys run in parallel. At the deadline the task's signal is aborted. */
+export function taskQueue(clock: Clock, timeoutMs: number) {
+  const turns = new KeyedMutex<string>();
+  return <T>(
     key: string,
     task: (signal: AbortSignal) => Promise<T>,
     timeoutError: () => HoldfastError,
-  ): Promise<T> {
+  ): Promise<T> => {
     return new Promise((resolve, reject) => {
       const deadline = new AbortController();
       const { signal } = deadline;
-      const timer = this.#clock.after(this.#timeoutMs, () => {
+      const timer = clock.after(timeoutMs, () => {
         reject(timeoutError());
         deadline.abort();
       });
       const onCancel = (cancel: (reason: Error) => void) =>
         signal.addEventListener('abort', () => cancel(signal.reason));
-      const done = this.#turns.run(key, () => task(signal), { onCancel });
+      const done = turns.run(key, () => task(signal), { onCancel });
       void done.then(resolve, reject).finally(() => timer.cancel());
     });
-  }
+  };
 }

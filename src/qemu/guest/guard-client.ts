@@ -3,8 +3,9 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { type Spawned, spawnDetached } from '../../platform/linux/spawn.ts';
-import { type Clock, pause, type Timer } from '../../ports/clock.ts';
-import { LineSocket } from '../line-socket.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { GuestAccess } from '../guest-access.ts';
+import { LineSocket, type Pending } from '../line-socket.ts';
 import { guestFailed } from '../run-files.ts';
 
 export type GuardState = 'running' | 'pausing' | 'paused' | 'exiting' | 'exited';
@@ -32,13 +33,6 @@ export interface GuardEvents {
   exited(exit: GuestExit): void;
   /** The connection has ended: the guard is gone, or gave this client's place to another one. */
   closed(): void;
-}
-
-interface Pending {
-  readonly command: string;
-  readonly timer: Timer;
-  resolve(fields: ReadonlyMap<string, string>): void;
-  reject(error: HoldfastError): void;
 }
 
 const maxLineBytes = 1024;
@@ -78,7 +72,7 @@ export class GuardClient {
   readonly #socket: LineSocket;
   readonly #clock: Clock;
   readonly #timeouts: GuardTimeouts;
-  readonly #pending: Pending[] = [];
+  readonly #pending: Pending<ReadonlyMap<string, string>>[] = [];
   #open = true;
 
   private constructor(
@@ -211,10 +205,8 @@ export class GuardClient {
   }
 }
 
-export interface GuardStart {
-  readonly guardPath: string;
+export interface GuardStart extends Pick<GuestAccess, 'guardPath' | 'vm'> {
   readonly socket: string;
-  readonly vm: string;
   readonly name: string;
   readonly epoch: number;
   readonly deadlineMs: number;

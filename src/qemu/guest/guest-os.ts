@@ -48,9 +48,8 @@ export class GuestOs {
   constructor(guest: GuestOsOptions) {
     this.#guest = guest;
     this.heartbeat = new HeartbeatReader({
+      ...guest,
       path: guest.files.heartbeatSocket,
-      clock: guest.clock,
-      log: guest.log,
       onLine: (line) => this.#onHeartbeat(line),
     });
     this.agent = guest.hasAgentPort ? this.#createAgent(guest) : undefined;
@@ -218,10 +217,8 @@ export class GuestOs {
 
   #createAgent(guest: GuestOsOptions): AgentPort {
     return new AgentPort({
-      vm: guest.vm,
+      ...guest,
       path: guest.files.agentSocket,
-      clock: guest.clock,
-      log: guest.log,
       isRunning: () => guest.state() === 'running',
       onAddresses: (addresses) => guest.emit({ type: 'addresses', addresses }),
       isPortOpen: () => isAgentPortOpen(guest.qmp()),

@@ -2,10 +2,10 @@
 
 import { type VmId } from '../../model/ids.ts';
 import type { FileDamage } from '../../model/primitives/seal.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { Guest, GuestLaunch } from '../../ports/guests.ts';
-import type { Log } from '../../ports/log.ts';
 import type { GuestCgroups } from '../cgroups/guest-cgroups.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
 import { NodeBinding } from '../numa/binding.ts';
@@ -15,25 +15,13 @@ import { createMemoryTransfers, type MemoryTransfers } from '../saved-memory/mem
 import { GuardClient } from './guard-client.ts';
 import { QemuGuest } from './guest.ts';
 
-export interface GuestTableOptions {
-  /** This host's name, for messages. */
-  readonly host: string;
-  /** Holds one folder per guest. Its path must be short, because Unix sockets lie in those folders. */
-  readonly runDir: string;
-  /** The guard program. */
-  readonly guardPath: string;
-  /** `now()` must return CLOCK_BOOTTIME in ms and never run ahead of it: the guard compares deadlines with that
-   * clock. */
-  readonly clock: Clock;
-  readonly log: Log;
+export interface GuestTableOptions extends DriverEnvironment {
   /** Absent: guests can neither leave nor arrive by migration. */
   readonly streams?: MigrationStreams;
   /** Absent: saved memory crosses the driver's own thread. */
   readonly memory?: MemoryTransfers;
   /** Called for a damaged launch record of a guest that an earlier daemon has left running. */
   readonly onDamage?: (damage: FileDamage) => void;
-  /** Where /sys, /proc, /dev and /etc are, for the host's devices and NUMA nodes. Default: `/`. */
-  readonly systemRoot?: string;
   /** Whether guests prefer one NUMA node of the host. Default: true. */
   readonly numa?: boolean;
   /** Absent: guests have no cgroups. */

@@ -111,7 +111,7 @@ export class QemuGuest extends LaunchFacts implements Guest {
 
   constructor(identity: Pick<Guest, 'vm' | 'name' | 'epoch'>, context: GuestContext) {
     super(new LaunchFile(context.files, context.launch));
-    const { clock, log, machine } = context;
+    const { clock, machine } = context;
     this.vm = identity.vm;
     this.name = identity.name;
     this.wasMigrating = context.launch?.migration === 'stopped';
@@ -122,9 +122,8 @@ export class QemuGuest extends LaunchFacts implements Guest {
     this.stalls = new Stalls(clock);
     this.#process = this.#createProcess(context);
     this.#watchdog = new QemuWatchdog({
+      ...context,
       name: this.name,
-      clock,
-      log,
       process: this.#process,
       pinningMs: pinningMs(this.settings ?? {}, this.memoryBytes),
       freeingMs: () => freeingMs(this.memoryBytes),
@@ -150,10 +149,8 @@ export class QemuGuest extends LaunchFacts implements Guest {
     const bitmaps = machine.layerFormat && new LiveBitmaps(access);
     this.bitmaps = bitmaps;
     this.#migration = new GuestMigration({
+      ...context,
       ...access,
-      machine,
-      streams: context.streams,
-      memory: context.memory,
       setDeadline: (deadlineMs) => this.#setDeadline(deadlineMs),
       settleBitmaps: () => (bitmaps?.tracks.length ? bitmaps.settle() : undefined),
       activated: () => this.#onActivated(),
@@ -528,12 +525,10 @@ export class QemuGuest extends LaunchFacts implements Guest {
     });
   }
 
-  #createProcess({ files, clock, log }: GuestContext): GuestProcess {
+  #createProcess(context: GuestContext): GuestProcess {
     return new GuestProcess({
+      ...context,
       name: this.name,
-      files,
-      clock,
-      log,
       endsAtDeadline: this.endsAtDeadline,
       freeingMs: () => freeingMs(this.memoryBytes),
       isReleased: () => this.#ending.isReleased,

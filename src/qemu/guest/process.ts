@@ -4,12 +4,11 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { fastTimings } from '../../model/settings/timing-profile.ts';
-import { type Clock, pause as sleep } from '../../ports/clock.ts';
+import { pause as sleep } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
-import type { Log } from '../../ports/log.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { hasNoListener } from '../line-socket.ts';
 import { killGuardOf, killProcessesOf, stopProcess } from '../processes.ts';
-import type { RunFiles } from '../run-files.ts';
 import { GuardClient, type GuardState, type GuardStatus, type GuestExit } from './guard-client.ts';
 
 /** A guard responds in microseconds; one that takes this long is stopped or starved. */
@@ -22,11 +21,8 @@ const retryMs = 250;
 /** How much longer a large guest may take to exit. The kernel frees small pages at about 10 GiB a second. */
 export const freeingMs = (memoryBytes: number): number => Math.floor(memoryBytes / 2 ** 30) * 250;
 
-export interface GuestProcessOptions {
+export interface GuestProcessOptions extends Pick<GuestAccess, 'files' | 'clock' | 'log'> {
   readonly name: string;
-  readonly files: RunFiles;
-  readonly clock: Clock;
-  readonly log: Log;
   /** See `Guest.endsAtDeadline`. */
   readonly endsAtDeadline: boolean;
   freeingMs(): number;

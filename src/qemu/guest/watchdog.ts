@@ -1,8 +1,7 @@
 // Kills a QEMU that hangs while it starts or exits. The guard then reports the exit as usual.
 
-import type { Clock, Timer } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { GuestProcess } from './process.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { GuestProcess, GuestProcessOptions } from './process.ts';
 
 /** How long QEMU may take to respond for the first time. On a loaded machine its start takes seconds. */
 export const startTimeoutMs = 30_000;
@@ -10,15 +9,11 @@ export const startTimeoutMs = 30_000;
  * at that moment: it waits for its own monitor (`monitor_cleanup`). */
 const exitTimeoutMs = 10_000;
 
-export interface WatchdogOptions {
-  readonly name: string;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface WatchdogOptions
+  extends Pick<GuestProcessOptions, 'name' | 'clock' | 'log' | 'freeingMs' | 'isReleased'> {
   readonly process: GuestProcess;
   /** See `pinningMs`. */
   readonly pinningMs: number;
-  freeingMs(): number;
-  isReleased(): boolean;
   killing(evidence: string): void;
 }
 

@@ -16,18 +16,16 @@ import { addImage, closeImage, drivesOf, isInDrive, updateDrive } from '../devic
 import { nicUnusable } from '../devices/nic-problems.ts';
 import { refuseWhileMigrating } from '../guest-access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import type { GuestRules } from '../network/filter/guest-rules.ts';
 import { LiveUsb, type LiveUsbOptions } from '../passthrough/live-usb.ts';
 import { throttle } from '../qmp/throttle.ts';
 import { guestFailed } from '../run-files.ts';
 import { plugIn } from './absent-disk.ts';
-import { LiveNics } from './live-nics.ts';
+import { LiveNics, type LiveNicsOptions } from './live-nics.ts';
 import { LiveSize } from './live-size.ts';
 
-interface LiveDevicesOptions extends LiveUsbOptions {
+interface LiveDevicesOptions extends LiveUsbOptions, LiveNicsOptions {
   /** A process guest cannot. */
   readonly canThrottle: boolean;
-  readonly rules: GuestRules;
 }
 
 const retryMs = 5000;
@@ -46,9 +44,7 @@ export class LiveDevices implements GuestDevices {
 
   constructor(options: LiveDevicesOptions) {
     this.#options = options;
-    this.#nics = new LiveNics(options, options.rules, (name) =>
-      options.emit({ type: 'deviceLeft', name }),
-    );
+    this.#nics = new LiveNics(options);
     this.#size = new LiveSize(options);
     this.#usb = new LiveUsb(options, this.#changes);
   }
@@ -197,17 +193,11 @@ export class LiveDevices implements GuestDevices {
   }
 
   addNic(nic: Nic): Promise<void> {
-    return this.#changes.run(async () => {
-      refuseWhileMigrating(this.#options);
-      await this.#nics.add(nic);
-    });
+    return this.#changeHardware(() => this.#nics.add(nic));
   }
 
   removeNic(name: string): Promise<void> {
-    return this.#changes.run(async () => {
-      refuseWhileMigrating(this.#options);
-      await this.#nics.requestRemoval(name);
-    });
+    return this.#changeHardware(() => this.#nics.requestRemoval(name));
   }
 
   size(): Promise<VmSize> {
@@ -215,9 +205,13 @@ export class LiveDevices implements GuestDevices {
   }
 
   grow(size: VmSize): Promise<void> {
+    return this.#changeHardware(() => this.#size.grow(size));
+  }
+
+  #changeHardware(change: () => Promise<void>): Promise<void> {
     return this.#changes.run(async () => {
       refuseWhileMigrating(this.#options);
-      await this.#size.grow(size);
+      await change();
     });
   }
 

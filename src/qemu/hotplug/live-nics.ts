@@ -5,6 +5,7 @@
 import { withCards } from '../../model/vm/hardware.ts';
 import { isBridged, type Nic } from '../../model/vm/nic.ts';
 import { runTool } from '../../platform/tool.ts';
+import type { GuestEvent } from '../../ports/guests.ts';
 import { checkNics } from '../devices/nic-problems.ts';
 import {
   cardDevice,
@@ -27,6 +28,11 @@ import { ifRefused } from '../qmp/qmp.ts';
 import { deviceIds } from '../qmp/queries.ts';
 import { guestFailed, type Tap } from '../run-files.ts';
 
+export interface LiveNicsOptions extends GuestAccess {
+  readonly rules: GuestRules;
+  emit(event: GuestEvent): void;
+}
+
 const noFreePort = 'the guest was started without a free port for it';
 
 const layoutOf = (machine: StartedMachine): NicLayout =>
@@ -48,34 +54,31 @@ function firstFree(isTaken: (index: number) => boolean): number {
 
 /** The caller runs one method at a time. */
 export class LiveNics {
-  readonly #options: GuestAccess;
-  readonly #rules: GuestRules;
-  readonly #onLeft: (name: string) => void;
+  readonly #options: LiveNicsOptions;
 
-  constructor(options: GuestAccess, rules: GuestRules, onLeft: (name: string) => void) {
-    this.#onLeft = onLeft;
+  constructor(options: LiveNicsOptions) {
     this.#options = options;
-    this.#rules = rules;
   }
 
   /** Returns the cards that the guest has. */
   async settle(): Promise<readonly Nic[]> {
-    const { qmp, record } = this.#options;
+    const { qmp, record, emit } = this.#options;
     const machine = record()?.machine;
     const { nics = [] } = machine ?? {};
     if (machine?.hardware?.spareNicPorts === undefined || nics.length === 0) return nics;
     const devices = await deviceIds(qmp());
     const kept = nics.filter(({ name }) => devices.includes(cardId(name)));
     if (kept.length === nics.length) return nics;
-    for (const { name } of nics.filter((nic) => !kept.includes(nic))) {
+    const gone = nics.filter((nic) => !kept.includes(nic));
+    for (const { name } of gone) {
       await unplugBackend(qmp(), name);
       await qmp()
         .execute('netdev_del', { id: netdevId(name) })
         .catch(ifRefused);
     }
     await this.#save(kept, layoutOf(machine), record()?.taps ?? []);
-    await this.#rules.enforce().catch(() => undefined); // rules without a port do no harm
-    for (const nic of nics) if (!kept.includes(nic)) this.#onLeft(nic.name);
+    await this.#options.rules.enforce().catch(() => undefined); // rules without a port do no harm
+    for (const { name } of gone) emit({ type: 'deviceLeft', name });
     return kept;
   }
 
@@ -145,7 +148,7 @@ export class LiveNics {
       const queues = [String(mode.queues), ...(mode.vhost ? [vhostDevice] : [])];
       await runTool(guardPath, ['--pass-tap', files.screenSocket, id, tap.name, ...queues]);
     }
-    await this.#rules.attach(tap, { isNew: true });
+    await this.#options.rules.attach(tap, { isNew: true });
   }
 
   async #save(cards: readonly Nic[], nicLayout: NicLayout, taps: readonly Tap[]): Promise<void> {

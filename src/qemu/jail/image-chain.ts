@@ -7,6 +7,7 @@ import type { PathDisk } from '../../model/vm/path-disk.ts';
 import { type ToolError, toolBytes } from '../../platform/tool.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ImageFile, ImageLayer } from '../devices/disks.ts';
+import { isWithin } from '../passthrough/system-tree.ts';
 import { isAnswered, notResponding, type PathKind, pathKind } from '../path-kind.ts';
 import { hasForeignBacking, probedFormat, qcow2References } from './qcow2-header.ts';
 
@@ -44,9 +45,6 @@ async function realPaths(paths: readonly string[], { clock }: Search): Promise<s
   const found = output('realpath', ['--canonicalize-missing', '--zero', '--', ...paths]);
   return (await inTime(found, clock)).toString().split('\0').slice(0, -1);
 }
-
-const isWithin = (path: string, folder: string): boolean =>
-  path === folder || path.startsWith(`${folder}/`);
 
 /** Like QEMU, takes a relative name from the directory in the image's path, without resolving links first. */
 const pathOf = (name: string, image: string): string =>

@@ -3,11 +3,11 @@
 
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, delimiter, dirname, join, resolve } from 'node:path';
+import { mapValues } from 'es-toolkit/object';
 import { HoldfastError } from '../../model/errors.ts';
 import { diskNames } from '../../model/storage/disk-list.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import { type PathDisk, unusableText } from '../../model/vm/path-disk.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { type BootImage, commandLine } from '../command-line.ts';
 import type { Accelerator } from '../devices/cpu.ts';
@@ -15,6 +15,7 @@ import type { ImageFile, ImageLayer } from '../devices/disks.ts';
 import { type TapDescriptors, type TapMode, tapMode } from '../devices/nics.ts';
 import { cephFileNames, rbdDisksOf } from '../devices/rbd.ts';
 import { vhostDevice } from '../devices/vhost.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import type { GuestCommand } from '../guest-machine.ts';
 import { type MachineLaunch, servedObjects } from '../machine-launch.ts';
 import { tapsOf } from '../network/taps.ts';
@@ -25,9 +26,7 @@ import { imageChain } from './image-chain.ts';
 import type { JailSettings } from './jailer.ts';
 import { defaultFirstUid } from './uids.ts';
 
-export interface JailedMachine {
-  readonly host: string;
-  readonly clock: Clock;
+export interface JailedMachine extends Pick<DriverEnvironment, 'host' | 'clock'> {
   readonly program: string;
   readonly accelerator: Accelerator;
   readonly settings: JailSettings;
@@ -220,11 +219,10 @@ export async function jailedCommand(
       : { seedImage: grants.bootFile('seed.iso', files.seedImage) }),
   };
   const boot = image === null ? null : bootImageInJail(grants, image);
-  const layers = Object.entries(launch.layers ?? {}).map(([disk, chain]) => [
-    disk,
+  const layers = mapValues(launch.layers ?? {}, (chain) =>
     chain.map((layer) => diskInJail(files.jail, layer)),
-  ]);
-  const inJail = { ...launch, disks, layers: Object.fromEntries(layers) };
+  );
+  const inJail = { ...launch, disks, layers };
   const argv = commandLine(inJail, seen, accelerator, boot, kinds, { images, taps });
   return { jailOptions: grants.options, argv: [...argv, ...grants.fdSets], diskFiles };
 }

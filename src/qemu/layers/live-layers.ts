@@ -1,6 +1,7 @@
 // The layers of a running guest: putting new ones on its disks, and merging them down. The launch record names the work
 // before QEMU is told, for a later daemon. Which layers the guest has is always asked of QEMU.
 
+import { mapValues } from 'es-toolkit/object';
 import { HoldfastError } from '../../model/errors.ts';
 import type {
   GuestLayers,
@@ -70,8 +71,7 @@ export class LiveLayers implements GuestLayers {
 
   async prepare(layers: Readonly<Record<string, ServedObject>>): Promise<void> {
     const { qmp, record } = this.#options;
-    const names = Object.entries(layers).map(([disk, { name }]) => [disk, name]);
-    await this.#begin({ kind: 'hold', prepared: Object.fromEntries(names) });
+    await this.#begin({ kind: 'hold', prepared: mapValues(layers, ({ name }) => name) });
     for (const [disk, layer] of Object.entries(layers)) {
       await this.#idleChain(disk);
       const node = layerNode(layer.name, nbdNode(await importDisk(record()?.jail, layer)), null);

@@ -9,21 +9,18 @@ import { installHint } from '../../model/debian-packages.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { clusterBytes } from '../../model/storage/layer-image.ts';
 import { answers } from '../../platform/linux/socket-probe.ts';
-import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
+import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
-import type { Log } from '../../ports/log.ts';
 import { chainNodes } from '../devices/layer-nodes.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import { toolJailOptions } from '../jail/jailed-command.ts';
 import type { JailSettings } from '../jail/jailer.ts';
 import { QmpClient } from '../qmp/qmp.ts';
 
 const storageDaemonProgram = 'qemu-storage-daemon';
 
-export interface StorageDaemonOptions {
-  readonly runDir: string;
-  readonly guardPath: string;
-  readonly clock: Clock;
-  readonly log: Log;
+export interface StorageDaemonOptions
+  extends Pick<DriverEnvironment, 'runDir' | 'guardPath' | 'clock' | 'log'> {
   /** Null if this host does not jail its guests. */
   jail(): Promise<JailSettings | null>;
 }

@@ -5,6 +5,7 @@
 import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
@@ -367,11 +368,7 @@ export class GuestMigration {
   }
 
   #connectedQmp(): QmpClient | null {
-    try {
-      return this.#options.qmp();
-    } catch {
-      return null;
-    }
+    return valueOr(() => this.#options.qmp(), null);
   }
 
   #streams(): MigrationStreams {

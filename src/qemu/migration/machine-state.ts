@@ -2,6 +2,7 @@
 // only into a machine with the same devices at the same addresses, and with RAM of exactly the same size.
 
 import { isDeepStrictEqual } from 'node:util';
+import { mapValues } from 'es-toolkit/object';
 import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import type { Hardware } from '../../model/vm/hardware.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
@@ -139,8 +140,7 @@ function exactHardware(launch: GuestLaunch, { started, facts }: RunningMachine):
 }
 
 export function layerNamesOf({ layers = {} }: GuestLaunch): Record<string, string[]> {
-  const names = Object.entries(layers).map(([disk, chain]) => [disk, chain.map((it) => it.name)]);
-  return Object.fromEntries(names);
+  return mapValues(layers, (chain) => chain.map((it) => it.name));
 }
 
 /** Takes the identity, the deadline and the disks' locations from `launch`, and all else from `machine`. Throws

@@ -3,16 +3,14 @@
 
 import { aboutVm, type HoldfastError } from '../../model/errors.ts';
 import type { TransferProgress } from '../../model/ha/migration.ts';
-import type { Clock } from '../../ports/clock.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { guestFailed } from '../run-files.ts';
 
 const pollMs = 250;
 const failures: readonly string[] = ['failed', 'cancelling', 'cancelled'];
 
-export interface StatusOptions {
-  readonly vm: string;
-  readonly clock: Clock;
+export interface StatusOptions extends Pick<GuestAccess, 'vm' | 'clock'> {
   /** Null while the guest is paused or its monitor is not connected. */
   qmp(): QmpClient | null;
 }

@@ -3,6 +3,7 @@
 // path, as after a bond has changed its port, the switches there do not know its addresses, so they are announced.
 
 import type { NetworkFault } from '../../model/network/guest-networks.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
 import type { Tap } from '../run-files.ts';
@@ -115,12 +116,7 @@ export class GuestNetworks {
   }
 
   #fits(tap: Tap): boolean {
-    try {
-      bridgeFor(tap, this.#watch.bridges);
-      return true;
-    } catch {
-      return false;
-    }
+    return valueOr(() => bridgeFor(tap, this.#watch.bridges), null) !== null;
   }
 
   #repair(guest: BridgedGuest): void {

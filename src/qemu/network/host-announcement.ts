@@ -2,18 +2,15 @@
 // its port, Linux announces the addresses of the bond and of its VLAN interfaces, but not those on a bridge above it.
 
 import { networkInterfaces } from 'node:os';
-import koffi from 'koffi';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import type { Link } from './links.ts';
+import { close, libc, rawNonblockCloexec, socket } from './netlink.ts';
 
-const libc = koffi.load('libc.so.6');
-const socket = libc.func('int socket(int domain, int type, int protocol)');
 const sendto = libc.func(
   'long sendto(int fd, const void *bytes, size_t length, int flags, const void *to, uint32_t size)',
 );
-const close = libc.func('int close(int fd)');
 
 const AF_PACKET = 17;
-const rawNonblockCloexec = 3 | 0o4000 | 0o2000000;
 const rarpType = 0x8035;
 
 /** The RARP request (RFC 903) with which QEMU announces a guest. Switches learn from it, and no machine acts on it. */
@@ -36,12 +33,9 @@ function broadcast({ index, address }: Link): void {
 }
 
 function namesWithAddresses(): string[] {
-  try {
-    // An address with a label, such as br0:1, is listed under that label.
-    return Object.keys(networkInterfaces()).map((label) => label.replace(/:.*/, ''));
-  } catch {
-    return []; // the daemon is short of descriptors
-  }
+  const interfaces = valueOr(networkInterfaces, {}); // the daemon may be short of descriptors
+  // An address with a label, such as br0:1, is listed under that label.
+  return Object.keys(interfaces).map((label) => label.replace(/:.*/, ''));
 }
 
 /** Sends one frame from each of these bridges and from each VLAN interface on them, if it has an IP address. Never throws. */

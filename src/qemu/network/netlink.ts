@@ -2,17 +2,17 @@
 
 import koffi from 'koffi';
 
-const libc = koffi.load('libc.so.6');
-const socket = libc.func('int socket(int domain, int type, int protocol)');
+export const libc = koffi.load('libc.so.6');
+export const socket = libc.func('int socket(int domain, int type, int protocol)');
 const bind = libc.func('int bind(int fd, const void *address, uint32_t length)');
 const setsockopt = libc.func(
   'int setsockopt(int fd, int level, int name, void *value, uint length)',
 );
 const recv = libc.func('long recv(int fd, void *buffer, size_t length, int flags)');
-const close = libc.func('int close(int fd)');
+export const close = libc.func('int close(int fd)');
 
 const AF_NETLINK = 16;
-const rawNonblockCloexec = 3 | 0o4000 | 0o2000000;
+export const rawNonblockCloexec = 3 | 0o4000 | 0o2000000;
 const SOL_SOCKET = 1;
 const SO_RCVBUFFORCE = 33;
 

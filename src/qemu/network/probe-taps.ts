@@ -5,20 +5,17 @@ import { createHash } from 'node:crypto';
 import type { HostId } from '../../model/ids.ts';
 import { OwnTap } from '../../platform/linux/tap.ts';
 import { runTool } from '../../platform/tool.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { ProbeFrame, ProbePorts } from '../../ports/hypervisor/probe-ports.ts';
-import type { Log } from '../../ports/log.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import { BridgeWatch } from './bridge-watch.ts';
 import type { Bridge, Link } from './links.ts';
 import { decodeProbe, encodeProbe, frameBytes, probeAddress, probeFilter } from './probe-frames.ts';
 import { attachTap } from './taps.ts';
 import { Uplinks } from './uplinks.ts';
 
-export interface ProbeTapsOptions {
+export interface ProbeTapsOptions extends Pick<DriverEnvironment, 'clock' | 'log'> {
   readonly clusterId: string;
   readonly host: HostId;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /** What a bridge that has no fault should get. */

@@ -3,8 +3,7 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { setAffinity } from '../../platform/linux/affinity.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import { type HomeNodes, type MachineLaunch, presentSize } from '../machine-launch.ts';
 import { chooseHomeNodes, type Resident } from './home-nodes.ts';
 import {
@@ -17,10 +16,8 @@ import {
   readHostNodes,
 } from './host-nodes.ts';
 
-export interface NodeBindingOptions {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly systemRoot?: string;
+export interface NodeBindingOptions
+  extends Pick<DriverEnvironment, 'clock' | 'log' | 'systemRoot'> {
   /** Whether guests get home nodes. Default: true. */
   readonly numa?: boolean;
 }

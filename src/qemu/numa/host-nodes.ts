@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { hugepageBytes } from '../../model/vm/settings/hugepages.ts';
 
 export interface HostNode {
@@ -27,11 +28,8 @@ function numbersIn(list: string): number[] {
 }
 
 function textOf(...path: string[]): string {
-  try {
-    return readFileSync(join(...path), 'latin1');
-  } catch {
-    return ''; // a kernel without NUMA or huge pages, or a node that has just gone offline
-  }
+  // A kernel without NUMA or huge pages lacks the file, and so does a node that has just gone offline.
+  return valueOr(() => readFileSync(join(...path), 'latin1'), '');
 }
 
 function allowed(root: string, what: 'Cpus' | 'Mems'): number[] {

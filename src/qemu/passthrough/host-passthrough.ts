@@ -12,10 +12,10 @@ import type {
 } from '../../model/passthrough/host-device.ts';
 import { DeviceReservations } from '../../model/passthrough/reservations.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
-import { atTick, type Clock, inTime, type Timer } from '../../ports/clock.ts';
+import { atTick, inTime, type Timer } from '../../ports/clock.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Passthrough } from '../../ports/hypervisor/passthrough.ts';
-import type { Log } from '../../ports/log.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import { type Assignment, type Claim } from '../machine-launch.ts';
 import {
   assign,
@@ -32,16 +32,6 @@ import { DeviceNames } from './names.ts';
 import { pciFolder } from './pci-cards.ts';
 import { SystemTree } from './system-tree.ts';
 
-export interface HostPassthroughOptions {
-  readonly host: string;
-  readonly runDir: string;
-  readonly guardPath: string;
-  readonly clock: Clock;
-  readonly log: Log;
-  /** Where /sys, /proc, /dev and /etc are. Default: `/`. */
-  readonly systemRoot?: string;
-}
-
 type Holders = () => Iterable<{ readonly vm: VmId; readonly assignments: readonly Assignment[] }>;
 
 const scanIntervalMs = 5000;
@@ -53,7 +43,7 @@ const idleBeforeOptionalMs = 30_000;
 
 export class HostPassthrough implements Passthrough {
   readonly tree: SystemTree;
-  readonly #options: HostPassthroughOptions;
+  readonly #options: DriverEnvironment;
   readonly #guests: Holders;
   readonly #drivers: HostDrivers;
   readonly #names: DeviceNames;
@@ -73,7 +63,7 @@ export class HostPassthrough implements Passthrough {
   #nextRound: Timer | null = null;
   #isLate = false;
 
-  constructor(options: HostPassthroughOptions, guests: Holders) {
+  constructor(options: DriverEnvironment, guests: Holders) {
     this.#options = options;
     this.#guests = guests;
     this.tree = new SystemTree(options.systemRoot);

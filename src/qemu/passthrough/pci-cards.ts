@@ -1,17 +1,14 @@
 // Reads PCI functions from sysfs, and groups them into cards: the functions that a guest gets together.
 
 import { basename, dirname } from 'node:path';
-import type { DeviceObstacle } from '../../model/passthrough/host-device.ts';
+import type { DeviceIdentity, DeviceObstacle } from '../../model/passthrough/host-device.ts';
 import type { SystemTree } from './system-tree.ts';
 
 export const pciFolder = (address: string): string => `/sys/bus/pci/devices/${address}`;
 
-export interface PciFunction {
-  readonly address: string;
+export interface PciFunction extends Pick<DeviceIdentity, 'address' | 'vendor' | 'product'> {
   /** Its folder below /sys/devices. */
   readonly path: string;
-  readonly vendor: string;
-  readonly product: string;
   /** Class and subclass, such as `0108`. */
   readonly classCode: string;
   readonly driver: string | null;

@@ -1,5 +1,6 @@
 // Reads USB devices from sysfs.
 
+import type { DeviceIdentity } from '../../model/passthrough/host-device.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { SystemTree } from './system-tree.ts';
 
@@ -8,15 +9,11 @@ export const usbFolder = (address: string): string => `/sys/bus/usb/devices/${ad
 /** The path of a port. Root hubs and interfaces have other names. */
 export const isUsbAddress = (name: string): boolean => /^\d+-\d+(\.\d+)*$/.test(name);
 
-export interface UsbDevice {
-  readonly address: string;
+export interface UsbDevice extends Omit<DeviceIdentity, 'bus'> {
   /** Its folder below /sys/devices. */
   readonly path: string;
   /** Its node. The kernel gives it another each time that it is plugged in. */
   readonly node: string;
-  readonly vendor: string;
-  readonly product: string;
-  readonly serial?: string;
   /** What it calls itself; may be empty. */
   readonly name: string;
   readonly deviceClass: string;

@@ -2,21 +2,18 @@
 // for as long as the guest should run. While the guest is paused, QEMU is stopped too and sends nothing.
 
 import { isError } from '../../model/errors.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
-import { pause } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
+import { pause, settlesWithin, type Timer } from '../../ports/clock.ts';
+import type { DriverEnvironment } from '../environment.ts';
 import { hasNoListener } from '../line-socket.ts';
 import { assertLoadable, moduleOf } from './modules.ts';
 import { QmpClient, type QmpObject, textOf } from './qmp.ts';
 import { ReportPorts } from './report-ports.ts';
 import { lacksOnlySpace, SpaceWait } from './space-wait.ts';
 
-export interface MonitorOptions {
+export interface MonitorOptions extends Pick<DriverEnvironment, 'clock' | 'log'> {
   readonly path: string;
   /** The VM's name, for people. */
   readonly vm: string;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Whether the machine has ports whose opening and closing says something about the guest. */
   readonly hasAgentPort: boolean;
   /** The connection is made again only while this is true. */
@@ -117,13 +114,8 @@ export class Monitor {
   /** Resolves once no more events will come from a QEMU that has ended, or after a time limit. */
   async drainEvents(): Promise<void> {
     if (this.#client === null) return;
-    await new Promise<void>((resolve) => {
-      const timer = this.#options.clock.after(drainTimeoutMs, resolve);
-      this.#onDisconnected = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    const disconnected = new Promise<void>((resolve) => (this.#onDisconnected = resolve));
+    await settlesWithin(this.#options.clock, drainTimeoutMs, disconnected);
   }
 
   close(): void {

@@ -5,10 +5,12 @@
 // After a request times out, its late reply is recognised by its ID and dropped. Unparsable lines are logged and
 // skipped, because QEMU's output contains text from the guest.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { HoldfastError, ifError } from '../../model/errors.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { LineSocket } from '../line-socket.ts';
+import type { DriverEnvironment } from '../environment.ts';
+import { LineSocket, type Pending } from '../line-socket.ts';
 import { guestFailed } from '../run-files.ts';
 
 export type QmpObject = Readonly<Record<string, unknown>>;
@@ -22,13 +24,6 @@ export interface QmpEvents {
   event(name: string, data: QmpObject): void;
   /** The connection has ended; all requests under way have failed. */
   closed(): void;
-}
-
-interface Pending {
-  readonly command: string;
-  readonly timer: Timer;
-  resolve(value: unknown): void;
-  reject(error: HoldfastError): void;
 }
 
 /** Far beyond what QEMU 7 to 10 say at once; its largest answers describe its own schema. */
@@ -58,7 +53,7 @@ export class QmpClient {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #events: QmpEvents;
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new Map<number, Pending<unknown>>();
   #lastId = 0;
   #open = true;
   #greeted: (() => void) | null = null;
@@ -76,9 +71,7 @@ export class QmpClient {
    */
   static async connect(
     path: string,
-    options: {
-      readonly clock: Clock;
-      readonly log: Log;
+    options: Pick<DriverEnvironment, 'clock' | 'log'> & {
       readonly timeoutMs?: number;
       /** The timeout for the first answer after the greeting. */
       readonly negotiationMs?: number;
@@ -167,12 +160,7 @@ export class QmpClient {
   }
 
   #onLine(text: string): void {
-    let message: unknown;
-    try {
-      message = JSON.parse(text);
-    } catch {
-      message = undefined;
-    }
+    const message = valueOr((): unknown => JSON.parse(text), undefined);
     if (!isObject(message)) {
       this.#log.warn('QEMU sent a line that is not a QMP message', { text: text.slice(0, 200) });
     } else if ('QMP' in message) {
@@ -209,6 +197,4 @@ export class QmpClient {
 }
 
 /** Ignores that QEMU has refused a command. */
-export function ifRefused(error: unknown): void {
-  if (!isError(error, 'guest-failed')) throw error;
-}
+export const ifRefused = ifError('guest-failed', undefined);

@@ -3,6 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { NetworkFault } from '../../../model/network/guest-networks.ts';
+import { valueOr } from '../../../model/primitives/value-or.ts';
 import { runTool } from '../../../platform/tool.ts';
 import type { Bridge } from '../links.ts';
 import { dropsOf, type ForwardChain, type IpVersion } from './chains.ts';
@@ -15,11 +16,7 @@ export const iptablesOf = { 4: 'iptables', 6: 'ip6tables' } as const;
 const maxListingBytes = 2 * 1024 * 1024;
 
 function procText(path: string): string {
-  try {
-    return readFileSync(`/proc/${path}`, 'utf8').trim();
-  } catch {
-    return '';
-  }
+  return valueOr(() => readFileSync(`/proc/${path}`, 'utf8').trim(), '');
 }
 
 /** The settings of `br_netfilter`. */

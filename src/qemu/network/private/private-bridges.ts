@@ -3,9 +3,8 @@
 
 import { createHash } from 'node:crypto';
 import { isPrivateBridge } from '../../../model/network/private-networks.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import type { Log } from '../../../ports/log.ts';
 import type { PrivateBridges, PrivateLayout } from '../../../ports/private-bridges.ts';
+import type { DriverEnvironment } from '../../environment.ts';
 import { BridgeWatch } from '../bridge-watch.ts';
 import { nft } from '../filter/nft.ts';
 import { OwnedTables } from '../filter/owned-tables.ts';
@@ -37,11 +36,9 @@ import {
 const reviewMs = 30_000;
 const retryMs = 3000;
 
-interface Options {
+interface Options extends Pick<DriverEnvironment, 'clock' | 'log'> {
   /** The same for every run of this host's daemon, and for no other daemon of the machine. */
   readonly owner: string;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 export async function openPrivateBridges(options: Options): Promise<PrivateBridges> {
