@@ -100,7 +100,7 @@ export function innerAttributes(shape: Shape): Attributes | null {
 }
 
 /** Objects that a user writes are blocks, because Terraform silently drops a mistyped key of an object value. */
-export function blockAttributes({ shape, use }: Attribute): Attributes | null {
+function blockAttributes({ shape, use }: Attribute): Attributes | null {
   return use === 'reported' ? null : innerAttributes(shape);
 }
 
