@@ -117,7 +117,7 @@ export class Host {
     const { networks, ports } = this.#base;
     this.#enforceFloor();
     this.#base.upgrade.start();
-    this.#modules.history.start();
+    this.#modules.history.recorder.start();
     networks.storage.start();
     this.#applyMembers();
     this.#base.cephPools.start();
@@ -146,7 +146,7 @@ export class Host {
     await this.#base.jobs.stop();
     await this.#modules.runner.detach();
     this.#base.cephPools.stop();
-    await Promise.all([this.#base.storage.stop(), this.#modules.history.stop()]);
+    await Promise.all([this.#base.storage.stop(), this.#modules.history.recorder.stop()]);
     await this.#base.networks.stop();
   }
 

@@ -8,6 +8,7 @@ import { type Capacity, createCapacity } from './cluster/capacity/capacity.ts';
 import type { ClusterHistory } from './cluster/history/history.ts';
 import { HostNetworks } from './cluster/host-network/host-networks.ts';
 import type { PlannedDowntime } from './cluster/maintenance/planned-downtime.ts';
+import { findHost } from './cluster/maintenance/stop-check.ts';
 import { DevicePools } from './cluster/pools/pools.ts';
 import { ClusterUpdate } from './cluster/update/cluster-update.ts';
 import { loggingAs } from './context/host.ts';
@@ -25,7 +26,7 @@ import { ImageLibrary } from './data/disk/image-library.ts';
 import { createDiskMoving } from './data/disk/move.ts';
 import { eachObject, findObject, listObjects } from './data/disk/objects.ts';
 import { createPolicySetting } from './data/disk/policy.ts';
-import { Repairs } from './data/disk/repairs.ts';
+import { createRepairs } from './data/disk/repairs.ts';
 import { createDiskResizing } from './data/disk/resize.ts';
 import { serveDisk } from './data/disk/serve.ts';
 import { ImportTrials } from './data/import-trial/import-trials.ts';
@@ -33,15 +34,14 @@ import { createGuestConversions } from './data/snapshots/guest-conversions.ts';
 import { createSnapshots } from './data/snapshots/snapshots.ts';
 import { causesOf, clusterStatus, clusterSummary } from './diagnosis/status.ts';
 import { confirmOff } from './hosts/confirm-off.ts';
-import { DeviceDrains } from './hosts/device-drains.ts';
+import { createDeviceDrains } from './hosts/device-drains.ts';
 import { Drills } from './hosts/drill/drills.ts';
 import { FenceAgentAdmin } from './hosts/fence-agents.ts';
 import { discardFound } from './hosts/found-replicas.ts';
-import { ioWorkersOf } from './hosts/io-workers.ts';
 import { Qualifications } from './hosts/qualification/qualifications.ts';
 import { HostRemoval } from './hosts/removal.ts';
 import { listSites, setHostSite } from './hosts/sites.ts';
-import { LoadStats } from './monitoring/load/stats.ts';
+import { createLoadStats } from './monitoring/load/stats.ts';
 import { createObservers } from './monitoring/observers.ts';
 import { FirewallGroups } from './network/firewall/groups.ts';
 import { PrivateNetworks } from './network/private-network/networks.ts';
@@ -51,22 +51,21 @@ import { createBackups } from './recovery/backup/create/backups.ts';
 import { NamedRepositories } from './recovery/backup/named/named-repositories.ts';
 import { RepositoryTasks } from './recovery/backup/repository/admin.ts';
 import { restoreAll } from './recovery/backup/restore/all-vms.ts';
-import { Delegation } from './recovery/backup/restore/delegation.ts';
+import { createDelegation } from './recovery/backup/restore/delegation.ts';
 import { createRestoreInPlace } from './recovery/backup/restore/in-place.ts';
 import { createLiveRestoreControl } from './recovery/backup/restore/live.ts';
 import { NewVmRestores } from './recovery/backup/restore/new-vm.ts';
 import type { ScheduleBackend } from './recovery/backup/schedules/context.ts';
 import { ownBackupAges } from './recovery/backup/schedules/duty.ts';
 import { createScheduling } from './recovery/backup/schedules/schedules.ts';
-import { assertNotStandby } from './recovery/standby/guard.ts';
 import { Demotions } from './recovery/standby/promotion/demotions.ts';
 import { Promotions } from './recovery/standby/promotion/promotions.ts';
-import { StandbyTests } from './recovery/standby/promotion/standby-tests.ts';
+import { createStandbyTests } from './recovery/standby/promotion/standby-tests.ts';
 import { TakeoverWatch } from './recovery/standby/promotion/takeover-watch.ts';
-import { StandbyVms } from './recovery/standby/standbys.ts';
+import { assertNotStandby, StandbyVms } from './recovery/standby/standbys.ts';
 import { ClusterAddress } from './services/address/cluster-address.ts';
 import { assertNotTemporary } from './services/records/temporary.ts';
-import { DeviceEncryption } from './services/settings/encryption.ts';
+import { createDeviceEncryption } from './services/settings/encryption.ts';
 import { createHaControl } from './services/settings/ha-control.ts';
 import type { VmInfo } from './services/vm/info.ts';
 import { hasLearnedVms } from './services/vm/unknown-vms.ts';
@@ -82,7 +81,7 @@ import { assertNotHalfImported } from './vms/life-cycle/resumable-import.ts';
 import { routedMetadata } from './vms/metadata/routing.ts';
 import { createMigrations } from './vms/migration/migrations.ts';
 import { Projects } from './vms/projects/projects.ts';
-import { Shares } from './vms/shares/shares.ts';
+import { createShares } from './vms/shares/shares.ts';
 import { TemporaryVms } from './vms/temporary/temporary-vms.ts';
 
 export type Manager = Readonly<ReturnType<typeof createManager>>;
@@ -120,8 +119,8 @@ function diskRequests(context: ManagerContext) {
     eachObject: eachObject.bind(null, context),
     object: findObject.bind(null, context),
     conversion: conversionOf.bind(null, context),
-    repairs: new Repairs(context),
-    ioWorkers: ioWorkersOf.bind(null, context),
+    repairs: createRepairs(context),
+    ioWorkers: async (host: string) => storage.ioWorkers(findHost(context, host)),
   };
 }
 
@@ -135,7 +134,7 @@ function changeGuards({ storage }: ManagerContext) {
 
 function vmRequests(context: ManagerContext, guestAgents: GuestAgents) {
   const vms = createVmRequests(context);
-  return { ...vms, shares: new Shares(context, vms, guestAgents) };
+  return { ...vms, shares: createShares(context, vms, guestAgents) };
 }
 
 function vmRecovery(context: ManagerContext) {
@@ -152,7 +151,7 @@ function guestNetworking(context: ManagerContext) {
 
 function restores(context: ManagerContext, { backupJobs }: ReturnType<typeof createScheduling>) {
   const newVms = new NewVmRestores(context);
-  const delegation = new Delegation(context, newVms);
+  const delegation = createDelegation(context, newVms);
   return {
     asNewVm: newVms.restore.bind(newVms),
     inPlace: createRestoreInPlace(context),
@@ -244,7 +243,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     repository,
     backupTests,
     standbys,
-    standbyTests: new StandbyTests(context, temporaryVms),
+    standbyTests: createStandbyTests(context, temporaryVms),
     promotions: new Promotions(context, { watch, catchUp: standbys.catchUp.bind(standbys) }),
     demotions: new Demotions(context, { watch, runBackup: backups.run }),
     backupAges: () => ownBackupAges(scheduling),
@@ -257,8 +256,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     hosts: context.hosts,
     address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),
-    deviceDrains: new DeviceDrains(context),
-    encryption: new DeviceEncryption(context),
+    deviceDrains: createDeviceDrains(context),
+    encryption: createDeviceEncryption(context),
     pools: new DevicePools(background),
     upgrade: context.upgrade,
     ...plannedDowntime(context, capacity, parts.downtime),
@@ -269,7 +268,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Observation
     tasks: context.tasks,
-    stats: new LoadStats(context),
+    stats: createLoadStats(context),
     ...createObservers(context, capacity, parts.history),
     history: parts.history,
     recoveries: () => ha.recoveries(),

@@ -10,7 +10,7 @@ import type { HostInfo } from './replies.ts';
 import { createCaptures } from './services/dispatch/captures.ts';
 import { TaskDispatcher } from './services/dispatch/dispatcher.ts';
 import { Forwarding } from './services/forward/forwarding.ts';
-import { ImageSources } from './services/images/sources.ts';
+import { createImageSources } from './services/images/sources.ts';
 import { Listings } from './services/repositories/listings.ts';
 import { Rivals } from './services/rivals/rivals.ts';
 import { createVmContext } from './services/vm/context.ts';
@@ -31,7 +31,7 @@ export function createManagerContext(host: HostContext) {
     power: new VmPower(context, admission),
     captures: createCaptures(context),
     listings: new Listings(context),
-    imageSources: new ImageSources(context),
+    imageSources: createImageSources(context),
     dispatcher: new TaskDispatcher(context),
     rivals: new Rivals(context),
     forwarding: new Forwarding(context),

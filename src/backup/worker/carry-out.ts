@@ -1,13 +1,14 @@
 // Carries out one call on a repository, and turns whatever goes wrong into an error of the catalogue.
 
 import type { PruneResult } from '../../model/backup/backup.ts';
+import { isBucket, type RepositoryProbe } from '../../model/backup/named-repository.ts';
 import type { Request } from '../calls.ts';
 import { holdOfPin } from '../holding.ts';
 import { readScreenshot, writeScreenshot } from './boot-test/screenshot.ts';
 import { Catalog } from './catalog.ts';
 import { copyBackup } from './copy/copy.ts';
 import { explained } from './diagnosis/errors.ts';
-import { probe } from './diagnosis/probe.ts';
+import { describeShare } from './diagnosis/share.ts';
 import { holdsIn, reading } from './holds.ts';
 import type { Job } from './job.ts';
 import { Fill } from './live/fill.ts';
@@ -129,4 +130,11 @@ async function prune(
   const result = await repository.store.prune(backups, packsOf(repository), job);
   const resumable = (await resumableIn(repository)).length;
   return { ...result, ...(resumable > 0 && { resumable }) };
+}
+
+/** Tries what a backup needs of a repository: listing, writing, reading and deleting. */
+async function probe({ root, store }: Repository): Promise<RepositoryProbe> {
+  const backups = (await store.backups()).length;
+  const notes = await store.probe();
+  return { backups, ...(isBucket(root) ? { freeBytes: null, notes } : describeShare(root)) };
 }

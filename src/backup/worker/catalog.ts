@@ -4,6 +4,7 @@
 import type { Backup, BackupList } from '../../model/backup/backup.ts';
 import type { Handover } from '../../model/backup/handover.ts';
 import { lineageIdOf } from '../../model/backup/lineage.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
 import { listBackups, readSealed } from './manifest.ts';
@@ -69,9 +70,6 @@ async function cachedIn(repository: Repository): Promise<CatalogEntry[]> {
   const data = await unlessDamaged(() =>
     readSealed(repository, catalogFile, catalogFile, maxBytes),
   );
-  try {
-    return (JSON.parse(String(data)) as CatalogEntry[]).filter(isEntry);
-  } catch {
-    return []; // it is missing or damaged
-  }
+  // It may be missing or damaged.
+  return valueOr(() => (JSON.parse(String(data)) as CatalogEntry[]).filter(isEntry), []);
 }

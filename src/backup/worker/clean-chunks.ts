@@ -29,7 +29,7 @@ export function releasingCleanChunks(
     const parent = parents.find(({ id }) => id === disk.changes?.parent);
     const map = parent && MapReader.of(parent, disk.name);
     if (!map || map.disk.sizeBytes !== disk.sizeBytes || !disk.preservedSocketPath) return [];
-    return [new Survey(disk, parent, map, packs)];
+    return [createSurvey(disk, parent, map, packs)];
   });
   let dueAtMs = performance.now() + surveyEveryMs;
   return {
@@ -45,58 +45,21 @@ export function releasingCleanChunks(
   };
 }
 
-class Survey {
-  readonly #disk: SourceDisk;
-  readonly #parent: StoredBackup;
-  readonly #map: MapReader;
-  readonly #packs: Packs;
-  readonly #examined = new Set<number>();
-
-  constructor(disk: SourceDisk, parent: StoredBackup, map: MapReader, packs: Packs) {
-    this.#disk = disk;
-    this.#parent = parent;
-    this.#map = map;
-    this.#packs = packs;
-  }
-
-  async run(job: Job): Promise<void> {
-    const disk = this.#disk;
-    const socketPath = disk.preservedSocketPath as string;
-    // The guest's disk may be smaller than the image that holds it.
-    const address = { ...disk, socketPath, sizeBytes: 0 };
-    const preserved = await connectDisk(address, job.signal, preservedContext);
-    const sizeBytes = Math.min(preserved.sizeBytes, disk.sizeBytes);
-    let bitmap: NbdClient | null = null;
-    try {
-      for (let index = 0; index * segmentBytes < sizeBytes; index += 1) {
-        if (this.#examined.has(index)) continue;
-        const start = index * segmentBytes;
-        const heldAt = start + (await preserved.cleanBytes(start, sizeBytes - start));
-        index = Math.floor(heldAt / segmentBytes);
-        if (heldAt >= sizeBytes || this.#examined.has(index)) continue;
-        this.#examined.add(index);
-        bitmap ??= await connectDisk(disk, job.signal, `qemu:dirty-bitmap:${disk.changes?.bitmap}`);
-        if (bitmap.hasContext) await this.#release(index, sizeBytes, bitmap, preserved);
-        await job.step();
-      }
-    } finally {
-      preserved.close();
-      bitmap?.close();
-    }
-  }
+function createSurvey(disk: SourceDisk, parent: StoredBackup, map: MapReader, packs: Packs) {
+  const examined = new Set<number>();
 
   /** The packs are acquired now, so the backup cannot find later that they are gone. */
-  async #release(
+  async function release(
     index: number,
     sizeBytes: number,
     bitmap: NbdClient,
     preserved: NbdClient,
   ): Promise<void> {
-    const entries = await unlessDamaged(() => this.#map.entriesOf(index));
+    const entries = await unlessDamaged(() => map.entriesOf(index));
     if (entries === null) return;
     const start = index * segmentBytes;
     const end = Math.min(start + segmentBytes, sizeBytes);
-    const lacked = rangesOn(this.#parent.manifest.lacks, this.#disk.name).filter((range) =>
+    const lacked = rangesOn(parent.manifest.lacks, disk.name).filter((range) =>
       overlaps(range, start, end),
     );
     const unneeded: { from: number; to: number }[] = [];
@@ -106,7 +69,7 @@ class Survey {
         if (from >= end || to > clean.to) break;
         if (lacked.some((range) => overlaps(range, from, to))) continue;
         const entry = entries[(from - start) / chunkBytes];
-        if (entry && !(await this.#packs.acquire(entry))) continue;
+        if (entry && !(await packs.acquire(entry))) continue;
         const last = unneeded.at(-1);
         if (last?.to === from) last.to = to;
         else unneeded.push({ from, to });
@@ -114,6 +77,37 @@ class Survey {
     }
     await Promise.all(unneeded.map(({ from, to }) => preserved.writeZeros(from, to - from)));
   }
+
+  return {
+    async run(job: Job): Promise<void> {
+      const socketPath = disk.preservedSocketPath as string;
+      // The guest's disk may be smaller than the image that holds it.
+      const address = { ...disk, socketPath, sizeBytes: 0 };
+      const preserved = await connectDisk(address, job.signal, preservedContext);
+      const sizeBytes = Math.min(preserved.sizeBytes, disk.sizeBytes);
+      let bitmap: NbdClient | null = null;
+      try {
+        for (let index = 0; index * segmentBytes < sizeBytes; index += 1) {
+          if (examined.has(index)) continue;
+          const start = index * segmentBytes;
+          const heldAt = start + (await preserved.cleanBytes(start, sizeBytes - start));
+          index = Math.floor(heldAt / segmentBytes);
+          if (heldAt >= sizeBytes || examined.has(index)) continue;
+          examined.add(index);
+          bitmap ??= await connectDisk(
+            disk,
+            job.signal,
+            `qemu:dirty-bitmap:${disk.changes?.bitmap}`,
+          );
+          if (bitmap.hasContext) await release(index, sizeBytes, bitmap, preserved);
+          await job.step();
+        }
+      } finally {
+        preserved.close();
+        bitmap?.close();
+      }
+    },
+  };
 }
 
 async function cleanRanges(bitmap: NbdClient, start: number, end: number) {

@@ -11,6 +11,7 @@ import { consistencies } from '../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { Damage, unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
 import type { Repository } from './repository.ts';
@@ -126,12 +127,7 @@ async function readJson<Value>(
 ): Promise<Value> {
   const file = `${directory}/${id}/${name}`;
   const data = await readSealed(repository, file, `${id}/${name}`, maxBytes[name]);
-  let value: Value | null = null;
-  try {
-    value = JSON.parse(data.toString());
-  } catch {
-    // Reported below.
-  }
+  const value = valueOr((): Value | null => JSON.parse(data.toString()), null);
   if (value === null || !isValid(value)) throw new Damage(file, 'is corrupt');
   return value;
 }

@@ -6,8 +6,10 @@ import { Codec, deriveKeys } from './codec.ts';
 import { type Config, formatConfig, parseConfig } from './config/config.ts';
 import { masterKeyOf, newEncryption, withKeys } from './config/master-key.ts';
 import type { Job } from './job.ts';
-import { openStore } from './store/open.ts';
-import { noRepository, type Store, unusable } from './store/store.ts';
+import { DirectoryStore } from './store/directory-store.ts';
+import type { Store, Urgency } from './store/store.ts';
+import { noRepository, unusable } from './store/store.ts';
+import { createThrottle } from './store/throttle.ts';
 import { perform, type ResultOf, type Task, type TaskName } from './threads/tasks.ts';
 
 export class Repository {
@@ -76,4 +78,12 @@ function identityOf(at: RepositoryAccess, content: Buffer): string | null {
 
 function newConfig(at: RepositoryAccess): Buffer {
   return formatConfig({ id: randomBytes(16).toString('hex'), encryption: newEncryption(at) });
+}
+
+/** Chooses the store for an address. */
+async function openStore(at: RepositoryAccess, job: Job, urgency: Urgency): Promise<Store> {
+  const throttle = createThrottle(at.maxBytesPerSecond, job);
+  if (!at.path.startsWith('s3://')) return new DirectoryStore(at.path, throttle);
+  const { BucketStore } = await import('./s3/bucket-store.ts');
+  return BucketStore.open(at, job, throttle, urgency);
 }

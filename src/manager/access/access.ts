@@ -4,9 +4,16 @@ import { defaultHttpsPort } from '../../model/settings/access.ts';
 import type { Precondition } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { createAudit } from './audit.ts';
-import { type AccessContext, assertIntact } from './context.ts';
-import { createLdap } from './ldap/ldap.ts';
-import { LoginLinks } from './login-links.ts';
+import type { AccessContext } from './context.ts';
+import { assertIntact } from './context.ts';
+import { LdapAccounts } from './ldap/accounts.ts';
+import { BindAccount } from './ldap/bind-account.ts';
+import { LdapDiagnosis } from './ldap/diagnosis.ts';
+import { createLdapPasswords } from './ldap/passwords.ts';
+import { createLdapReview } from './ldap/review.ts';
+import { createLdapServers } from './ldap/servers.ts';
+import { LdapSetup } from './ldap/setup.ts';
+import { createLoginLinks } from './login-links.ts';
 import { Logins } from './logins.ts';
 import { SecondFactors } from './second-factors.ts';
 import { SingleSignOn } from './single-sign-on.ts';
@@ -31,7 +38,7 @@ export function createAccess(context: AccessContext) {
     ldap,
     sso: new SingleSignOn(context, users, tokens),
     logins: new Logins(context, users, tokens, factors, ldap.passwords),
-    links: new LoginLinks(context, users, tokens),
+    links: createLoginLinks(context, users, tokens),
     audit: createAudit(context),
     async setEnabled(
       enabled: boolean,
@@ -44,5 +51,19 @@ export function createAccess(context: AccessContext) {
     },
     /** Calls back when users, tokens or the port may have changed. Returns a function that removes the listener. */
     onChange: (listener: () => void) => settings.onChange(listener),
+  };
+}
+
+/** Joins the parts of the login with Active Directory or LDAP. See docs/internals/protocols/sign-in.md. */
+function createLdap(context: AccessContext, users: Users, tokens: Tokens) {
+  const bindAccount = new BindAccount(context);
+  const servers = createLdapServers(context, bindAccount);
+  const accounts = new LdapAccounts(context, users, tokens);
+  const diagnosis = new LdapDiagnosis(context, users, accounts, bindAccount);
+  return {
+    diagnosis,
+    setup: new LdapSetup(context, diagnosis),
+    passwords: createLdapPasswords(context, users, servers, accounts),
+    review: createLdapReview(context, users, servers, accounts),
   };
 }

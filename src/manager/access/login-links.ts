@@ -26,72 +26,65 @@ export interface LoginLink {
   readonly expiresAt: number;
 }
 
-export class LoginLinks {
-  readonly #context: AccessContext;
-  readonly #users: Users;
-  readonly #tokens: Tokens;
+export function createLoginLinks(context: AccessContext, users: Users, tokens: Tokens) {
+  const { secrets, settings, clock } = context;
   /** By the digest of the secret, oldest first. */
-  readonly #pending = new Map<string, PendingLink>();
+  const pending = new Map<string, PendingLink>();
 
-  constructor(context: AccessContext, users: Users, tokens: Tokens) {
-    this.#context = context;
-    this.#users = users;
-    this.#tokens = tokens;
-  }
-
-  async create(caller: Caller, named?: string): Promise<LoginLink> {
-    const { secrets, settings, clock } = this.#context;
-    const { loginLinkLifetimeMs, maxLoginLinksPerUser } = accessLimits;
-    assertIntact(this.#context);
-    const isDefault = caller === null && named === undefined;
-    const userCreated = isDefault && this.#users.named(socketUser).length === 0;
-    if (userCreated) {
-      await this.#users.create({ name: socketUser, role: 'admin', password: secrets.create() });
-    }
-    const user = this.#tokens.ownerFor(caller, isDefault ? socketUser : named);
-    // Root on a host is exempt, so that no setting locks everybody out.
-    if (caller !== null && isFactorRequired(settings) && !secondFactorOf(settings, user.id)) {
-      throw new HoldfastError(
-        'forbidden',
-        `This cluster requires a second factor, and ${user.name} has none`,
-        {
-          hint: 'The user sets one up at the next login with a password.',
-        },
-      );
-    }
-    const own = [...this.#pending].filter(([, link]) => link.user === user.id);
-    for (const [digest] of own.slice(0, 1 - maxLoginLinksPerUser)) this.#pending.delete(digest);
-    const secret = secrets.create();
-    this.#pending.set(secrets.digest(secret), {
-      user: user.id,
-      password: this.#users.credentialOf(user.id) ?? '',
-      token: caller?.id ?? null,
-      deadlineMs: clock.now() + loginLinkLifetimeMs,
-    });
-    const expiresAt = Math.round(clock.wallTime()) + loginLinkLifetimeMs;
-    return { secret, user, userCreated, expiresAt };
-  }
-
-  async redeem(secret: string, source: string): Promise<IssuedToken> {
-    assertIntact(this.#context);
-    const digest = this.#context.secrets.digest(secret);
-    const link = this.#pending.get(digest);
-    this.#pending.delete(digest);
-    const user = link !== undefined && this.#isValid(link) ? this.#users.byId(link.user) : null;
-    if (link === undefined || user === null) {
-      throw new HoldfastError('unauthenticated', 'This login link has expired or was used', {
-        hint: 'Run `holdfast ui` for a new one.',
-      });
-    }
-    const fields = { name: `by link from ${source}`, role: null, password: link.password };
-    return this.#tokens.issue(user, fields, accessLimits.loginLifetimeMs);
-  }
-
-  #isValid({ user, password, token, deadlineMs }: PendingLink): boolean {
-    if (this.#context.clock.now() >= deadlineMs) return false;
-    if (this.#users.credentialOf(user) !== password) return false;
+  function isValid({ user, password, token, deadlineMs }: PendingLink): boolean {
+    if (clock.now() >= deadlineMs) return false;
+    if (users.credentialOf(user) !== password) return false;
     if (token === null) return true;
-    const asker = this.#tokens.valid(token);
+    const asker = tokens.valid(token);
     return asker !== null && (asker.userId === user || asker.role === 'admin');
   }
+
+  return {
+    async create(caller: Caller, named?: string): Promise<LoginLink> {
+      const { loginLinkLifetimeMs, maxLoginLinksPerUser } = accessLimits;
+      assertIntact(context);
+      const isDefault = caller === null && named === undefined;
+      const userCreated = isDefault && users.named(socketUser).length === 0;
+      if (userCreated) {
+        await users.create({ name: socketUser, role: 'admin', password: secrets.create() });
+      }
+      const user = tokens.ownerFor(caller, isDefault ? socketUser : named);
+      // Root on a host is exempt, so that no setting locks everybody out.
+      if (caller !== null && isFactorRequired(settings) && !secondFactorOf(settings, user.id)) {
+        throw new HoldfastError(
+          'forbidden',
+          `This cluster requires a second factor, and ${user.name} has none`,
+          {
+            hint: 'The user sets one up at the next login with a password.',
+          },
+        );
+      }
+      const own = [...pending].filter(([, link]) => link.user === user.id);
+      for (const [digest] of own.slice(0, 1 - maxLoginLinksPerUser)) pending.delete(digest);
+      const secret = secrets.create();
+      pending.set(secrets.digest(secret), {
+        user: user.id,
+        password: users.credentialOf(user.id) ?? '',
+        token: caller?.id ?? null,
+        deadlineMs: clock.now() + loginLinkLifetimeMs,
+      });
+      const expiresAt = Math.round(clock.wallTime()) + loginLinkLifetimeMs;
+      return { secret, user, userCreated, expiresAt };
+    },
+
+    async redeem(secret: string, source: string): Promise<IssuedToken> {
+      assertIntact(context);
+      const digest = secrets.digest(secret);
+      const link = pending.get(digest);
+      pending.delete(digest);
+      const user = link !== undefined && isValid(link) ? users.byId(link.user) : null;
+      if (link === undefined || user === null) {
+        throw new HoldfastError('unauthenticated', 'This login link has expired or was used', {
+          hint: 'Run `holdfast ui` for a new one.',
+        });
+      }
+      const fields = { name: `by link from ${source}`, role: null, password: link.password };
+      return tokens.issue(user, fields, accessLimits.loginLifetimeMs);
+    },
+  };
 }

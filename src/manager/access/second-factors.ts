@@ -35,7 +35,7 @@ export class SecondFactors {
 
   /** Turning it on ends the logins of the users who have none. */
   async setRequired(required: boolean): Promise<SettingWrite> {
-    this.#assertAvailable();
+    assertIntact(this.#context);
     return this.#context.settings.change('secondFactorPolicy', (before) => {
       const id = required && !before?.required ? newId(this.#context) : (before?.id ?? '');
       return { id, required };
@@ -55,7 +55,7 @@ export class SecondFactors {
 
   /** Nothing is stored until a login confirms the secret. */
   propose(account: string): ReturnType<Totp['create']> {
-    this.#assertAvailable();
+    assertIntact(this.#context);
     return this.#context.totp.create(account);
   }
 
@@ -78,7 +78,7 @@ export class SecondFactors {
 
   /** Ends the user's logins. */
   async reset(nameOrId: string): Promise<UserReply & SettingWrite> {
-    this.#assertAvailable();
+    assertIntact(this.#context);
     const user = this.#users.find(nameOrId);
     if (user.identity) assertLocal(user, 'second factor');
     const none: SecondFactor = {
@@ -117,7 +117,7 @@ export class SecondFactors {
     code,
   }: NonNullable<LoginProof['enrol']>): Promise<{ factor: SecondFactor; recoveryCodes: string[] }> {
     const { totp, clock, secrets } = this.#context;
-    this.#assertAvailable();
+    assertIntact(this.#context);
     const step = await totp.stepOf(secret, plainCode(code), clock.wallTime());
     if (step === null) throw wrongCode(this.#context);
     const recoveryCodes: string[] = [];
@@ -127,9 +127,5 @@ export class SecondFactors {
     }
     const recoveryDigests = recoveryCodes.map((one) => secrets.digest(plainCode(one)));
     return { factor: { id: newId(this.#context), secret, step, recoveryDigests }, recoveryCodes };
-  }
-
-  #assertAvailable(): void {
-    assertIntact(this.#context);
   }
 }

@@ -1,6 +1,7 @@
 // Runs the checks of the requests that update or replace a VM, and changes nothing.
 
 import { errorData, HoldfastError } from '../../model/errors.ts';
+import { definedOf } from '../../model/json.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/storage/disk-list.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
@@ -108,11 +109,7 @@ async function withUpdatedDisk(
     if (sizeBytes !== undefined) storage.diskSizes.check(vm, disk, sizeBytes);
     if (policy) await storage.checkDiskPolicy(vm, disk, policy);
   }
-  const values = {
-    ...(sizeBytes !== undefined && { sizeBytes }),
-    ...(required !== undefined && { required }),
-    ...(policy && { policy }),
-  };
+  const values = { ...definedOf({ sizeBytes, required }), ...(policy && { policy }) };
   const disks = spec.disks.map((one) => (one.name === disk ? { ...one, ...values } : one));
   return { ...withDisksNoted(spec), disks };
 }

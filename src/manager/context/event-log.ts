@@ -8,14 +8,7 @@ import type { Log } from '../../ports/log.ts';
 
 const maxEvents = 2000;
 
-export interface EventLog {
-  readonly emit: Emit;
-  /** Adds an event that another module has built itself. */
-  add(event: ClusterEvent): void;
-  all(): readonly ClusterEvent[];
-  /** Calls back on new events until the returned function is called. */
-  onEvent(listener: (event: ClusterEvent) => void): () => void;
-}
+export type EventLog = ReturnType<typeof createEventLog>;
 
 /** `specOf` knows no removed VM. Such a VM's events have the project of the one before. */
 export function createEventLog(
@@ -24,10 +17,11 @@ export function createEventLog(
   log: Log,
   { failures }: Jobs,
   specOf: (vm: VmId) => { readonly project?: string } | undefined = () => undefined,
-): EventLog {
+) {
   const events: ClusterEvent[] = [];
   const listeners = new Set<(event: ClusterEvent) => void>();
 
+  /** Adds an event that another module has built itself. */
   function add(given: ClusterEvent): void {
     if (given.type !== 'host.timeStepped') clock.announceSteps?.();
     const { vm } = given;
@@ -39,18 +33,21 @@ export function createEventLog(
     for (const listener of listeners) failures.contain('event-listener', '', () => listener(event));
   }
 
+  const emit: Emit = (type, text, vm, details, subjects) => {
+    const about =
+      vm === undefined
+        ? {}
+        : { vm: vm.vm, vmName: vm.name, ...(vm.project && { project: vm.project }) };
+    const more = { ...(details && { details }), ...(subjects && { subjects }) };
+    add({ at: clock.wallTime(), host: self, type, ...about, text, ...more });
+  };
+
   return {
     add,
-    emit(type, text, vm, details, subjects) {
-      const about =
-        vm === undefined
-          ? {}
-          : { vm: vm.vm, vmName: vm.name, ...(vm.project && { project: vm.project }) };
-      const more = { ...(details && { details }), ...(subjects && { subjects }) };
-      add({ at: clock.wallTime(), host: self, type, ...about, text, ...more });
-    },
-    all: () => events,
-    onEvent(listener) {
+    emit,
+    all: (): readonly ClusterEvent[] => events,
+    /** Calls back on new events until the returned function is called. */
+    onEvent(listener: (event: ClusterEvent) => void): () => void {
       listeners.add(listener);
       return () => void listeners.delete(listener);
     },

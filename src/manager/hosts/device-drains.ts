@@ -34,71 +34,15 @@ export function findDevice(context: HostContext, hostName: string, device: strin
   throw new HoldfastError('unknown-object', `${host} has no device ${device}`, { hint });
 }
 
-export class DeviceDrains {
-  readonly #context: HostContext;
+export function createDeviceDrains(context: HostContext) {
+  const { settings, storage, clock, events } = context;
 
-  constructor(context: HostContext) {
-    this.#context = context;
-  }
-
-  async status(host: string, device: string): Promise<DeviceDrainReply> {
-    await this.#context.storage.caughtUp();
-    return this.#status(findDevice(this.#context, host, device));
-  }
-
-  /** Resolves when the drain is saved; the replicas move afterwards. Unless forced, rejects with `conflict` if one of
-   * them could not. */
-  async start(host: string, device: string, { force }: Request = {}): Promise<DeviceDrainReply> {
-    const { settings, storage, clock, events } = this.#context;
-    await storage.caughtUp();
-    const found = findDevice(this.#context, host, device);
-    const store = idOf(found);
-    await settings.edit(async (set) => {
-      if (settings.get('deviceDrain', store) !== null) return;
-      if (force !== true) await this.#assertDrainable(found);
-      await set('deviceDrain', { host: found.host, since: clock.wallTime() }, store);
-      events.emit('storage.drainStarted', `${titleOf(found)} is being drained`);
-    });
-    return this.#status(found);
-  }
-
-  /** Replicas that have moved stay where they are. */
-  async cancel(host: string, device: string): Promise<DeviceDrainReply> {
-    const { settings, events } = this.#context;
-    const found = findDevice(this.#context, host, device);
-    if (found.store !== null && settings.get('deviceDrain', found.store) !== null) {
-      await settings.change('deviceDrain', () => null, found.store);
-      events.emit('storage.drainCancelled', `${titleOf(found)} takes replicas again`);
-    }
-    return this.#status(found);
-  }
-
-  async remove(host: string, device: string, { force = false }: Request = {}): Promise<void> {
-    const { settings, storage } = this.#context;
-    const found = findDevice(this.#context, host, device);
-    const { name, store } = found;
-    if (name === mainDeviceName) {
-      const text = `The main device of ${found.host} cannot be removed: it holds the host's votes and settings`;
-      const hint =
-        'To replace its drive, drain it, stop the daemon, and copy `dataDir` to the new drive.';
-      throw new HoldfastError('conflict', text, { hint });
-    }
-    if (!storage.reachableHosts().includes(found.host)) {
-      const text = `${found.host} is unreachable, and only it can remove its device`;
-      throw new HoldfastError('unreachable', text, { hint: 'Bring the host back first.' });
-    }
-    await storage.removeDevice(found.host, { store, name, force });
-    if (store !== null && settings.get('deviceDrain', store) !== null) {
-      await settings.change('deviceDrain', () => null, store);
-    }
-  }
-
-  async #assertDrainable(found: Found): Promise<void> {
+  async function assertDrainable(found: Found): Promise<void> {
     const { host, name } = found;
-    if (this.#context.isWitness(host)) {
+    if (context.isWitness(host)) {
       throw new HoldfastError('bad-request', `${host} is a witness, which holds no replicas`);
     }
-    const blocked = (await this.#status(found)).replicas.filter(({ problem }) => problem !== null);
+    const blocked = (await status(found)).replicas.filter(({ problem }) => problem !== null);
     if (blocked.length === 0) return;
     const named = blocked.slice(0, maxNamed).map(({ disk, problem }) => `${disk}: ${problem}`);
     if (blocked.length > maxNamed) named.push(`${blocked.length - maxNamed} more cannot move`);
@@ -108,8 +52,7 @@ export class DeviceDrains {
     throw new HoldfastError('conflict', text, { hint });
   }
 
-  async #status({ host, name, store }: Found): Promise<DeviceDrainReply> {
-    const { settings, storage } = this.#context;
+  async function status({ host, name, store }: Found): Promise<DeviceDrainReply> {
     const left = store === null ? [] : await storage.replicasOn(store);
     const drain = store === null ? null : settings.get('deviceDrain', store);
     const replicas = left
@@ -135,6 +78,57 @@ export class DeviceDrains {
         .map(({ disk, bytes }) => ({ disk, bytes })),
     };
   }
+
+  return {
+    async status(host: string, device: string): Promise<DeviceDrainReply> {
+      await storage.caughtUp();
+      return status(findDevice(context, host, device));
+    },
+
+    /** Resolves when the drain is saved; the replicas move afterwards. Unless forced, rejects with `conflict` if one of
+     * them could not. */
+    async start(host: string, device: string, { force }: Request = {}): Promise<DeviceDrainReply> {
+      await storage.caughtUp();
+      const found = findDevice(context, host, device);
+      const store = idOf(found);
+      await settings.edit(async (set) => {
+        if (settings.get('deviceDrain', store) !== null) return;
+        if (force !== true) await assertDrainable(found);
+        await set('deviceDrain', { host: found.host, since: clock.wallTime() }, store);
+        events.emit('storage.drainStarted', `${titleOf(found)} is being drained`);
+      });
+      return status(found);
+    },
+
+    /** Replicas that have moved stay where they are. */
+    async cancel(host: string, device: string): Promise<DeviceDrainReply> {
+      const found = findDevice(context, host, device);
+      if (found.store !== null && settings.get('deviceDrain', found.store) !== null) {
+        await settings.change('deviceDrain', () => null, found.store);
+        events.emit('storage.drainCancelled', `${titleOf(found)} takes replicas again`);
+      }
+      return status(found);
+    },
+
+    async remove(host: string, device: string, { force = false }: Request = {}): Promise<void> {
+      const found = findDevice(context, host, device);
+      const { name, store } = found;
+      if (name === mainDeviceName) {
+        const text = `The main device of ${found.host} cannot be removed: it holds the host's votes and settings`;
+        const hint =
+          'To replace its drive, drain it, stop the daemon, and copy `dataDir` to the new drive.';
+        throw new HoldfastError('conflict', text, { hint });
+      }
+      if (!storage.reachableHosts().includes(found.host)) {
+        const text = `${found.host} is unreachable, and only it can remove its device`;
+        throw new HoldfastError('unreachable', text, { hint: 'Bring the host back first.' });
+      }
+      await storage.removeDevice(found.host, { store, name, force });
+      if (store !== null && settings.get('deviceDrain', store) !== null) {
+        await settings.change('deviceDrain', () => null, store);
+      }
+    },
+  };
 }
 
 const titleOf = ({ host, name }: Found): string => `The device ${name} of ${host}`;

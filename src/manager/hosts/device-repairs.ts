@@ -1,6 +1,7 @@
 // The repair as each device sees it: which of its replicas are being written, are being copied, or wait.
 
 import { mainDeviceName } from '../../model/device.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { DeviceRepair } from '../../schema/cluster/host-system.ts';
@@ -23,13 +24,7 @@ export function* deviceRepairs(
     for (const object of storage.storedObjects(vm)) {
       for (const [place, role] of rolesIn(object)) {
         const resync = role === 'waiting' ? null : object.resync;
-        byDevice
-          .getOrInsertComputed(place, () => [])
-          .push({
-            disk: `${name}/${object.name}`,
-            role,
-            resync,
-          });
+        append(byDevice, place, { disk: `${name}/${object.name}`, role, resync });
       }
     }
   });

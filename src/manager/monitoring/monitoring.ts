@@ -2,6 +2,7 @@
 // measured one by one, so that a scrape neither delays heartbeats nor grows with the size of the cluster.
 
 import type { VmId } from '../../model/ids.ts';
+import { joined } from '../../model/primitives/mutex.ts';
 import { tally } from '../../model/primitives/totals.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { within } from '../../ports/clock.ts';
@@ -30,7 +31,6 @@ export class HostMonitoring {
   readonly #observations: Observations;
   /** Guests whose usage is being read. A read that hangs is not repeated. */
   readonly #reading = new Set<VmId>();
-  #snapshot: Promise<Snapshot> | null = null;
   #directory: 'unknown' | 'catchingUp' | 'current' = 'unknown';
 
   constructor(context: ManagerContext, capacity: Capacity) {
@@ -41,12 +41,7 @@ export class HostMonitoring {
   }
 
   /** Callers at the same time share one snapshot. */
-  snapshot(): Promise<Snapshot> {
-    this.#snapshot ??= this.#takeSnapshot().finally(() => {
-      this.#snapshot = null;
-    });
-    return this.#snapshot;
-  }
+  readonly snapshot = joined(() => this.#takeSnapshot());
 
   /** Whether this host has a master, a working store and a current directory. Takes no time that grows with the VMs. */
   async isReady(): Promise<boolean> {

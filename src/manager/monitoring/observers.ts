@@ -4,7 +4,7 @@ import type { Capacity } from '../cluster/capacity/capacity.ts';
 import { watchCutOffGuests } from '../cluster/history/availability/cut-off-watch.ts';
 import { reportGraces } from '../cluster/history/grace-events.ts';
 import type { ClusterHistory } from '../cluster/history/history.ts';
-import { InterruptedTasks } from '../cluster/history/interrupted-tasks.ts';
+import { reportInterruptedTasks } from '../cluster/history/interrupted-tasks.ts';
 import { loggingAs } from '../context/host.ts';
 import { ProblemAnnouncer } from '../diagnosis/health/announcer.ts';
 import { ClusterHealth } from '../diagnosis/health/health.ts';
@@ -25,7 +25,7 @@ export function createObservers(
   new ProblemAnnouncer(loggingAs(context, 'manager'), problems).start();
   watchCutOffGuests(context);
   reportGraces(context);
-  new InterruptedTasks(context, history).start();
+  reportInterruptedTasks(context, history);
   return {
     health,
     hostDetails: createHostDetails(context, health),

@@ -13,7 +13,7 @@ import type {
   MaintenanceReply,
 } from '../../schema/cluster/maintenance.ts';
 import type { Manager } from '../api.ts';
-import type { ShutdownRequest } from '../cluster/maintenance/api.ts';
+import type { ShutdownRequest } from '../cluster/maintenance/cluster-shutdown.ts';
 import type { DiskBalanceStatus } from '../data/disk/disk-balancing.ts';
 import type { StartedTask, TaskControl } from '../services/tasks/registry.ts';
 

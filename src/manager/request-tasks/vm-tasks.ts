@@ -3,14 +3,15 @@
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { Control } from '../../model/operations/control.ts';
 import { policyText } from '../../model/policy.ts';
+import { valueOr } from '../../model/primitives/value-or.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { RecoveryRequestBody } from '../../schema/vm/recover.ts';
-import { type Removal } from '../../schema/vm/recycle-bin.ts';
+import type { Removal } from '../../schema/vm/recycle-bin.ts';
 import type { ShareRequest } from '../../schema/vm/shares.ts';
 import type { Manager, ObjectInfo, RecoveredVm, VmInfo, VmRequest } from '../api.ts';
 import type { StartedTask, TaskControl, TaskVm } from '../services/tasks/registry.ts';
 import { importCancelled, type VmImport } from '../services/vm/import.ts';
-import { type RemovalRequest } from '../vms/life-cycle/removal.ts';
+import type { RemovalRequest } from '../vms/life-cycle/removal.ts';
 
 type User = string | null;
 
@@ -23,12 +24,8 @@ const verbs = {
 
 /** This host may not know the VM, and yet forward the request to one that does. */
 function named(manager: Manager, nameOrId: string): TaskVm {
-  try {
-    const { id, name } = manager.vm(nameOrId);
-    return { vm: id, name };
-  } catch {
-    return { vm: null, name: nameOrId };
-  }
+  const found = valueOr(() => manager.vm(nameOrId), null);
+  return { vm: found?.id ?? null, name: found?.name ?? nameOrId };
 }
 
 function created(task: TaskControl, vm: VmInfo): VmInfo {

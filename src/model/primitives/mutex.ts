@@ -36,3 +36,9 @@ export function batched<Result>(work: () => Promise<Result>): () => Promise<Resu
       return work();
     }));
 }
+
+/** Calls that come while the work is running share that run. */
+export function joined<Result>(work: () => Promise<Result>): () => Promise<Result> {
+  let running: Promise<Result> | null = null;
+  return () => (running ??= work().finally(() => (running = null)));
+}

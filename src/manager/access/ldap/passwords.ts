@@ -29,60 +29,29 @@ export async function accountsCalled(
   return /^[^\p{Cc}\p{Cs}]+$/u.test(name) ? session.accountsNamed(name) : [];
 }
 
-export class LdapPasswords {
-  readonly #context: AccessContext;
-  readonly #users: Users;
-  readonly #servers: LdapServers;
-  readonly #accounts: LdapAccounts;
-  readonly #bySource: RateLimit;
+export type LdapPasswords = ReturnType<typeof createLdapPasswords>;
+
+export function createLdapPasswords(
+  context: AccessContext,
+  users: Users,
+  servers: LdapServers,
+  accounts: LdapAccounts,
+) {
+  let openLogins = 0;
+  const bySource = new RateLimit(context.clock, accessLimits.loginsPerAddressPerMinute);
   /** By the account's id, which all spellings of its name share. */
-  readonly #byAccount: RateLimit;
-  #openLogins = 0;
+  const byAccount = new RateLimit(context.clock, accessLimits.loginsPerUserPerMinute);
 
-  constructor(context: AccessContext, users: Users, servers: LdapServers, accounts: LdapAccounts) {
-    this.#context = context;
-    this.#users = users;
-    this.#servers = servers;
-    this.#accounts = accounts;
-    this.#bySource = new RateLimit(context.clock, accessLimits.loginsPerAddressPerMinute);
-    this.#byAccount = new RateLimit(context.clock, accessLimits.loginsPerUserPerMinute);
-  }
-
-  /** Null for a wrong name or password, and for an account that the directory bars. */
-  async check(name: string, password: string, source: string): Promise<User | null> {
-    assertIntact(this.#context);
-    const ldap = this.#context.settings.get('ldap');
-    if (this.#openLogins >= ldapLimits.maxOpenLogins || !this.#bySource.take(source))
-      throw tooMany();
-    if (ldap === null || password === '') return null;
-    this.#openLogins += 1;
-    // On the next server, a wrong password would count twice, and the user would be asked to confirm the login again.
-    let isSent = false;
-    const send = (account: LdapAccount): Verdict => {
-      isSent = true;
-      return account.checkPassword(password);
-    };
-    const reading = await this.#servers
-      .ask(
-        ldap,
-        (session) => this.#read(session, ldap, name, send),
-        () => !isSent,
-      )
-      .finally(() => (this.#openLogins -= 1));
-    if (reading === null || this.#context.settings.get('ldap')?.id !== ldap.id) return null;
-    return this.#accounts.admit(reading);
-  }
-
-  async #read(
+  async function read(
     session: LdapSession,
     ldap: LdapSetting,
     name: string,
     send: (account: LdapAccount) => Verdict,
   ): Promise<Reading | null> {
-    const [account, ...namesakes] = await accountsCalled(session, this.#users, name);
-    if (!this.#byAccount.take(account?.id ?? `name ${foldName(name)}`)) throw tooMany();
+    const [account, ...namesakes] = await accountsCalled(session, users, name);
+    if (!byAccount.take(account?.id ?? `name ${foldName(name)}`)) throw tooMany();
     if (account === undefined || namesakes.length > 0) return null;
-    if (this.#accounts.barOf(account) !== null) return null;
+    if (accounts.barOf(account) !== null) return null;
     const verdict = await send(account);
     if (verdict === 'wrong') return null;
     if (verdict === 'expired') {
@@ -92,11 +61,37 @@ export class LdapPasswords {
     }
     // The bind may have waited a minute for its user. An older reading would give back access that a review has ended.
     const present = account.state === 'enabled' ? await session.accountById(account.id) : account;
-    if (present === null || this.#accounts.barOf(present) !== null) return null;
+    if (present === null || accounts.barOf(present) !== null) return null;
     const groups = present.state === 'enabled' ? await present.groups() : null;
     if (groups !== null) return { ldap, account, groups };
     throw new HoldfastError('forbidden', 'The cluster cannot read all of your account', {
       hint: 'An admin finds the cause with `holdfast ldap test USER`.',
     });
   }
+
+  return {
+    /** Null for a wrong name or password, and for an account that the directory bars. */
+    async check(name: string, password: string, source: string): Promise<User | null> {
+      assertIntact(context);
+      const ldap = context.settings.get('ldap');
+      if (openLogins >= ldapLimits.maxOpenLogins || !bySource.take(source)) throw tooMany();
+      if (ldap === null || password === '') return null;
+      openLogins += 1;
+      // On the next server, a wrong password would count twice, and the user would be asked to confirm the login again.
+      let isSent = false;
+      const send = (account: LdapAccount): Verdict => {
+        isSent = true;
+        return account.checkPassword(password);
+      };
+      const reading = await servers
+        .ask(
+          ldap,
+          (session) => read(session, ldap, name, send),
+          () => !isSent,
+        )
+        .finally(() => (openLogins -= 1));
+      if (reading === null || context.settings.get('ldap')?.id !== ldap.id) return null;
+      return accounts.admit(reading);
+    },
+  };
 }

@@ -20,79 +20,75 @@ function unconfirmed(): HoldfastError {
   });
 }
 
-export class LdapServers {
-  readonly #context: AccessContext;
-  readonly #bindAccount: BindAccount;
+export type LdapServers = ReturnType<typeof createLdapServers>;
+
+export function createLdapServers(context: AccessContext, bindAccount: BindAccount) {
+  const { self, clock, addEvent, settings } = context;
   /** The one that has answered last is asked first, so that a dead one delays only one login. */
-  #preferred: string | null = null;
-  #isFailing = false;
-
-  constructor(context: AccessContext, bindAccount: BindAccount) {
-    this.#context = context;
-    this.#bindAccount = bindAccount;
-  }
-
-  /** `work` runs again on the next server if one fails, as long as `mayRepeat` allows that. */
-  async ask<Result>(
-    ldap: LdapSetting,
-    work: (session: LdapSession) => Promise<Result>,
-    mayRepeat: () => boolean = () => true,
-  ): Promise<Result> {
-    const bar = this.#bindAccount.bar(ldap);
-    if (bar !== null) throw await this.#refused(ldap, bar);
-    const guard = this.#bindAccount.guard(ldap);
-    const servers = this.#inOrder(ldap);
-    const failures: string[] = [];
-    for (const server of servers) {
-      try {
-        const result = await this.#context.ldapDirectory.withSession(ldap, server, guard, work);
-        this.#preferred = server;
-        this.#report(false, `can use the LDAP directory again, at ${server}`);
-        await this.#publish(ldap, null);
-        return result;
-      } catch (error) {
-        if (error instanceof BindRefused) throw await this.#refused(ldap, error);
-        if (!isError(error, 'provider-failed')) throw error;
-        if (!mayRepeat()) {
-          this.#preferred = ldap.servers[ldap.servers.indexOf(server) + 1] ?? null;
-          throw unconfirmed();
-        }
-        failures.push(asHoldfastError(error).message);
-      }
-    }
-    this.#report(true, `cannot use the LDAP directory: ${failures.join('; ')}`);
-    await this.#publish(ldap, failures.toSorted((a, b) => a.localeCompare(b, 'en')).join('; '));
-    throw unavailable();
-  }
+  let preferred: string | null = null;
+  let wasFailing = false;
 
   /** The server that has refused the bind account comes last, because it may be the only one that does. */
-  #inOrder(ldap: LdapSetting): string[] {
-    const refusing = this.#bindAccount.refusal(ldap)?.server;
+  function inOrder(ldap: LdapSetting): string[] {
+    const refusing = bindAccount.refusal(ldap)?.server;
     const rank = (server: string): number =>
-      server === refusing ? 2 : Number(server !== this.#preferred);
+      server === refusing ? 2 : Number(server !== preferred);
     return ldap.servers.toSorted((a, b) => rank(a) - rank(b));
   }
 
   /** A refusal has a warning of its own, and is no outage. */
-  async #refused(ldap: LdapSetting, { message }: BindRefused): Promise<HoldfastError> {
-    this.#report(true, `cannot use the LDAP directory: ${message}`);
-    await this.#publish(ldap, null);
+  async function refused(ldap: LdapSetting, { message }: BindRefused): Promise<HoldfastError> {
+    report(true, `cannot use the LDAP directory: ${message}`);
+    await publish(ldap, null);
     return unavailable();
   }
 
-  #report(isFailing: boolean, text: string): void {
-    if (isFailing === this.#isFailing) return;
-    this.#isFailing = isFailing;
-    const { self, clock, addEvent } = this.#context;
+  function report(isFailing: boolean, text: string): void {
+    if (isFailing === wasFailing) return;
+    wasFailing = isFailing;
     const type = isFailing ? 'ldap.failed' : 'ldap.recovered';
     addEvent({ at: clock.wallTime(), host: self, type, text: `${self} ${text}` });
   }
 
   /** For the status of all hosts. */
-  async #publish({ id }: LdapSetting, text: string | null): Promise<void> {
-    const { self, settings } = this.#context;
+  async function publish({ id }: LdapSetting, text: string | null): Promise<void> {
     const outage = text === null ? null : { setting: id, text };
     if (!sameJson(outage, settings.get('ldapOutage', self)))
       await settings.set('ldapOutage', outage, self);
   }
+
+  return {
+    /** `work` runs again on the next server if one fails, as long as `mayRepeat` allows that. */
+    async ask<Result>(
+      ldap: LdapSetting,
+      work: (session: LdapSession) => Promise<Result>,
+      mayRepeat: () => boolean = () => true,
+    ): Promise<Result> {
+      const bar = bindAccount.bar(ldap);
+      if (bar !== null) throw await refused(ldap, bar);
+      const guard = bindAccount.guard(ldap);
+      const servers = inOrder(ldap);
+      const failures: string[] = [];
+      for (const server of servers) {
+        try {
+          const result = await context.ldapDirectory.withSession(ldap, server, guard, work);
+          preferred = server;
+          report(false, `can use the LDAP directory again, at ${server}`);
+          await publish(ldap, null);
+          return result;
+        } catch (error) {
+          if (error instanceof BindRefused) throw await refused(ldap, error);
+          if (!isError(error, 'provider-failed')) throw error;
+          if (!mayRepeat()) {
+            preferred = ldap.servers[ldap.servers.indexOf(server) + 1] ?? null;
+            throw unconfirmed();
+          }
+          failures.push(asHoldfastError(error).message);
+        }
+      }
+      report(true, `cannot use the LDAP directory: ${failures.join('; ')}`);
+      await publish(ldap, failures.toSorted((a, b) => a.localeCompare(b, 'en')).join('; '));
+      throw unavailable();
+    },
+  };
 }

@@ -1,14 +1,13 @@
 // The history as users query it: the events of the whole cluster, and the timelines of VMs.
 
 import { HoldfastError, isError } from '../../../model/errors.ts';
-import { type EventDetails, eventTypes } from '../../../model/events.ts';
+import { eventTypes } from '../../../model/events.ts';
 import type { HostId } from '../../../model/ids.ts';
 import {
   defaultPageEvents,
   type EventFilter,
   type HistoryEvent,
   isOfType,
-  type MarkType,
   maxPageEvents,
 } from '../../../model/monitoring/history.ts';
 import type { Peer } from '../../../peer/peer.ts';
@@ -24,7 +23,7 @@ import { Follower, type HistoryListener } from './follower.ts';
 import { historyLimits } from './limits.ts';
 import { HistoryNetwork } from './network.ts';
 import { Recorder, type RecorderOptions } from './recorder.ts';
-import { matches, parseCursor, type Search } from './selection.ts';
+import { matches, type Position, parseCursor, type Search } from './selection.ts';
 import { inEpochOrder, stepType, TimeSteps } from './steps.ts';
 import { timelineOf, timelineTypes } from './timeline/timeline.ts';
 import { withUnseenPauses } from './timeline/unseen-pauses.ts';
@@ -52,47 +51,17 @@ interface HistoryOptions extends Omit<RecorderOptions, 'network' | 'limits'> {
 }
 
 export class ClusterHistory {
+  readonly recorder: Recorder;
   readonly #options: HistoryOptions;
   readonly #network: HistoryNetwork;
-  readonly #recorder: Recorder;
   readonly #follower: Follower;
 
   constructor(options: HistoryOptions) {
     const network = new HistoryNetwork(options.peers);
     this.#options = options;
     this.#network = network;
-    this.#recorder = new Recorder({ ...options, network, limits: historyLimits });
+    this.recorder = new Recorder({ ...options, network, limits: historyLimits });
     this.#follower = new Follower({ ...options, network, hosts: () => this.#hosts() });
-  }
-
-  start(): void {
-    this.#recorder.start();
-  }
-
-  get run(): string {
-    return this.#options.run;
-  }
-
-  /** Whether this host has events of its earlier daemons. */
-  get hasEarlierRuns(): boolean {
-    return this.#recorder.hasEarlierRuns;
-  }
-
-  get keepsMarks(): boolean {
-    return this.#recorder.isDurable;
-  }
-
-  mark(type: MarkType, details: EventDetails): void {
-    this.#recorder.mark(type, details);
-  }
-
-  /** Calls back once the files of earlier daemons have been read. */
-  onOpened(listener: () => void): void {
-    this.#recorder.onOpened = listener;
-  }
-
-  stop(): Promise<void> {
-    return this.#recorder.stop();
   }
 
   /** Rejects with `bad-request` for an unknown type or a malformed cursor, and with `unknown-host`. */
@@ -169,17 +138,16 @@ export class ClusterHistory {
   async read(filter: EventFilter) {
     const events: HistoryEvent[] = [];
     const gaps = new Map<string, HistoryPage['gaps'][number]>();
-    let cursor: string | undefined;
+    let after: Position | null = null;
     do {
-      const after = cursor === undefined ? null : parseCursor(cursor);
-      const search = { ...filter, order: 'desc', limit: maxPageEvents, after } as const;
+      const search: Search = { ...filter, order: 'desc', limit: maxPageEvents, after };
       const page = await searchCluster(this.#network, this.#hosts(), search);
       events.push(...page.events);
       for (const gap of page.gaps) gaps.set(gap.host, gap);
-      cursor = page.next ?? undefined;
-    } while (cursor !== undefined && events.length < maxCollectedEvents);
+      after = page.next === null ? null : parseCursor(page.next);
+    } while (after !== null && events.length < maxCollectedEvents);
     const oldest = this.#options.clock.wallTime() - historyLimits.retentionMs;
-    const readSince = cursor === undefined ? oldest : parseCursor(cursor).at;
+    const readSince = after?.at ?? oldest;
     return { events, gaps: [...gaps.values()], readSince };
   }
 

@@ -4,7 +4,6 @@
 import { isError } from '../../../model/errors.ts';
 import type { EventType } from '../../../model/events.ts';
 import type { HostId } from '../../../model/ids.ts';
-import type { Job } from '../../../ports/jobs.ts';
 import { sightOf } from '../../context/sight.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 import { isOnline } from '../../services/vm/views.ts';
@@ -22,64 +21,40 @@ const failureEvents: Readonly<Record<string, EventType>> = {
   'backup.copy': 'backup.copyFailed',
 };
 
-export class InterruptedTasks {
-  readonly #context: VmContext;
-  readonly #history: ClusterHistory;
-  readonly #job: Job;
+export function reportInterruptedTasks(context: VmContext, history: ClusterHistory) {
+  const { self, ha, storage, clock, upSinceMs, events, views, tasks } = context;
   /** This host, until its earlier daemons are dealt with, and the hosts that it has removed. */
-  readonly #due = new Set<HostId>();
+  const due = new Set<HostId>();
   /** The hosts that this master has dealt with since they went down. */
-  readonly #done = new Set<string>();
+  const done = new Set<string>();
+  due.add(self);
+  const job = context.jobs.add('interrupted-tasks', {
+    intervalMs,
+    mayFail: true,
+    isWanted: () => history.recorder.isDurable,
+    run: () => review(),
+  });
 
-  constructor(context: VmContext, history: ClusterHistory) {
-    this.#context = context;
-    this.#history = history;
-    this.#due.add(context.self);
-    this.#job = context.jobs.add('interrupted-tasks', {
-      intervalMs,
-      mayFail: true,
-      isWanted: () => history.keepsMarks,
-      run: () => this.#review(),
-    });
-  }
-
-  start(): void {
-    const { self, tasks, events } = this.#context;
-    tasks.watch(taskMarker(this.#context, this.#history));
-    this.#history.onOpened(() => this.#job.start());
-    events.onEvent(({ type, details }) => {
-      const host = details?.['host'] as HostId | undefined;
-      if (host !== undefined && (type === 'host.up' || type === 'host.removed'))
-        this.#done.delete(host);
-      if (type === 'host.removed' && host !== undefined && host !== self) this.#due.add(host);
-      if (['host.failed', 'host.removed', 'master.elected', 'cluster.upgraded'].includes(type))
-        this.#job.wake();
-    });
-  }
-
-  async #review(): Promise<'idle' | undefined> {
-    const { self, ha, storage, clock, upSinceMs } = this.#context;
-    if (!this.#history.hasEarlierRuns) this.#due.delete(self);
-    for (const host of [...this.#due]) {
+  async function review(): Promise<'idle' | undefined> {
+    if (!history.recorder.hasEarlierRuns) due.delete(self);
+    for (const host of [...due]) {
       const why = host === self ? `the daemon of ${host} ended` : `${host} was removed`;
-      if (await this.#report(host, why)) this.#due.delete(host);
+      if (await report(host, why)) due.delete(host);
     }
     const isMaster = ha.hosts().some(({ host, state }) => host === self && state === 'master');
-    const silent = ha.hosts().filter((it) => isMaster && !isOnline(it) && !this.#done.has(it.host));
+    const silent = ha.hosts().filter((it) => isMaster && !isOnline(it) && !done.has(it.host));
     for (const { host, silentForMs } of silent) {
       const isDown = (silentForMs ?? clock.now() - upSinceMs()) >= downAfterMs;
-      if (!isDown || storage.graces().has(host) || sightOf(this.#context).lacksMajority) continue;
-      if (await this.#report(host, `${host} went down`)) this.#done.add(host);
+      if (!isDown || storage.graces().has(host) || sightOf(context).lacksMajority) continue;
+      if (await report(host, `${host} went down`)) done.add(host);
     }
-    return this.#due.size + silent.length === 0 ? 'idle' : undefined;
+    return due.size + silent.length === 0 ? 'idle' : undefined;
   }
 
   /** Resolves with false if a host that is up has not answered, because it may know of a task's end. */
-  async #report(host: HostId, why: string): Promise<boolean> {
-    const { self, ha } = this.#context;
-    const history = this.#history;
+  async function report(host: HostId, why: string): Promise<boolean> {
     const marks = await history.read({ hosts: [host], types: taskTypes }).catch(noEvents);
-    const open = openTasks(marks.events).filter(({ run }) => run !== history.run);
+    const open = openTasks(marks.events).filter(({ run }) => run !== history.recorder.run);
     const told = open.length === 0 ? marks : await history.read({ types: ['task.interrupted'] });
     const online: string[] = ha.hosts().flatMap((it) => (isOnline(it) ? it.host : []));
     const gaps = [...marks.gaps, ...told.gaps];
@@ -89,22 +64,21 @@ export class InterruptedTasks {
       const isTold = told.events.some(
         ({ details }) => details?.['task'] === task.task && details['host'] === host,
       );
-      if (!isTold) this.#emit(task, why);
+      if (!isTold) emit(task, why);
       // Another host's event may expire before the mark does.
-      if (host === self) history.mark('mark.taskEnded', { task: task.task });
+      if (host === self) history.recorder.mark('mark.taskEnded', { task: task.task });
     }
     return true;
   }
 
-  #emit(open: OpenTask, why: string): void {
-    const { self, clock, events } = this.#context;
+  function emit(open: OpenTask, why: string): void {
     const { task, kind, title, host, vm, vmName, project, user, startedAt } = open;
     const about = { ...(vm && { vm }), ...(vmName && { vmName }), ...(project && { project }) };
     const add = (type: EventType, text: string, more = {}): void => {
       const details = { task, kind, host, user, startedAt, ...more };
       events.add({ at: clock.wallTime(), host: self, type, ...about, text, subjects: [], details });
     };
-    const rest = this.#remarkOn(open);
+    const rest = remarkOn(open);
     add('task.interrupted', `The task "${title}" was cut short, because ${why}${rest}`);
     // A schedule reports its backup, when it ends the claim in the VM's record.
     const failure = open.isScheduled && kind === 'backup.create' ? undefined : failureEvents[kind];
@@ -117,13 +91,22 @@ export class InterruptedTasks {
   }
 
   /** Says what may have happened without the task. A migration's target finishes the switch by itself. */
-  #remarkOn({ isFollower, kind, vm }: OpenTask): string {
+  function remarkOn({ isFollower, kind, vm }: OpenTask): string {
     if (isFollower) return '. Its work does not depend on the task';
-    const { storage, views } = this.#context;
     const view = kind === 'vm.migrate' && vm !== null ? storage.vm(vm) : null;
     const place = view && views.running(view);
     return place ? `. The VM is on ${place.host} now` : '';
   }
+
+  tasks.watch(taskMarker(context, history.recorder));
+  history.recorder.onOpened = () => job.start();
+  events.onEvent(({ type, details }) => {
+    const host = details?.['host'] as HostId | undefined;
+    if (host !== undefined && (type === 'host.up' || type === 'host.removed')) done.delete(host);
+    if (type === 'host.removed' && host !== undefined && host !== self) due.add(host);
+    if (['host.failed', 'host.removed', 'master.elected', 'cluster.upgraded'].includes(type))
+      job.wake();
+  });
 }
 
 /** A removed host may have left no events. */

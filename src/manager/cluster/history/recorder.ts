@@ -21,6 +21,7 @@ export interface RecorderOptions extends Omit<CopierOptions, 'archive'> {
 }
 
 export class Recorder {
+  readonly run: string;
   readonly #options: RecorderOptions;
   readonly #archive: Archive;
   readonly #unsubscribe: () => void;
@@ -34,6 +35,7 @@ export class Recorder {
   constructor(options: RecorderOptions) {
     const { network, events } = options;
     const archive = new Archive(options);
+    this.run = options.run;
     this.#options = options;
     this.#archive = archive;
     this.#startedAt = options.clock.wallTime();
@@ -62,6 +64,7 @@ export class Recorder {
     return this.#copier !== null && !this.#isStopped;
   }
 
+  /** Whether this host has events of its earlier daemons. */
   get hasEarlierRuns(): boolean {
     const { self, run } = this.#options;
     return Object.keys(this.#archive.held(self)).some((other) => other !== run);

@@ -5,7 +5,7 @@ import type { HostId, VmId } from '../../../model/ids.ts';
 import type { HistoryEvent, MigrationDetails } from '../../../model/monitoring/history.ts';
 import type { HostContext } from '../../context/host.ts';
 import type { TaskWatcher } from '../../services/tasks/registry.ts';
-import type { ClusterHistory } from './history.ts';
+import type { Recorder } from './recorder.ts';
 
 /** Routine work is marked at once only once in this period, so that it does not displace the events. */
 const routinePeriodMs = 86_400_000;
@@ -32,7 +32,7 @@ export type OpenTask = MarkedTask & { readonly host: HostId; readonly run: strin
 /** A migration needs no marks, because its source has an event for its beginning and for each end. */
 export const taskTypes = ['mark', 'vm.migrating', 'vm.migrated', 'vm.migrationFailed'];
 
-export function taskMarker({ clock, jobs }: HostContext, history: ClusterHistory): TaskWatcher {
+export function taskMarker({ clock, jobs }: HostContext, recorder: Recorder): TaskWatcher {
   let routine = { sinceMs: clock.now(), titles: new Set<string>() };
 
   function isRepeated(title: string): boolean {
@@ -42,11 +42,11 @@ export function taskMarker({ clock, jobs }: HostContext, history: ClusterHistory
   }
 
   return ({ id: task, kind, title, vm, vmName, project, user, startedAt }, spec) => {
-    if (!history.keepsMarks) return () => undefined;
+    if (!recorder.isDurable) return () => undefined;
     let isOpen = false;
     const begin = (): void => {
       isOpen = true;
-      history.mark('mark.taskBegan', {
+      recorder.mark('mark.taskBegan', {
         ...{ task, kind, title, vm, vmName, user, startedAt },
         ...(project && { project }),
         ...(spec.rank === 'scheduled' && { isScheduled: true }),
@@ -57,7 +57,7 @@ export function taskMarker({ clock, jobs }: HostContext, history: ClusterHistory
     if (timer === null) begin();
     return () => {
       timer?.cancel();
-      if (isOpen) history.mark('mark.taskEnded', { task });
+      if (isOpen) recorder.mark('mark.taskEnded', { task });
       isOpen = false;
     };
   };

@@ -72,7 +72,7 @@ export async function listen(
     readonly gateways: readonly string[];
   },
 ): Promise<Hearing> {
-  const pings = new Pings(context, port, order, layouts);
+  const pings = createPings(context, port, order, layouts);
   const { neighbours, hoped } = await pings.neighbours();
   return {
     sessions: await heardNow(sessionsOf(context)),
@@ -122,98 +122,93 @@ function guestNetworksOf({ guestContacts, settings }: HostContext): Contact[] {
   }));
 }
 
-class Pings {
-  readonly #context: HostContext;
-  readonly #port: HostNetwork;
-  readonly #order: NetworkOrder;
-  readonly #from: HostLayout;
-  readonly #to: HostLayout;
+function createPings(
+  context: HostContext,
+  port: HostNetwork,
+  order: NetworkOrder,
+  layouts: Parameters<typeof listen>[3],
+) {
+  const { self, members, addressesOf } = context;
 
-  constructor(
-    context: HostContext,
-    port: HostNetwork,
-    order: NetworkOrder,
-    layouts: Parameters<typeof listen>[3],
-  ) {
-    this.#context = context;
-    this.#port = port;
-    this.#order = order;
-    this.#from = layouts.from;
-    this.#to = layouts.to;
-  }
-
-  #ping(text: string, ip: string, mtu?: number): Contact {
+  function ping(text: string, ip: string, mtu?: number): Contact {
     const size = mtu === undefined ? '' : ` with packets of ${mtu} bytes`;
-    return { text: `${text}${size}`, isHeard: () => this.#port.reaches(ip, mtu) };
-  }
-
-  /** Other hosts connect to its own addresses. Hosts that go by names must also be found again, for new sessions. */
-  own(): Promise<Contact[]> {
-    const { self, members, addressesOf } = this.#context;
-    const namesOf = (host: HostId): string[] =>
-      [addressesOf(host)?.storageAddress, addressesOf(host)?.haAddress]
-        .flatMap((address = '') => parseAddress(address)?.host ?? [])
-        .filter((name) => ipVersion(name) === null);
-    const names = [...new Set([self, ...members()].flatMap(namesOf))].slice(0, hostsPerSubnet);
-    const own = daemonAddresses(this.#context, self).map((ip) =>
-      this.#ping(`its own address ${ip}`, ip),
-    );
-    return heardNow([...own, ...names.map((name) => this.#ping(name, name))]);
-  }
-
-  /** The router to a destination must answer if the last one did. `gateways` includes those from DHCP. */
-  async routers(gateways: readonly string[]): Promise<Contact[]> {
-    const defaults = (list: readonly string[]) =>
-      list.map((via) => ({ to: `IPv${ipVersion(via)}`, via }));
-    const routesIn = (layout: HostLayout) =>
-      Object.values(layout).flatMap((it) => [...defaults(it.gateways ?? []), ...(it.routes ?? [])]);
-    const before = [...defaults(gateways), ...routesIn(this.#from)];
-    const fixed = routesIn(this.#to);
-    const hasLease =
-      Object.values(this.#to).some(({ dhcp }) => dhcp) && !fixed.some(({ to }) => to === 'IPv4');
-    const after = [
-      ...fixed,
-      ...(hasLease ? defaults(gateways).filter(({ to }) => to === 'IPv4') : []),
-    ];
-    const old = [...new Set(before.map(({ via }) => via))].map((ip) => this.#ping(ip, ip));
-    const answering = new Set((await heardNow(old)).map(({ text }) => text));
-    const needed = after.filter(
-      ({ to, via }) =>
-        answering.has(via) || before.some((it) => it.to === to && answering.has(it.via)),
-    );
-    return [...new Set(needed.map(({ via }) => via))].map((ip) =>
-      this.#ping(`a router at ${ip}`, ip),
-    );
-  }
-
-  /** Other hosts in each subnet, with small packets and with the largest that both ends take. */
-  async neighbours(): Promise<{ neighbours: Contact[]; hoped: Contact[] }> {
-    const [neighbours, hoped]: [Contact[], Contact[]] = [[], []];
-    for (const name of new Set(addressesIn(this.#to).map(({ on }) => on))) {
-      const near = this.#order.addresses
-        .flatMap((it) => {
-          const mtu = this.#mtuNow(it);
-          return mtu !== null && isNeighbour(this.#to[name] ?? {}, it.ip) ? { ...it, mtu } : [];
-        })
-        .sort((a, b) => b.mtu - a.mtu);
-      await mapInPool(near.slice(0, hostsPerSubnet), hostsPerSubnet, async ({ host, ip, mtu }) => {
-        const old = Object.keys(this.#from).find((one) => isNeighbour(this.#from[one] ?? {}, ip));
-        const size = Math.min(mtu, mtuOf(this.#to, name));
-        const [small, large] = [undefined, size].map((it) =>
-          this.#ping(`${host} at ${ip}`, ip, it),
-        ) as [Contact, Contact];
-        if (old === undefined) return void hoped.push(small, large);
-        const isNewSize = size !== Math.min(mtu, mtuOf(this.#from, old));
-        const heard = await heardNow(isNewSize ? [small] : [small, large]);
-        neighbours.push(...heard, ...(isNewSize && heard.length > 0 ? [large] : []));
-      });
-    }
-    return { neighbours, hoped };
+    return { text: `${text}${size}`, isHeard: () => port.reaches(ip, mtu) };
   }
 
   /** Null if the address is this host's, or is not there at present. */
-  #mtuNow({ host, mtuBefore, mtuAfter }: KnownAddress): number | null {
-    if (host === this.#context.self) return null;
-    return changeProgressOf(this.#context, this.#order, host)?.isKept ? mtuAfter : mtuBefore;
+  function mtuNow({ host, mtuBefore, mtuAfter }: KnownAddress): number | null {
+    if (host === self) return null;
+    return changeProgressOf(context, order, host)?.isKept ? mtuAfter : mtuBefore;
   }
+
+  return {
+    /** Other hosts connect to its own addresses. Hosts that go by names must also be found again, for new sessions. */
+    own(): Promise<Contact[]> {
+      const namesOf = (host: HostId): string[] =>
+        [addressesOf(host)?.storageAddress, addressesOf(host)?.haAddress]
+          .flatMap((address = '') => parseAddress(address)?.host ?? [])
+          .filter((name) => ipVersion(name) === null);
+      const names = [...new Set([self, ...members()].flatMap(namesOf))].slice(0, hostsPerSubnet);
+      const own = daemonAddresses(context, self).map((ip) => ping(`its own address ${ip}`, ip));
+      return heardNow([...own, ...names.map((name) => ping(name, name))]);
+    },
+
+    /** The router to a destination must answer if the last one did. `gateways` includes those from DHCP. */
+    async routers(gateways: readonly string[]): Promise<Contact[]> {
+      const defaults = (list: readonly string[]) =>
+        list.map((via) => ({ to: `IPv${ipVersion(via)}`, via }));
+      const routesIn = (layout: HostLayout) =>
+        Object.values(layout).flatMap((it) => [
+          ...defaults(it.gateways ?? []),
+          ...(it.routes ?? []),
+        ]);
+      const before = [...defaults(gateways), ...routesIn(layouts.from)];
+      const fixed = routesIn(layouts.to);
+      const hasLease =
+        Object.values(layouts.to).some(({ dhcp }) => dhcp) &&
+        !fixed.some(({ to }) => to === 'IPv4');
+      const after = [
+        ...fixed,
+        ...(hasLease ? defaults(gateways).filter(({ to }) => to === 'IPv4') : []),
+      ];
+      const old = [...new Set(before.map(({ via }) => via))].map((ip) => ping(ip, ip));
+      const answering = new Set((await heardNow(old)).map(({ text }) => text));
+      const needed = after.filter(
+        ({ to, via }) =>
+          answering.has(via) || before.some((it) => it.to === to && answering.has(it.via)),
+      );
+      return [...new Set(needed.map(({ via }) => via))].map((ip) => ping(`a router at ${ip}`, ip));
+    },
+
+    /** Other hosts in each subnet, with small packets and with the largest that both ends take. */
+    async neighbours(): Promise<{ neighbours: Contact[]; hoped: Contact[] }> {
+      const [neighbours, hoped]: [Contact[], Contact[]] = [[], []];
+      for (const name of new Set(addressesIn(layouts.to).map(({ on }) => on))) {
+        const near = order.addresses
+          .flatMap((it) => {
+            const mtu = mtuNow(it);
+            return mtu !== null && isNeighbour(layouts.to[name] ?? {}, it.ip) ? { ...it, mtu } : [];
+          })
+          .sort((a, b) => b.mtu - a.mtu);
+        await mapInPool(
+          near.slice(0, hostsPerSubnet),
+          hostsPerSubnet,
+          async ({ host, ip, mtu }) => {
+            const old = Object.keys(layouts.from).find((one) =>
+              isNeighbour(layouts.from[one] ?? {}, ip),
+            );
+            const size = Math.min(mtu, mtuOf(layouts.to, name));
+            const [small, large] = [undefined, size].map((it) =>
+              ping(`${host} at ${ip}`, ip, it),
+            ) as [Contact, Contact];
+            if (old === undefined) return void hoped.push(small, large);
+            const isNewSize = size !== Math.min(mtu, mtuOf(layouts.from, old));
+            const heard = await heardNow(isNewSize ? [small] : [small, large]);
+            neighbours.push(...heard, ...(isNewSize && heard.length > 0 ? [large] : []));
+          },
+        );
+      }
+      return { neighbours, hoped };
+    },
+  };
 }

@@ -16,6 +16,7 @@ import {
 } from '../../../model/network/host-layout.ts';
 import type { NetworkReport } from '../../../model/network/host-report.ts';
 import { fileOf } from '../../../model/network/network-file.ts';
+import { joined } from '../../../model/primitives/mutex.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
 import type {
   HostNetworkReply,
@@ -53,15 +54,12 @@ export class HostNetworks {
     const { hostNetwork: port, self } = context;
     const turn = port && new ChangeTurn(this.#context, downtime, port);
     // Each look starts several programs, so those who ask at the same time share one.
-    let looking: Promise<NetworkReport> | null = null;
-    network.serve('hostNetwork.inspect', () => {
+    const inspect = joined(() => {
       if (port === undefined)
         throw new HoldfastError('conflict', `${self} has no network to manage`);
-      looking ??= port.inspect().finally(() => {
-        looking = null;
-      });
-      return looking;
+      return port.inspect();
     });
+    network.serve('hostNetwork.inspect', inspect);
     network.serve('hostNetwork.detail', () => turn?.detail ?? null);
     network.serve('hostNetwork.echo', (text) => text);
   }

@@ -10,7 +10,6 @@ import { pause } from '../../../ports/clock.ts';
 import type { ClusterShutdownReply } from '../../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../../context/host.ts';
 import { isOnHaNetwork } from '../../services/vm/views.ts';
-import type { ShutdownRequest } from './api.ts';
 import { hostGuests } from './host-guests.ts';
 import { installingHosts } from './installing.ts';
 import { OrderedStop } from './ordered-stop.ts';
@@ -22,6 +21,13 @@ const defaultTimeoutMs = 180_000;
 const reportMs = 15_000;
 /** How long the hosts that are back wait for the others, so that the VMs do not crowd onto the first. */
 const stragglerWaitMs = 60_000;
+
+export interface ShutdownRequest {
+  /** Of a host: how long its guests may take to migrate. Of the cluster: how long all guests may take to stop. */
+  readonly timeoutMs?: number;
+  /** Of a host: up to this time, migrations go on after `timeoutMs` while they make progress. */
+  readonly maxTimeoutMs?: number;
+}
 
 type Order = SettingValues['shutdown'];
 

@@ -6,15 +6,18 @@ import { shutdownMigrateMs } from '../../../model/ha/evacuation.ts';
 import type { Migration } from '../../../model/ha/migration.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { passedDevicesText } from '../../../model/passthrough/immobility.ts';
-import type { Work } from '../../../ports/slices.ts';
+import { sum } from '../../../model/primitives/totals.ts';
+import { hasPartialReplicas } from '../../../model/settings/settings.ts';
+import { isReadOnlyObject } from '../../../model/snapshots/dependence.ts';
+import { someOf, type Work } from '../../../ports/slices.ts';
 import type { HostShutdownReply } from '../../../schema/cluster/maintenance.ts';
+import type { ObjectView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 import { isOnHaNetwork } from '../../services/vm/views.ts';
-import type { ShutdownRequest } from './api.ts';
+import type { ShutdownRequest } from './cluster-shutdown.ts';
 import type { Drainer } from './drainer.ts';
 import { installingHosts } from './installing.ts';
 import { OrderedStop } from './ordered-stop.ts';
-import { awaitsPartialReplica } from './second-copies.ts';
 import { findBlockers } from './stop-check.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
 
@@ -73,10 +76,8 @@ interface Run {
 /** Counts what the migration has sent. The source aborts one that sends nothing, so one that is copying moves data. */
 function makesProgress({ sentBytes }: Run, { id, vm, phase, progress }: Migration): boolean {
   if (progress === null || (phase !== 'copying' && phase !== 'switching')) return false;
-  const attempts = sentBytes.get(vm) ?? new Map<string, number>();
-  sentBytes.set(vm, attempts.set(id, progress.sentBytes));
-  const totalBytes = [...attempts.values()].reduce((sum, one) => sum + one);
-  return totalBytes < maxUsefulPasses * progress.totalBytes;
+  const attempts = sentBytes.getOrInsert(vm, new Map()).set(id, progress.sentBytes);
+  return sum([...attempts.values()]) < maxUsefulPasses * progress.totalBytes;
 }
 
 export class HostShutdown {
@@ -253,4 +254,24 @@ export class HostShutdown {
     if (yield* awaitsPartialReplica(this.#context, mayAppear)) return true;
     return (yield* findBlockers(this.#context, [self])).some(({ isResyncing }) => isResyncing);
   }
+}
+
+/** Whether a partial replica for one of this host's replicas is being filled. With `orMissing`, also whether one has yet to be made. */
+function* awaitsPartialReplica(context: HostContext, orMissing: boolean): Work<boolean> {
+  const { self, ha, storage, settings } = context;
+  if (!hasPartialReplicas(settings)) return false;
+  const awaits = ({ components, partials = [] }: ObjectView): boolean => {
+    const active = components.filter(({ state }) => state === 'active');
+    return active.some(({ host, stripe }) => {
+      if (host !== self || active.filter((one) => one.stripe === stripe).length !== 2) return false;
+      const partial = partials.find((one) => one.stripe === stripe);
+      return partial === undefined ? orMissing : partial.state === 'incomplete';
+    });
+  };
+  const running = ha.hosts().flatMap((host) => host.running.map(({ vm }) => vm));
+  return yield* someOf(yield* storage.vmsStoredOn([self], running), (vm) => {
+    const spec = storage.vm(vm)?.spec;
+    if (spec === undefined) return false;
+    return storage.objects(vm).some((one) => awaits(one) && !isReadOnlyObject(spec, one.name));
+  });
 }

@@ -4,14 +4,15 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { HostId } from '../../../model/ids.ts';
+import type { Precondition } from '../../../model/settings/editor.ts';
 import type { SetSetting } from '../../../model/settings/settings.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type {
   MaintenanceReply,
   MaintenanceRequestBody,
+  StopVerdictReply,
 } from '../../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../../context/host.ts';
-import type { Maintenance } from './api.ts';
 import { evacuationRefusal } from './evacuation-check.ts';
 import { hostGuests } from './host-guests.ts';
 import type { MaintenanceMessages } from './messages.ts';
@@ -20,7 +21,9 @@ import { restartForecast } from './restart-forecast.ts';
 import { createSiteMaintenance } from './site-maintenance.ts';
 import { absentHosts, findHost, firstReasons, stopBlockersInSlices } from './stop-check.ts';
 
-export function createMaintenance(context: HostContext, origins: Origins): Maintenance {
+export type Maintenance = ReturnType<typeof createMaintenance>;
+
+export function createMaintenance(context: HostContext, origins: Origins) {
   const { storage, settings, clock, timings } = context;
   const peer = typedPeer<MaintenanceMessages>(context.peer);
 
@@ -75,14 +78,17 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
 
   return {
     ofSite: createSiteMaintenance(context, status),
-    async set(name, request, condition) {
+    /** Resolves when the change is saved; the VMs move afterwards. Unless forced, rejects with `conflict` if objects
+     * depend on the host. */
+    async set(name: string, request: MaintenanceRequestBody, condition?: Precondition) {
       const host = findHost(context, name);
       if (request.on) await settings.edit((set) => turnOn(set, host, request), condition);
       else await settings.change('maintenance', () => null, host, condition);
       return status(host);
     },
-    status: async (name) => status(findHost(context, name)),
-    async okToStop(names) {
+    status: async (name: string) => status(findHost(context, name)),
+    /** Whether all objects stay accessible if these hosts stop together. */
+    async okToStop(names: readonly string[]): Promise<StopVerdictReply> {
       const hosts = [...new Set(names)].map((name) => findHost(context, name));
       await storage.caughtUp();
       const blockers = await stopBlockersInSlices(context, hosts);

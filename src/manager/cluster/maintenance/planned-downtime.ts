@@ -6,21 +6,20 @@ import { haService } from '../../../model/ha/protection.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type { Job } from '../../../ports/jobs.ts';
 import type { HostContext } from '../../context/host.ts';
-import type { Maintenance, Shutdown } from './api.ts';
-import { ClusterShutdown, pollIntervalMs } from './cluster-shutdown.ts';
+import { ClusterShutdown, pollIntervalMs, type ShutdownRequest } from './cluster-shutdown.ts';
 import { Drainer } from './drainer.ts';
 import { EvacuationEstimator } from './evacuation-estimate.ts';
 import { HostShutdown } from './host-shutdown.ts';
-import { createMaintenance } from './maintenance.ts';
+import { createMaintenance, type Maintenance } from './maintenance.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import { type LeaveReason, Origins } from './origins.ts';
 import { Restarts } from './restarts.ts';
-import { Returns } from './returns.ts';
+import { createReturns, type Returns } from './returns.ts';
 import { TemporaryProtection } from './temporary-protection.ts';
 
 export class PlannedDowntime {
   readonly maintenance: Maintenance;
-  readonly shutdown: Shutdown;
+  readonly shutdown;
   readonly #context: HostContext;
   readonly #origins: Origins;
   readonly #drainer: Drainer;
@@ -38,14 +37,16 @@ export class PlannedDowntime {
     this.#protection = new TemporaryProtection(context);
     const restarts = new Restarts(context, this.#origins, this.#protection);
     this.#drainer = new Drainer(context, this.#origins, restarts);
-    this.#returns = new Returns(context, this.#origins, this.#drainer);
+    this.#returns = createReturns(context, this.#origins, this.#drainer);
     this.#host = new HostShutdown(context, this.#drainer, this.#protection);
     this.#cluster = new ClusterShutdown(context, this.#protection);
     const run = () => (this.#host.phase === 'waiting' ? this.#checkAndStep() : this.#step());
     this.#job = context.jobs.add('maintenance', { intervalMs: pollIntervalMs, run });
     this.maintenance = createMaintenance(context, this.#origins);
     this.shutdown = {
-      host: (request = {}) => {
+      /** Empties this host, as at a shutdown of its operating system, and resolves when it may be powered off. It takes no
+       * VMs until its daemon starts again. A second call joins the first. */
+      host: (request: ShutdownRequest = {}) => {
         const done = this.#host.begin(request);
         this.#changed();
         return done;
@@ -56,8 +57,10 @@ export class PlannedDowntime {
         this.#changed();
         return this.#host.status();
       },
-      cluster: (request = {}) => this.#cluster.begin(request),
+      /** Stops all guests, and resolves when they have stopped or the time is up. They start when the cluster is back. */
+      cluster: (request: ShutdownRequest = {}) => this.#cluster.begin(request),
       clusterStatus: () => this.#cluster.status(),
+      /** Ends a cluster shutdown: the guests that it has stopped start again. */
       cancelCluster: () => this.#cluster.cancel(),
     };
     this.#listen();

@@ -4,6 +4,7 @@
 import type { VmId } from '../../../model/ids.ts';
 import { operationRules } from '../../../model/operations/conflicts.ts';
 import { passedDevicesText } from '../../../model/passthrough/immobility.ts';
+import { sum } from '../../../model/primitives/totals.ts';
 import { isDisarmed } from '../../../model/settings/settings.ts';
 import { shutdownGraceOf } from '../../../model/vm/shutdown-grace.ts';
 import type { RunningVm } from '../../../runner/api.ts';
@@ -53,11 +54,9 @@ export class Restarts {
     const isComplete = unrecorded.every(({ vm }) => this.#isUnrecordable(vm));
     if (this.#batch === null && ready.length > 0 && isComplete) {
       const vms = new Set(ready.map(({ vm }) => vm));
+      const graceOf = (vm: VmId) => shutdownGraceOf(this.#context.storage.vm(vm)?.spec, timings);
       const stop = new OrderedStop(this.#context, {
-        totalMs: ready.reduce(
-          (sum, { vm }) => sum + shutdownGraceOf(this.#context.storage.vm(vm)?.spec, timings),
-          0,
-        ),
+        totalMs: sum(ready.map(({ vm }) => graceOf(vm))),
         guests: () => runner.running().filter(({ vm }) => vms.has(vm)),
         covers: (vm) => vms.has(vm) && this.#isReady(vm),
         prepare: (row) => this.#announce(row),

@@ -14,7 +14,6 @@ import { inSlices, type Work } from '../../../ports/slices.ts';
 import type { MaintenanceReply } from '../../../schema/cluster/maintenance.ts';
 import type { SiteMaintenanceBody, SiteMaintenanceReply } from '../../../schema/cluster/sites.ts';
 import type { HostContext } from '../../context/host.ts';
-import type { SiteMaintenance } from './api.ts';
 import { absentHosts, firstReasons, stopBlockersInSlices } from './stop-check.ts';
 
 export function isSiteInMaintenance({ settings, hostSites }: HostContext, site: string): boolean {
@@ -25,7 +24,7 @@ export function isSiteInMaintenance({ settings, hostSites }: HostContext, site: 
 export function createSiteMaintenance(
   context: HostContext,
   hostStatus: (host: HostId, leaving: readonly HostId[]) => Promise<MaintenanceReply>,
-): SiteMaintenance {
+) {
   const { storage, settings, clock, hostSites } = context;
 
   function hostsOf(site: string): readonly HostId[] {
@@ -64,7 +63,9 @@ export function createSiteMaintenance(
 
   return {
     status,
-    async set(site, request) {
+    /** Resolves when the change is saved for all hosts of the site; the VMs move afterwards. Unless forced, rejects with
+     * `conflict` if objects or running VMs depend on the site. */
+    async set(site: string, request: SiteMaintenanceBody) {
       await settings.edit((set) => (request.on ? turnOn(set, site, request) : turnOff(set, site)));
       return status(site);
     },

@@ -16,7 +16,7 @@ import type { HostContext } from '../../context/host.ts';
 import { byName } from '../../name-order.ts';
 import type { Rivals } from '../../services/rivals/rivals.ts';
 import type { Capacity } from '../capacity/capacity.ts';
-import type { Maintenance } from '../maintenance/api.ts';
+import type { Maintenance } from '../maintenance/maintenance.ts';
 import { Origins } from '../maintenance/origins.ts';
 import { findBlockers, findHost, stopBlockersInSlices } from '../maintenance/stop-check.ts';
 import { dependsOn } from '../maintenance/stop-impact.ts';

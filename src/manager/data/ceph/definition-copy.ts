@@ -3,6 +3,7 @@
 import { knownNeeds } from '../../../model/feature-level.ts';
 import { limits } from '../../../model/limits.ts';
 import { labelRule, vmNameRule } from '../../../model/names.ts';
+import { valueOr } from '../../../model/primitives/value-or.ts';
 import { layeredImages, withoutSnapshots } from '../../../model/snapshots/chain.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 
@@ -34,13 +35,9 @@ export function formatCopy({ spec, ...copy }: DefinitionCopy): string {
  * of `spec` is unchecked. */
 export function parseCopy(text: string): DefinitionCopy | string {
   const damaged = 'its VM definition is damaged';
-  let copy: DefinitionCopy & { readonly format: unknown };
-  try {
-    if (text.length > maxLength) return damaged;
-    copy = { ...JSON.parse(text) };
-  } catch {
-    return damaged;
-  }
+  if (text.length > maxLength) return damaged;
+  const copy = valueOr((): DefinitionCopy & { format: unknown } => ({ ...JSON.parse(text) }), null);
+  if (copy === null) return damaged;
   const { cluster, needs, spec } = copy;
   const isNewer =
     (typeof copy.format === 'number' && copy.format > format) ||

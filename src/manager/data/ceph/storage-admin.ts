@@ -6,6 +6,7 @@ import { labelRule } from '../../../model/names.ts';
 import { changedMeanwhile } from '../../../model/settings/editor.ts';
 import { currentConf } from '../../../model/settings/followed-monitors.ts';
 import type { SettingWrite } from '../../../model/settings/settings.ts';
+import { namedStorageOf } from '../../../model/storage/backing.ts';
 import {
   cephNamePattern,
   clientConf,
@@ -14,12 +15,18 @@ import {
 } from '../../../model/storage/ceph-conf.ts';
 import { cephClientsKey, readClients } from '../../../model/storage/clients.ts';
 import {
+  diskMovesKey,
+  type MoveState,
+  movedAt,
+  readMoveState,
+} from '../../../model/storage/disk-move.ts';
+import {
   builtInStorage,
   placeText,
   type StorageDefinition,
 } from '../../../model/storage/storage.ts';
 import { namesText } from '../../../model/text/names-text.ts';
-import { runnerService } from '../../../model/vm/vm.ts';
+import { rbdDisks, runnerService } from '../../../model/vm/vm.ts';
 import { within } from '../../../ports/clock.ts';
 import type { PoolUsage } from '../../../ports/disk-provider.ts';
 import type {
@@ -28,11 +35,11 @@ import type {
   StorageRequestBody,
   StorageSavedReply,
 } from '../../../schema/storage/ceph.ts';
-import { knownValue } from '../../../storage/api/metadata.ts';
+import { knownValue, knownValues } from '../../../storage/api/metadata.ts';
+import type { StorageCatalog, StorageMetadata, VmView } from '../../../storage/api/storage.ts';
 import { refused } from '../../refused.ts';
 import { assertNoItems, itemsWithImage, purgeItem } from '../../services/vm/bin-items.ts';
 import type { ManagerContext } from '../../shared-context.ts';
-import { vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
 import { agreedFsid, HostCheck } from './host-check.ts';
 import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-views.ts';
 
@@ -245,4 +252,36 @@ function validated(wanted: Omit<StorageDefinition, 'type'>): {
   }
   const base = { type: 'ceph', conf: conf.text, ...names, key, createdAt } as const;
   return { candidate: fsid === null ? base : { ...base, fsid }, ignoredOptions: conf.ignored };
+}
+
+type MoveCatalog = Pick<StorageCatalog, 'vms'> & Pick<StorageMetadata, 'getMetadata'>;
+
+function vmsWhere(catalog: MoveCatalog, test: (state: MoveState, vm: VmView) => boolean): string[] {
+  const values = knownValues(catalog, runnerService, diskMovesKey);
+  const states = new Map(values.map(({ vm, value }) => [vm, value]));
+  const found = catalog.vms().filter((view) => test(readMoveState(states.get(view.vm)), view));
+  return found.map(({ name }) => name);
+}
+
+/** VMs with the target of a move, or an image that is still to be deleted, on the storage. The unused base of
+ * a library image does not count: the removal of the storage has just made it so. Nor does the recycle bin, which gives way,
+ * or the RBD snapshots of an image that is deleted as a whole. */
+function vmsWithSpareImages(catalog: MoveCatalog, storage: string): string[] {
+  return vmsWhere(catalog, ({ spares }) =>
+    spares.some(
+      ({ disk, role, keepsImage }) =>
+        namedStorageOf(disk) === storage &&
+        role !== 'binned' &&
+        !(keepsImage && !('adopted' in disk)) &&
+        !(role === 'garbage' && 'isBase' in disk),
+    ),
+  );
+}
+
+/** Running VMs whose I/O to the storage passes through the daemon's own connection. */
+function vmsWithRelays(catalog: MoveCatalog, storage: string): string[] {
+  return vmsWhere(catalog, (state, { lock, spec }) => {
+    const moved = lock.holder === null ? {} : movedAt(state, lock.epoch);
+    return rbdDisks(spec.disks).some((disk) => disk.storage === storage && disk.name in moved);
+  });
 }

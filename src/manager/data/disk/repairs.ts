@@ -26,15 +26,10 @@ type Context = Pick<VmContext, 'storage' | 'settings' | 'clock'>;
 
 const maxNames = { listed: 20, inText: 5 };
 
-export class Repairs {
-  readonly #context: Context;
+export function createRepairs(context: Context) {
+  const { storage, settings, clock } = context;
 
-  constructor(context: Context) {
-    this.#context = context;
-  }
-
-  async status(): Promise<RepairReply> {
-    const { storage, settings, clock } = this.#context;
+  async function status(): Promise<RepairReply> {
     const priority = repairPriorityOf(settings);
     return {
       priority,
@@ -44,20 +39,22 @@ export class Repairs {
     };
   }
 
-  async setPartialReplicas(isOn: boolean): Promise<RepairReply & SettingWrite> {
-    const { settings } = this.#context;
-    const written = await settings.change('partialReplicas', () => ({ isOn }));
-    return { ...(await this.status()), ...written };
-  }
+  return {
+    status,
 
-  async setPriority(
-    name: RepairPriority,
-    condition?: Precondition,
-  ): Promise<RepairReply & SettingWrite> {
-    const { settings } = this.#context;
-    const written = await settings.change('repairPriority', () => ({ name }), '', condition);
-    return { ...(await this.status()), ...written };
-  }
+    async setPartialReplicas(isOn: boolean): Promise<RepairReply & SettingWrite> {
+      const written = await settings.change('partialReplicas', () => ({ isOn }));
+      return { ...(await status()), ...written };
+    },
+
+    async setPriority(
+      name: RepairPriority,
+      condition?: Precondition,
+    ): Promise<RepairReply & SettingWrite> {
+      const written = await settings.change('repairPriority', () => ({ name }), '', condition);
+      return { ...(await status()), ...written };
+    },
+  };
 }
 
 export function outlookOf(repairs: readonly DiskRepair[]): RepairOutlook {

@@ -21,7 +21,7 @@ import {
 } from '../../vms/temporary/temporary-vms.ts';
 import type { createGuestConversions } from '../snapshots/guest-conversions.ts';
 import { isolated } from './isolation.ts';
-import { PortChecks } from './port-checks.ts';
+import { createPortChecks, type PortChecks } from './port-checks.ts';
 import { SignsOfLife, trialChecks } from './signs-of-life.ts';
 
 /** After the first answer, the agent, the other cards and the screen get this long to follow. */
@@ -61,7 +61,7 @@ export class ImportTrials {
     this.#context = context;
     this.#temporaryVms = temporaryVms;
     this.#conversions = conversions;
-    this.#portChecks = new PortChecks(context);
+    this.#portChecks = createPortChecks(context);
   }
 
   /** `begun` resolves when the disks can be written. */

@@ -26,39 +26,26 @@ interface Watch {
   nextRoundMs: number;
 }
 
-export class PortChecks {
-  readonly #context: VmContext;
-  readonly #network: AnyNetwork<TrialMessages>;
-  readonly #watches = new Map<VmId, Promise<Watch>>();
-  readonly #keepReading: (watch: Watch) => void;
+export type PortChecks = ReturnType<typeof createPortChecks>;
 
-  constructor(context: VmContext) {
-    this.#context = context;
-    this.#network = new AnyNetwork(context.peers);
-    this.#network.serve('importTrial.checkPorts', (wanted) => this.#checkHere(wanted.vm, wanted));
-    this.#keepReading = context.jobs.addEach('port-checks', (watch: Watch) => ({
-      vm: watch.vm,
-      intervalMs: readMs,
-      run: () => this.#read(watch),
-    }));
-    context.onStop(() => {
-      for (const opening of this.#watches.values())
-        opening.then((watch) => this.#close(watch)).catch(() => undefined);
-    });
-  }
+export function createPortChecks(context: VmContext) {
+  const { clock, views, privateBridges, random, runner, self } = context;
+  const watches = new Map<VmId, Promise<Watch>>();
+  const network = new AnyNetwork<TrialMessages>(context.peers);
+  network.serve('importTrial.checkPorts', (wanted) => checkHere(wanted.vm, wanted));
+  const keepReading = context.jobs.addEach('port-checks', (watch: Watch) => ({
+    vm: watch.vm,
+    intervalMs: readMs,
+    run: () => read(watch),
+  }));
+  context.onStop(() => {
+    for (const opening of watches.values())
+      opening.then((watch) => close(watch)).catch(() => undefined);
+  });
 
-  async check(vm: VmId, wanted: Wanted): Promise<readonly CardFindings[]> {
-    const { views, self } = this.#context;
-    const host = hostOf(views, views.find(vm));
-    if (host === null) throw new HoldfastError('unreachable', 'no reachable host runs it');
-    if (host === self) return this.#checkHere(vm, wanted);
-    return this.#network.ask(host, 'importTrial.checkPorts', { ...wanted, vm }, requestTimeoutMs);
-  }
-
-  async #checkHere(vm: VmId, wanted: Wanted): Promise<readonly CardFindings[]> {
-    const { clock, views } = this.#context;
+  async function checkHere(vm: VmId, wanted: Wanted): Promise<readonly CardFindings[]> {
     const view = views.find(vm);
-    const watch = await this.#watches.getOrInsertComputed(vm, () => this.#open(view));
+    const watch = await watches.getOrInsertComputed(vm, () => open(view));
     if (clock.now() >= watch.nextRoundMs) {
       watch.nextRoundMs = clock.now() + roundMs;
       for (const { neighbour, port } of watch.cards)
@@ -67,8 +54,7 @@ export class PortChecks {
     return watch.cards.map(({ neighbour }) => neighbour.findings);
   }
 
-  async #open({ vm, spec }: VmView): Promise<Watch> {
-    const { privateBridges, random } = this.#context;
+  async function open({ vm, spec }: VmView): Promise<Watch> {
     const watch: Watch = { vm, cards: [], nextRoundMs: 0 };
     // The cards share it, because a guest may answer through another card than it was asked on.
     const id = random.id();
@@ -79,26 +65,34 @@ export class PortChecks {
         watch.cards.push({ neighbour: new Neighbour(nic, id), port });
       }
     } catch (error) {
-      this.#close(watch);
+      close(watch);
       throw error;
     }
-    this.#keepReading(watch);
+    keepReading(watch);
     return watch;
   }
 
-  #read(watch: Watch): 'idle' | undefined {
-    const { clock, runner } = this.#context;
+  function read(watch: Watch): 'idle' | undefined {
     if (runner.guest(watch.vm) === null || clock.now() > watch.nextRoundMs + idleMs)
-      return this.#close(watch);
+      return close(watch);
     const frames = watch.cards.flatMap(({ port }) => port.receive());
     for (const { neighbour, port } of watch.cards)
       for (const answer of frames.map((one) => neighbour.hear(one))) if (answer) port.send(answer);
     return undefined;
   }
 
-  #close({ vm, cards }: Watch): 'idle' {
-    this.#watches.delete(vm);
+  function close({ vm, cards }: Watch): 'idle' {
+    watches.delete(vm);
     for (const { port } of cards.splice(0)) port.close();
     return 'idle';
   }
+
+  return {
+    async check(vm: VmId, wanted: Wanted): Promise<readonly CardFindings[]> {
+      const host = hostOf(views, views.find(vm));
+      if (host === null) throw new HoldfastError('unreachable', 'no reachable host runs it');
+      if (host === self) return checkHere(vm, wanted);
+      return network.ask(host, 'importTrial.checkPorts', { ...wanted, vm }, requestTimeoutMs);
+    },
+  };
 }

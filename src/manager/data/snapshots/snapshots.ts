@@ -1,7 +1,11 @@
 // `snapshot list`, and the tasks of `snapshot create|revert|remove`.
 
+import { holds, isSuited, lessMemory, type Target } from '../../../ha/placement/placement.ts';
 import { aboutVm, HoldfastError, reworded } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
+import { footprintOf, footprintText, freed } from '../../../model/ha/footprint.ts';
 import { vmNameRule } from '../../../model/names.ts';
+import { added, lackText, requiredDevices } from '../../../model/passthrough/counts.ts';
 import { immobilityError } from '../../../model/passthrough/immobility.ts';
 import { snapshotNamed, withHardwareOf } from '../../../model/snapshots/chain.ts';
 import {
@@ -11,7 +15,9 @@ import {
 } from '../../../model/snapshots/edits.ts';
 import { assertWholeSnapshot } from '../../../model/standby/recovery-points.ts';
 import { maxDescriptionLength } from '../../../model/vm/snapshot.ts';
-import { type Removal } from '../../../schema/vm/recycle-bin.ts';
+import type { VmSpec } from '../../../model/vm/vm.ts';
+import type { Removal } from '../../../schema/vm/recycle-bin.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
 import { assertPoolsHaveDevices, poolLackOf } from '../../cluster/pools/supply.ts';
 import { lostGroupNotes } from '../../network/firewall/group-copies.ts';
 import { refused } from '../../refused.ts';
@@ -20,7 +26,6 @@ import { IdentityInUse, identityOf } from '../../services/identity/identity.ts';
 import { type Keeping, keepingFor, outcomeOf } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { assertSomeHostIsLargeEnough } from '../../vms/definition/parts/hardware.ts';
-import { assertRoomToRevert } from './revert-room.ts';
 
 type SnapshotTask<Change> = TaskDefinition<
   { readonly change: Change },
@@ -162,4 +167,32 @@ function removeTask({ runner }: ManagerContext): SnapshotTask<{ remove: string; 
       return { snapshot: change.remove };
     },
   };
+}
+
+/** Checks that a running VM could start again with the hardware of a snapshot, before its guest is killed for the revert. */
+function assertRoomToRevert(
+  { ha, views }: Pick<ManagerContext, 'ha' | 'views'>,
+  view: VmView,
+  reverted: VmSpec,
+): void {
+  const place = views.running(view);
+  const targets = ha.targets();
+  const here = targets.find(({ host }) => host === place?.host);
+  if (place === null || here === undefined) return;
+  const held = (place.guest.passedDevices ?? []).filter(({ isPresent }) => isPresent);
+  const devices = held.reduce((all, { pool }) => added(all, { [pool]: 1 }) ?? all, {});
+  const own = { ...footprintOf([view.activeSpec], here.offer), devices };
+  const [afterKill = here] = lessMemory([here], [[here.host, freed(own)]]);
+  // Only HA would start it on another host.
+  const fitsElsewhere = (target: Target): boolean =>
+    reverted.protected && isSuited(reverted, target) && holds(target, [reverted]);
+  if (holds(afterKill, [reverted]) || targets.some(fitsElsewhere)) return;
+
+  const lack =
+    lackText(afterKill.freeDevices, requiredDevices([reverted])) ??
+    `less than ${footprintText(reverted, here.offer, 'of free')}`;
+  const others = reverted.protected ? ', and no other host has room for it' : '';
+  const text = `VM ${view.name} could not start again: ${here.host} has ${lack}${others}`;
+  const hint = advise`To revert all the same, stop it first: ${action('POST /v1/vms/:vm/stop', { vm: view.name })}.`;
+  throw new HoldfastError('no-capacity', text, { hint });
 }

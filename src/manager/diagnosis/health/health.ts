@@ -16,7 +16,7 @@ import type { ManagerContext } from '../../shared-context.ts';
 import { type ReadinessOptions, reportedReadiness } from '../readiness/readiness.ts';
 import { clusterStatus } from '../status.ts';
 import { unabridged } from '../warnings/vms.ts';
-import { Outages } from './outages.ts';
+import { createOutages, type Outages } from './outages.ts';
 import { problemsOf, ungrouped } from './problems.ts';
 
 const maxJudgedVms = 1000;
@@ -34,7 +34,7 @@ export class ClusterHealth {
   constructor(context: ManagerContext, capacity: Capacity, history: ClusterHistory) {
     this.#context = context;
     this.#capacity = capacity;
-    this.#outages = new Outages(context, history);
+    this.#outages = createOutages(context, history);
   }
 
   async hosts(): Promise<(HostInfo & Pick<HostReply, 'outage'>)[]> {

@@ -21,40 +21,17 @@ const searchedEvents = 1000;
 /** The master's clock, which dates a restart, may be behind this host's. */
 const clockSlackMs = 2000;
 
-export class Outages {
-  readonly #context: VmContext;
-  readonly #history: Pick<ClusterHistory, 'search'>;
+export type Outages = ReturnType<typeof createOutages>;
+
+export function createOutages(context: VmContext, history: Pick<ClusterHistory, 'search'>) {
+  const { ha, clock, storage, upSinceMs, timings } = context;
   /** When each host was last seen, by the history. Only for hosts that this daemon has never heard. */
-  #lastSeen = new Map<string, number>();
-  #searchedAtMs = Number.NEGATIVE_INFINITY;
+  let lastSeenOf = new Map<string, number>();
+  let searchedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: VmContext, history: Pick<ClusterHistory, 'search'>) {
-    this.#context = context;
-    this.#history = history;
-  }
-
-  /** Looks up the failures that were before this daemon's start. */
-  async prepare(): Promise<void> {
-    const { ha, clock, upSinceMs, timings } = this.#context;
-    // Until then, hosts that are up have not been heard either.
-    if (clock.now() - upSinceMs() < timings.failAfterMs) return;
-    const isUnknown = ({ host, silentForMs }: HaHostView) =>
-      silentForMs === null && !this.#lastSeen.has(host);
-    if (clock.now() - this.#searchedAtMs < searchAgainMs || !ha.hosts().some(isUnknown)) return;
-    this.#searchedAtMs = clock.now();
-    await within(clock, searchMs, this.#search());
-  }
-
-  /** `vms` is asked only if a host is down. */
-  addTo<Host extends HostInfo>(hosts: readonly Host[], vms: () => readonly VmInfo[]) {
-    const down = hosts.filter(isDown).map(({ name }) => name);
-    const outages = down.length === 0 ? null : this.#outagesOf(down, vms(), mayBeSplit(hosts));
-    return hosts.map((host) => ({ ...host, outage: outages?.get(host.name) ?? null }));
-  }
-
-  async #search(): Promise<void> {
+  async function search(): Promise<void> {
     const query = { types: ['host.failed', 'host.up'], limit: searchedEvents };
-    const page = await this.#history.search(query).catch(() => null);
+    const page = await history.search(query).catch(() => null);
     if (page === null) return;
     const lastSeen = new Map<string, number>();
     for (const { type, details = {} } of page.events.toReversed()) {
@@ -63,22 +40,21 @@ export class Outages {
       if (type === 'host.failed' && typeof lastSeenAt === 'number') lastSeen.set(host, lastSeenAt);
       else lastSeen.delete(host);
     }
-    this.#lastSeen = lastSeen;
+    lastSeenOf = lastSeen;
   }
 
-  #outagesOf(
+  function outagesOf(
     down: readonly HostId[],
     vms: readonly VmInfo[],
     isUnsure: boolean,
   ): Map<HostId, HostOutage> {
-    const { ha, clock, storage } = this.#context;
     const views = ha.hosts().filter(({ host }) => down.includes(host));
     const graces = storage.graces();
     const outages = new Map(
       views.map(({ host, silentForMs }) => {
         const since =
           silentForMs === null
-            ? (this.#lastSeen.get(host) ?? null)
+            ? (lastSeenOf.get(host) ?? null)
             : Math.round(clock.wallTime() - silentForMs);
         const awaits = graces.has(host) && { awaitsDaemon: true };
         const expects = storage.expectsRestart(host) && { expectsRestart: true };
@@ -119,6 +95,26 @@ export class Outages {
     }
     return outages;
   }
+
+  return {
+    /** Looks up the failures that were before this daemon's start. */
+    async prepare(): Promise<void> {
+      // Until then, hosts that are up have not been heard either.
+      if (clock.now() - upSinceMs() < timings.failAfterMs) return;
+      const isUnknown = ({ host, silentForMs }: HaHostView) =>
+        silentForMs === null && !lastSeenOf.has(host);
+      if (clock.now() - searchedAtMs < searchAgainMs || !ha.hosts().some(isUnknown)) return;
+      searchedAtMs = clock.now();
+      await within(clock, searchMs, search());
+    },
+
+    /** `vms` is asked only if a host is down. */
+    addTo<Host extends HostInfo>(hosts: readonly Host[], vms: () => readonly VmInfo[]) {
+      const down = hosts.filter(isDown).map(({ name }) => name);
+      const outages = down.length === 0 ? null : outagesOf(down, vms(), mayBeSplit(hosts));
+      return hosts.map((host) => ({ ...host, outage: outages?.get(host.name) ?? null }));
+    },
+  };
 }
 
 /** `isLeft`: no other host has run it since. */

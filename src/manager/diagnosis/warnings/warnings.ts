@@ -1,17 +1,27 @@
 // Collects the warnings for the cluster status and for `why`. Each source is a pure function of what the answering host
 // knows, so a warning ends when its cause does, and nothing is stored.
 
-import { type Subject, vmSubject } from '../../../model/facts/subject.ts';
+import type { RuleViolation } from '../../../ha/migration-api.ts';
+import { action, advise } from '../../../model/facts/action.ts';
+import { byHand, run } from '../../../model/facts/advice.ts';
+import type { Subject } from '../../../model/facts/subject.ts';
+import { anyVm, hostSubject, vmSubject } from '../../../model/facts/subject.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { hasWrongClock, offsetText, synchroniseText } from '../../../model/monitoring/clocks.ts';
+import { endangersStore, faultTexts } from '../../../model/monitoring/host-faults.ts';
+import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import { sizeWarnings } from '../../../model/size-warnings.ts';
 import { countHosts } from '../../../model/storage/shrinking.ts';
-import type { Warning } from '../../../model/warnings.ts';
-import { type Work } from '../../../ports/slices.ts';
-import type { DamagedDisk } from '../../../storage/api/storage.ts';
+import { counted } from '../../../model/text/counted.ts';
+import { namesText } from '../../../model/text/names-text.ts';
+import { type Warning, warning } from '../../../model/warnings.ts';
+import { flatMapOf, type Work } from '../../../ports/slices.ts';
+import type { DamagedDisk, StorageHostView, VmView } from '../../../storage/api/storage.ts';
 import { networkChangeWarnings } from '../../cluster/host-network/status.ts';
 import { hostsInService } from '../../cluster/maintenance/stop-check.ts';
 import { poolWarnings } from '../../cluster/pools/warnings.ts';
 import { updateWarnings } from '../../cluster/update/status.ts';
+import { violationsOf } from '../../context/quotas/card-rules.ts';
 import { conversionWarnings } from '../../data/disk/conversion.ts';
 import { repairWarnings } from '../../data/disk/repairs.ts';
 import { followedTags } from '../../recovery/standby/follow/gaps.ts';
@@ -27,14 +37,11 @@ import type { VmInfo } from '../../services/vm/info.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { backupWarnings, jobWarnings } from './backups.ts';
 import { caKeyWarnings, caRotationWarnings } from './ca-key.ts';
-import { clockWarnings } from './clocks.ts';
+import { emptyFirst } from './devices.ts';
 import { duplicateWarnings } from './duplicates.ts';
 import { emptySiteWarnings } from './empty-sites.ts';
 import { encryptionWarnings } from './encryption.ts';
 import { fenceAgentWarnings } from './fence-agents.ts';
-import { firewallWarnings } from './firewall.ts';
-import { foundWarnings } from './found-replicas.ts';
-import { hostFaultWarnings } from './host-faults.ts';
 import { hostWarnings, removedWarning } from './hosts.ts';
 import { importWarnings } from './imports.ts';
 import { ldapWarnings } from './ldap.ts';
@@ -45,9 +52,7 @@ import { downtimeWarnings } from './maintenance.ts';
 import { networkWarnings, staysOf } from './networks.ts';
 import { placementWarnings } from './placement.ts';
 import { processorWarnings } from './processors.ts';
-import { projectWarnings } from './projects.ts';
 import { qemuWarnings } from './qemu.ts';
-import { ruleWarnings } from './rules.ts';
 import { settingWarnings } from './settings.ts';
 import { sharedDiskWarnings } from './shared-disks.ts';
 import { standbyWarnings, supersededWarnings } from './standbys.ts';
@@ -188,4 +193,104 @@ function mayAccept(
   const view = storage.vm(vm);
   if (view === null || !canBeOpened || isSpare) return false;
   return view.spec.standby === undefined && !temporaryMarks(storage, [vm]).has(vm);
+}
+
+/** The warning about VMs whose firewall rules have been out of date for a while. */
+function firewallWarnings(lagging: readonly VmView[]): Warning[] {
+  if (lagging.length === 0) return [];
+  const names = namesText(lagging.map(({ name }) => name));
+  const text = `The newest firewall rules have not reached ${counted(lagging.length, 'VM')}: ${names}`;
+  const fix =
+    'A VM gets them as soon as its definition can be written. `holdfast vm why` says what a VM lacks.';
+  return [warning('firewall-behind', text, fix, ...lagging.map(vmSubject))];
+}
+
+/** Warnings about found replicas, which take space until a user discards them. */
+function foundWarnings(hosts: readonly StorageHostView[]): Warning[] {
+  return hosts.flatMap(({ host, reachable, foundReplicas }) => {
+    if (!reachable || foundReplicas === undefined) return [];
+    const text = `${host} has ${counted(foundReplicas, 'found replica')} that no disk uses`;
+    const fix = advise`See what can be recovered or discarded with ${action('GET /v1/found-replicas')}.`;
+    return warning('found-replicas', text, fix, hostSubject(host));
+  });
+}
+
+/** Warnings about the daemons' crashes and stalls, and about what they lack of their machines. */
+function hostFaultWarnings(hosts: readonly StorageHostView[]): Warning[] {
+  return hosts
+    .filter(({ reachable }) => reachable)
+    .flatMap(({ host, faults }) =>
+      faultTexts(host, faults).map(({ code, text, effect, fix }) => {
+        const isAtRisk = code === 'directory-unwritable' && endangersStore(faults.directory);
+        const advice = [...(isAtRisk ? [emptyFirst(host)] : []), byHand(fix)];
+        const vms = code === 'background-job-failing' ? [anyVm] : [];
+        return warning(code, text, { effect, advice }, hostSubject(host), ...vms);
+      }),
+    );
+}
+
+/** Warnings about running VMs that break a hard placement rule, and that HA cannot migrate. */
+function ruleWarnings(violations: readonly RuleViolation[]): Warning[] {
+  const code = 'vm-breaks-rule';
+  const all = violations.map(({ vm, name, host, rule, obstacle, subjects = [anyVm] }) => {
+    const text = `VM ${name} breaks a rule on ${host}: ${rule}. It is not migrated: ${obstacle}`;
+    const effect = 'It keeps running there until HA can migrate it.';
+    const advice = [
+      run('Remove the obstacle, and move it', 'POST /v1/vms/:vm/migrate', { vm: name }),
+      byHand(`Or change the rule with \`holdfast vm set ${name}\``),
+    ];
+    return warning(
+      code,
+      text,
+      { effect, advice },
+      vmSubject({ vm, name }),
+      hostSubject(host),
+      ...subjects,
+    );
+  });
+  return firstFew(code, all);
+}
+
+/** Reports VMs whose cards were there before their project came to demand a filter, or other addresses. */
+function* projectWarnings(
+  settings: Pick<ClusterSettings, 'get'>,
+  vms: readonly VmInfo[],
+): Work<Warning[]> {
+  const code = 'vm-breaks-project';
+  const warnings = yield* flatMapOf(vms, (vm) => {
+    const project = settings.get('project', vm.spec.project ?? '');
+    return (project ? violationsOf(project, [vm]) : [])
+      .slice(0, 1)
+      .map(({ nic, problem }) =>
+        warning(
+          code,
+          `VM ${vm.name} does not meet the demands of project ${vm.spec.project}: ${nic} ${problem}`,
+          `Correct it with \`holdfast vm set ${vm.name} --set-nic ${nic},filter=${project?.filter ?? 'ip'}\`, adding \`,ip=ADDRESS\` if it needs one.`,
+          vmSubject(vm),
+        ),
+      );
+  });
+  return firstFew(code, warnings);
+}
+
+const maxNamed = 5;
+
+/** Without a majority nobody knows which clocks are wrong, so the others are named too. */
+function clockWarnings(hosts: readonly HostInfo[]): Warning[] {
+  const odd = hosts.filter(hasWrongClock);
+  if (odd.length === 0) return [];
+  const others = hosts.filter((host) => host.clockOffsetMs !== null && !hasWrongClock(host));
+  const isClear = others.length > odd.length || others.length === 0;
+  const clauses = odd
+    .slice(0, maxNamed)
+    .map(({ name, clockOffsetMs }) => `of ${name} is ${offsetText(clockOffsetMs ?? 0)}`);
+  const more = odd.length > maxNamed ? `, and ${odd.length - maxNamed} more are wrong` : '';
+  const found = `The clock ${clauses.join(', that ')}${more}`;
+  const followed = others.map(({ name }) => name).slice(0, maxNamed);
+  const text = isClear
+    ? `${found}; the cluster uses the time of the other hosts`
+    : `${found}, compared with ${followed.join(', ')}, whose time the cluster uses; either may be wrong`;
+  const subjects = [...odd, ...(isClear ? [] : others)].map(({ name }) => hostSubject(name));
+  const effect = "The daemons use the cluster's time instead. Guests and logs do not.";
+  return [warning('clock-skew', text, { effect, advice: [byHand(synchroniseText)] }, ...subjects)];
 }

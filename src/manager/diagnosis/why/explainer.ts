@@ -3,13 +3,16 @@
 // in one network.
 
 import { HoldfastError, isError } from '../../../model/errors.ts';
-import type { VmId } from '../../../model/ids.ts';
+import { partitionsOf } from '../../../model/ha/partitions.ts';
+import type { HostId, VmId } from '../../../model/ids.ts';
+import { joined } from '../../../model/primitives/mutex.ts';
 import { inSlices } from '../../../ports/slices.ts';
 import type {
   ClusterNetworksReply,
   HostExplanationReply,
   VmExplanationReply,
 } from '../../../schema/monitoring/why.ts';
+import { byName } from '../../name-order.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import type { ClusterHealth } from '../health/health.ts';
 import { warningsOfHost } from '../status.ts';
@@ -17,8 +20,7 @@ import { removedWarning } from '../warnings/hosts.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
 import type { Observation } from './messages.ts';
-import { networksOf } from './networks.ts';
-import { Surveyor, viewpointOf } from './survey.ts';
+import { type Survey, Surveyor, viewpointOf } from './survey.ts';
 import { vmFacts } from './vm-facts.ts';
 
 /** Longer than a survey and a query of the lock together. */
@@ -114,16 +116,32 @@ export function createExplainer(context: ManagerContext, health: Pick<ClusterHea
   }
 
   // Every open page of the web UI asks, so callers share the survey that is under way.
-  let surveying: Promise<ClusterNetworksReply> | null = null;
-  function networks(): Promise<ClusterNetworksReply> {
-    surveying ??= surveyor
+  const networks = joined(() =>
+    surveyor
       .survey({ host: context.peer.self })
-      .then((survey) => networksOf(survey, context.isWitness))
-      .finally(() => {
-        surveying = null;
-      });
-    return surveying;
-  }
+      .then((survey) => networksOf(survey, context.isWitness)),
+  );
 
   return { vm, host, networks };
+}
+
+/** The partitions of both networks, as a survey shows them. */
+function networksOf(survey: Survey, isWitness: (host: HostId) => boolean): ClusterNetworksReply {
+  const members = survey.members.map((name) => ({ name })).sort(byName);
+  const names = members.map(({ name }) => name);
+  const of = (network: 'ha' | 'storage') =>
+    partitionsOf(
+      names,
+      survey.all.map((report) => ({ by: report.by, reaches: report[network] })),
+    );
+  return {
+    hosts: names.map((name) => {
+      const report = survey.all.find(({ by }) => by === name);
+      const master = report?.master ?? null;
+      return { name, isWitness: isWitness(name), hasAnswered: report !== undefined, master };
+    }),
+    ha: of('ha'),
+    storage: of('storage'),
+    view: viewpointOf(survey),
+  };
 }

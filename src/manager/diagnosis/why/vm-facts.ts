@@ -2,10 +2,12 @@
 
 import type { FailoverProgress, Ha, HaHostView, RunningVm, StuckGuest } from '../../../ha/api.ts';
 import type { NetworkStay } from '../../../ha/migration-api.ts';
-import { type Need, placeable, type Target } from '../../../ha/placement/placement.ts';
+import type { Need, Target } from '../../../ha/placement/placement.ts';
+import { placeable } from '../../../ha/placement/placement.ts';
 import type { GuestCpu } from '../../../model/cpu/cpu.ts';
 import { mainDeviceName } from '../../../model/device.ts';
-import { type Subject } from '../../../model/facts/subject.ts';
+import type { Subject } from '../../../model/facts/subject.ts';
+import { affinityText } from '../../../model/ha/affinity.ts';
 import { restartFacts } from '../../../model/ha/protection.ts';
 import { ruleSubjects } from '../../../model/ha/rule-subjects.ts';
 import type { HostId } from '../../../model/ids.ts';
@@ -15,7 +17,8 @@ import { isDisarmed, type SettingValues } from '../../../model/settings/settings
 import { nextStartSpec } from '../../../model/snapshots/saved-memory.ts';
 import { type PathWriter, unproven } from '../../../model/storage/path-writers.ts';
 import { countHosts, type HostCount } from '../../../model/storage/shrinking.ts';
-import { type Warning } from '../../../model/warnings.ts';
+import { separateLabels } from '../../../model/vm/vm.ts';
+import type { Warning } from '../../../model/warnings.ts';
 import { inSlices } from '../../../ports/slices.ts';
 import type { VmOutlook } from '../../../storage/api/inventory.ts';
 import { pathWritersOf } from '../../../storage/api/path-writer-lists.ts';
@@ -25,6 +28,7 @@ import type { Survivals } from '../../cluster/capacity/survival.ts';
 import { hostsInService } from '../../cluster/maintenance/stop-check.ts';
 import { faultsOn } from '../../cluster/pools/members.ts';
 import { type PoolLack, poolLackOf } from '../../cluster/pools/supply.ts';
+import type { HostContext } from '../../context/host.ts';
 import { sightOf } from '../../context/sight.ts';
 import { noteOf } from '../../services/export/disk-services.ts';
 import { type Ownership, ownershipOf, successorOf } from '../../services/records/ownership.ts';
@@ -33,7 +37,6 @@ import { isOnline } from '../../services/vm/views.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { hypervisorsOf, suggestedCpu } from '../../vms/definition/cpu.ts';
 import { warningsOfVm } from '../status.ts';
-import { unmetSiteWishes } from './site-wishes.ts';
 import type { Survey } from './survey.ts';
 
 /** `failure` and `downForMs` are null if the master could not be asked. */
@@ -248,4 +251,42 @@ function failoverOf(ha: Ha, { vm, lock }: VmView, { all }: Survey): Failover | n
   if (wait === undefined) return null;
   const unknown = { failure: null, downForMs: null, waitEndsInMs: null, target: null };
   return { from: lock.holder, wait, ...unknown, failedAttempts: 0 };
+}
+
+/** Says why a running VM is not in the site where its soft rules would have it. The sentences name no other VM. */
+function unmetSiteWishes(context: HostContext, view: VmView, host: HostId): string[] {
+  return [...awayFromSites(context, view, host), ...sharedSites(context, view, host)];
+}
+
+function awayFromSites({ hostSites }: HostContext, { spec }: VmView, host: HostId): string[] {
+  const { affinity } = placeable(spec, hostSites());
+  if (affinity?.sites === undefined || affinity.required || affinity.hosts.includes(host))
+    return [];
+  if (affinity.hosts.length === 0)
+    return [`Its affinity has no effect: no host for VMs is in ${affinity.sites.join(' or ')}.`];
+  const next = affinity.failback
+    ? 'HA migrates it there when such a host has room, and has been healthy for a minute'
+    : 'HA does not migrate it there, because its affinity has no failback';
+  return [`It prefers ${affinityText(affinity)}. ${next}.`];
+}
+
+function sharedSites(
+  { storage, ha, hostSites }: HostContext,
+  { vm, spec }: VmView,
+  host: HostId,
+): string[] {
+  const site = hostSites().siteOf(host);
+  if (site === null || spec.separate === undefined) return [];
+  const siblings = hostSites().hostsIn(site);
+  const near = new Set(
+    ha.hosts().flatMap((it) => (siblings.includes(it.host) ? it.running.map((row) => row.vm) : [])),
+  );
+  const isTied = (other: VmView): boolean =>
+    other.vm === vm || (spec.together !== undefined && other.spec.together === spec.together);
+  return separateLabels(spec).flatMap((label) => {
+    const group = storage.vms().filter((it) => separateLabels(it.spec).includes(label));
+    const isBySite = group.some((it) => it.spec.separateBy === 'site');
+    if (!isBySite || !group.some((it) => near.has(it.vm) && !isTied(it))) return [];
+    return `It shares site ${site} with another VM of its anti-affinity group ${label}. HA migrates one of them when a site with fewer of them can take it.`;
+  });
 }

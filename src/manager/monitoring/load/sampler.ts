@@ -10,7 +10,7 @@ import type { LoadSample } from '../../../schema/monitoring/stats.ts';
 import type { HostContext } from '../../context/host.ts';
 import { LoadArchive } from './archive.ts';
 import { type Row, rowsAfter } from './series.ts';
-import { SpaceMeter } from './space-meter.ts';
+import { createSpaceMeter, type SpaceMeter } from './space-meter.ts';
 
 /** The id of the machine's own series. Those of guests have their VM's id. */
 export const machineSeries = 'host';
@@ -96,7 +96,7 @@ export class LoadSampler {
     for (const device of storage.hosts().find(({ host }) => host === self)?.devices ?? []) {
       const { store, problem } = device;
       if (store === null || problem !== null) continue;
-      const meter = before.get(store) ?? new SpaceMeter(this.#context, this.#archive, store);
+      const meter = before.get(store) ?? createSpaceMeter(this.#context, this.#archive, store);
       this.#meters.set(store, meter);
       void job.contain(device.name, () => meter.sample(device));
     }

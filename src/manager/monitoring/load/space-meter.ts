@@ -1,6 +1,7 @@
 // Samples the growth of one of this host's devices into the load archive, and gives the store its forecast, which the
 // other hosts get with the heartbeats. So the status needs no request, and a host that is down takes its forecast along.
 
+import { pick } from 'es-toolkit/object';
 import { mainDeviceName } from '../../../model/device.ts';
 import type { StoreId } from '../../../model/ids.ts';
 import {
@@ -16,7 +17,7 @@ import type { DeviceView, MeasuredSpace, ReplicaSpace } from '../../../storage/a
 import type { HostContext } from '../../context/host.ts';
 import type { LoadArchive } from './archive.ts';
 import { type Estimate, estimateSpace } from './space-forecast.ts';
-import { ReliefCheck } from './space-relief.ts';
+import { createReliefCheck } from './space-relief.ts';
 
 const maxNamedVms = 3;
 /** A VM gets a row when it has grown by this share of the device, so that idle VMs have none. */
@@ -24,45 +25,20 @@ const minRowShare = 1e-6;
 /** After this long without a reading the forecast is withdrawn. */
 const maxReadingMs = 6 * loadRanges.hour.intervalMs;
 
-export class SpaceMeter {
-  readonly #context: HostContext;
-  readonly #archive: LoadArchive;
-  readonly #store: StoreId;
-  readonly #relief: ReliefCheck;
+export type SpaceMeter = ReturnType<typeof createSpaceMeter>;
+
+export function createSpaceMeter(context: HostContext, archive: LoadArchive, store: StoreId) {
+  const { clock, self, storage } = context;
   /** By VM: growth that is in no row yet. */
-  readonly #unrecorded = new Map<string, number>();
-  #last: { readonly atMs: number; readonly space: MeasuredSpace } | null = null;
-  #readingSinceMs: number | null = null;
+  const unrecorded = new Map<string, number>();
+  let latest: { readonly atMs: number; readonly space: MeasuredSpace } | null = null;
+  let readingSinceMs: number | null = null;
+  const reliefCheck = createReliefCheck(context, store);
 
-  constructor(context: HostContext, archive: LoadArchive, store: StoreId) {
-    this.#context = context;
-    this.#archive = archive;
-    this.#store = store;
-    this.#relief = new ReliefCheck(context, store);
-  }
-
-  async sample(device: DeviceView): Promise<void> {
-    const { clock, storage } = this.#context;
-    if (this.#readingSinceMs !== null) {
-      if (clock.now() - this.#readingSinceMs > maxReadingMs) storage.setOutlook(this.#store, {});
-      return;
-    }
-    this.#readingSinceMs = clock.now();
-    const isMisused = await this.#isMisusedSystemDrive(device);
-    const space = await storage.measureSpace(this.#store).catch(() => null); // the store reports a device that fails
-    this.#readingSinceMs = null;
-    if (space !== null) this.#record(space);
-    storage.setOutlook(
-      this.#store,
-      space === null ? {} : this.#outlookOf(device, space, isMisused),
-    );
-  }
-
-  #record(space: MeasuredSpace): void {
-    const { clock } = this.#context;
-    const last = this.#last;
+  function record(space: MeasuredSpace): void {
+    const last = latest;
     const atMs = clock.now();
-    this.#last = { atMs, space };
+    latest = { atMs, space };
     if (last === null || atMs <= last.atMs) return;
     const at = Math.floor(clock.wallTime());
     const before = new Map(last.space.replicas.map((one) => [one.component, one]));
@@ -71,15 +47,15 @@ export class SpaceMeter {
       const was = before.get(component);
       if (!isWritten || was?.isWritten !== true || bytes === was.bytes) continue;
       guestBytes += bytes - was.bytes;
-      this.#unrecorded.set(vm, (this.#unrecorded.get(vm) ?? 0) + bytes - was.bytes);
+      unrecorded.set(vm, (unrecorded.get(vm) ?? 0) + bytes - was.bytes);
     }
-    for (const [vm, bytes] of this.#unrecorded) {
+    for (const [vm, bytes] of unrecorded) {
       if (Math.abs(bytes) < space.totalBytes * minRowShare) continue;
-      this.#archive.add(this.#seriesOf(vm), [at, 1, bytes]);
-      this.#unrecorded.delete(vm);
+      archive.add(seriesOf(vm), [at, 1, bytes]);
+      unrecorded.delete(vm);
     }
     const rate = (bytes: number) => Math.round((1000 * bytes) / (atMs - last.atMs));
-    this.#archive.add(this.#seriesOf(), [
+    archive.add(seriesOf(), [
       at,
       1,
       rate(usedBytesOf(space) - usedBytesOf(last.space)),
@@ -88,25 +64,28 @@ export class SpaceMeter {
     ]);
   }
 
-  #outlookOf(device: DeviceView, space: MeasuredSpace, isMisused: boolean): SpaceOutlook {
+  function outlookOf(device: DeviceView, space: MeasuredSpace, isMisused: boolean): SpaceOutlook {
     const byVm = Map.groupBy(space.replicas, ({ vm }): string => vm);
     const estimate = estimateSpace({
-      now: this.#context.clock.wallTime(),
+      now: clock.wallTime(),
       freeBytes: space.freeBytes,
-      rows: (range) => this.#archive.rows(this.#seriesOf(), range),
+      rows: (range) => archive.rows(seriesOf(), range),
       writers: [...byVm].map(([vm, replicas]) => ({
         vm,
         roomBytes: sum(
           replicas.map((it) => (it.isWritten ? Math.max(0, it.sizeBytes - it.bytes) : 0)),
         ),
-        rows: (range) => this.#archive.rows(this.#seriesOf(vm), range),
+        rows: (range) => archive.rows(seriesOf(vm), range),
       })),
     });
-    const outlook = estimate === null ? {} : { forecast: withoutSources(estimate) };
+    const outlook =
+      estimate === null
+        ? {}
+        : { forecast: pick(estimate, ['fullInMs', 'bytesPerDay', 'freeBytes', 'basisMs']) };
     const isShort = device.fill !== 'ok' || isFullSoon(estimate);
     if (!isShort && !isMisused) return outlook;
     const usage = usageOf(device, space, [...byVm.values()], estimate);
-    const relief = this.#relief.of(device, usage);
+    const relief = reliefCheck.of(device, usage);
     return {
       ...outlook,
       ...(isShort && { usage: { ...usage, relief } }),
@@ -115,26 +94,36 @@ export class SpaceMeter {
   }
 
   /** Whether it is a system drive with a replica that the data devices could take. */
-  async #isMisusedSystemDrive({ name, components }: DeviceView): Promise<boolean> {
-    const { self, storage, clock } = this.#context;
+  async function isMisusedSystemDrive({ name, components }: DeviceView): Promise<boolean> {
     if (name !== mainDeviceName || components === 0) return false;
     if (storage.hosts().find(({ host }) => host === self)?.devices.length === 1) return false;
     const disks = await inSlices(clock, storage.misplacedDisks());
     return disks.some(({ onSystemDriveOf }) => onSystemDriveOf.includes(self));
   }
 
-  #seriesOf(vm?: string): string {
-    return vm === undefined ? `space:${this.#store}` : `space:${this.#store}:${vm}`;
+  function seriesOf(vm?: string): string {
+    return vm === undefined ? `space:${store}` : `space:${store}:${vm}`;
   }
+
+  return {
+    async sample(device: DeviceView): Promise<void> {
+      if (readingSinceMs !== null) {
+        if (clock.now() - readingSinceMs > maxReadingMs) storage.setOutlook(store, {});
+        return;
+      }
+      readingSinceMs = clock.now();
+      const isMisused = await isMisusedSystemDrive(device);
+      const space = await storage.measureSpace(store).catch(() => null); // the store reports a device that fails
+      readingSinceMs = null;
+      if (space !== null) record(space);
+      storage.setOutlook(store, space === null ? {} : outlookOf(device, space, isMisused));
+    },
+  };
 }
 
 const usedBytesOf = ({ totalBytes, freeBytes }: MeasuredSpace): number => totalBytes - freeBytes;
 
 const otherBytesOf = (space: MeasuredSpace): number => usedBytesOf(space) - space.replicaBytes;
-
-function withoutSources({ fullInMs, bytesPerDay, freeBytes, basisMs }: Estimate) {
-  return { fullInMs, bytesPerDay, freeBytes, basisMs };
-}
 
 function usageOf(
   device: DeviceView,

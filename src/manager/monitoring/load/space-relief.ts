@@ -15,53 +15,17 @@ const keptMs = 60_000;
 /** One host makes the plans for all devices, and these tend to fill together. So each of many devices asks less often. */
 const pauseMsPerDevice = { afterChange: 250, otherwise: 4000 };
 
-export class ReliefCheck {
-  readonly #context: HostContext;
-  readonly #store: StoreId;
-  #asked = { about: '', atMs: -Infinity };
-  #relief: Relief = null;
+export function createReliefCheck(context: HostContext, store: StoreId) {
+  const { settings, clock, self, storage } = context;
+  let lastAsked = { about: '', atMs: -Infinity };
+  let answer: Relief = null;
 
-  constructor(context: HostContext, store: StoreId) {
-    this.#context = context;
-    this.#store = store;
-  }
-
-  /** The last answer. A new one is sought in the background if it is due. */
-  of(device: DeviceView, users: Users): Relief {
-    const { storage, clock } = this.#context;
-    if (device.drain === 'draining') return 'moving';
-    const devices = storage
-      .hosts()
-      .flatMap(({ reachable, devices: all }) => (reachable ? all : []));
-    const about = JSON.stringify([
-      users.vms[0]?.vm,
-      this.#isAutomatic(),
-      devices.map((it) => [it.store, it.problem === null, it.drain, it.fill, it.components]),
-    ]);
-    const pauseMs =
-      about === this.#asked.about
-        ? Math.max(keptMs, devices.length * pauseMsPerDevice.otherwise)
-        : devices.length * pauseMsPerDevice.afterChange;
-    if (clock.now() - this.#asked.atMs >= pauseMs) {
-      const asked = { about, atMs: clock.now() };
-      this.#asked = asked;
-      void this.#plan(device, users)
-        .catch(() => null) // a host did not answer; it is asked again
-        .then((relief) => {
-          if (this.#asked === asked) this.#relief = relief;
-        });
-    }
-    return this.#relief;
-  }
-
-  #isAutomatic(): boolean {
-    const { settings, clock } = this.#context;
+  function isAutomatic(): boolean {
     const isOn = balancesDisks(settings);
     return isOn && !isDisarmed(settings, clock.wallTime());
   }
 
-  async #plan({ name, components }: DeviceView, { vms }: Users): Promise<Relief> {
-    const { self, storage } = this.#context;
+  async function plan({ name, components }: DeviceView, { vms }: Users): Promise<Relief> {
     if (components === 0) return 'none';
     const { moves } = await storage.balanceDisks({ apply: false, withPlan: true });
     const isLeaving = (it: Pick<ReplicaMoving, 'from' | 'fromDevices'>) =>
@@ -75,7 +39,36 @@ export class ReliefCheck {
     );
     if (helpful.some(({ isAutomatic }) => isAutomatic)) return 'moving';
     if (helpful.length > 0) return 'balance';
-    const replicas = await storage.replicasOn(this.#store, true);
+    const replicas = await storage.replicasOn(store, true);
     return replicas.every(({ problem }) => problem === null) ? 'drain' : 'none';
   }
+
+  return {
+    /** The last answer. A new one is sought in the background if it is due. */
+    of(device: DeviceView, users: Users): Relief {
+      if (device.drain === 'draining') return 'moving';
+      const devices = storage
+        .hosts()
+        .flatMap(({ reachable, devices: all }) => (reachable ? all : []));
+      const about = JSON.stringify([
+        users.vms[0]?.vm,
+        isAutomatic(),
+        devices.map((it) => [it.store, it.problem === null, it.drain, it.fill, it.components]),
+      ]);
+      const pauseMs =
+        about === lastAsked.about
+          ? Math.max(keptMs, devices.length * pauseMsPerDevice.otherwise)
+          : devices.length * pauseMsPerDevice.afterChange;
+      if (clock.now() - lastAsked.atMs >= pauseMs) {
+        const asked = { about, atMs: clock.now() };
+        lastAsked = asked;
+        void plan(device, users)
+          .catch(() => null) // a host did not answer; it is asked again
+          .then((relief) => {
+            if (lastAsked === asked) answer = relief;
+          });
+      }
+      return answer;
+    },
+  };
 }

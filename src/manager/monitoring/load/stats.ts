@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { type LoadRange, loadRanges } from '../../../model/monitoring/load-ranges.ts';
-import { type Message, type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
+import { type Message, typedPeer } from '../../../peer/typed-peer.ts';
 import type {
   ClusterLoadReply,
   HostStatsReply,
@@ -31,83 +31,79 @@ interface StatsMessages {
   'stats.latest': Message<null, ClusterLoadReply>;
 }
 
-export class LoadStats {
-  readonly #context: VmContext;
-  readonly #peer: TypedPeer<StatsMessages>;
-  readonly #sampler: LoadSampler;
-
-  constructor(context: VmContext) {
-    this.#context = context;
-    this.#sampler = new LoadSampler(context);
-    this.#peer = typedPeer<StatsMessages>(context.peer);
-    this.#peer.serve('stats.vm', (request) => this.#own(request.vm, request));
-    this.#peer.serve('stats.host', (period) => this.#own(machineSeries, period));
-    this.#peer.serve('stats.latest', () => this.#ownLatest());
-  }
-
-  async ofVm(nameOrId: string, period: Period): Promise<VmStatsReply> {
-    const { views, members, isWitness } = this.#context;
-    const view = views.find(nameOrId);
-    const { vm, name } = view;
-    const host = hostOf(views, view);
-    const asked = members().filter((member) =>
-      period.range ? !isWitness(member) : member === host,
-    );
-    const parts = await this.#askEach(asked, 'stats.vm', { vm, ...period });
-    const unreachable = asked.filter((_host, index) => parts[index] === null);
-    if (!period.range && unreachable.length > 0)
-      throw new HoldfastError('unreachable', `Host ${host}, which runs VM ${name}, is unreachable`);
-    const samples = parts.flatMap((part) => part ?? []).sort((a, b) => a.at - b.at);
-    const { intervalMs } = loadRanges[period.range ?? 'hour'];
-    return { vm, name, host, intervalMs, samples, ...(period.range && { unreachable }) };
-  }
-
-  async ofHost(name: string, period: Period): Promise<HostStatsReply> {
-    const host = this.#context.members().find((member) => member === name);
-    if (host === undefined)
-      throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
-    const samples = await this.#peer
-      .ask(host, 'stats.host', period, responseTimeoutMs)
-      .catch((cause: unknown) => {
-        throw new HoldfastError('unreachable', `Host ${host} is unreachable`, { cause });
-      });
-    return { host, intervalMs: loadRanges[period.range ?? 'hour'].intervalMs, samples };
-  }
-
-  async latest(): Promise<ClusterLoadReply> {
-    const parts = await this.#askEach(this.#context.members(), 'stats.latest', null);
-    return {
-      hosts: parts.flatMap((part) => part?.hosts ?? []),
-      vms: parts.flatMap((part) => part?.vms ?? []),
-    };
-  }
+export function createLoadStats(context: VmContext) {
+  const { self, runner, views, members, isWitness } = context;
+  const sampler = new LoadSampler(context);
+  const peer = typedPeer<StatsMessages>(context.peer);
+  peer.serve('stats.vm', (request) => own(request.vm, request));
+  peer.serve('stats.host', (period) => own(machineSeries, period));
+  peer.serve('stats.latest', () => ownLatest());
 
   /** Null for a host that does not answer. */
-  #askEach<Name extends keyof StatsMessages>(
+  function askEach<Name extends keyof StatsMessages>(
     hosts: readonly HostId[],
     type: Name,
     request: StatsMessages[Name]['request'],
   ): Promise<(StatsMessages[Name]['response'] | null)[]> {
     return Promise.all(
-      hosts.map((host) => this.#peer.ask(host, type, request, responseTimeoutMs).catch(() => null)),
+      hosts.map((host) => peer.ask(host, type, request, responseTimeoutMs).catch(() => null)),
     );
   }
 
-  #own(id: string, { after, range }: Period): LoadSample[] {
-    const start =
-      this.#context.clock.wallTime() - (range ? loadRanges[range].spanMs : defaultSpanMs);
-    return this.#sampler.samples(id, range ?? 'hour', Math.max(after, start));
+  function own(id: string, { after, range }: Period): LoadSample[] {
+    const start = context.clock.wallTime() - (range ? loadRanges[range].spanMs : defaultSpanMs);
+    return sampler.samples(id, range ?? 'hour', Math.max(after, start));
   }
 
-  #ownLatest(): ClusterLoadReply {
-    const { self, runner } = this.#context;
-    const machine = this.#sampler.latest(machineSeries);
+  function ownLatest(): ClusterLoadReply {
+    const machine = sampler.latest(machineSeries);
     return {
       hosts: machine === null ? [] : [{ host: self, ...machine }],
       vms: runner.running().flatMap(({ vm }) => {
-        const sample = this.#sampler.latest(vm);
+        const sample = sampler.latest(vm);
         return sample === null ? [] : [{ vm, ...sample }];
       }),
     };
   }
+
+  return {
+    async ofVm(nameOrId: string, period: Period): Promise<VmStatsReply> {
+      const view = views.find(nameOrId);
+      const { vm, name } = view;
+      const host = hostOf(views, view);
+      const asked = members().filter((member) =>
+        period.range ? !isWitness(member) : member === host,
+      );
+      const parts = await askEach(asked, 'stats.vm', { vm, ...period });
+      const unreachable = asked.filter((_host, index) => parts[index] === null);
+      if (!period.range && unreachable.length > 0)
+        throw new HoldfastError(
+          'unreachable',
+          `Host ${host}, which runs VM ${name}, is unreachable`,
+        );
+      const samples = parts.flatMap((part) => part ?? []).sort((a, b) => a.at - b.at);
+      const { intervalMs } = loadRanges[period.range ?? 'hour'];
+      return { vm, name, host, intervalMs, samples, ...(period.range && { unreachable }) };
+    },
+
+    async ofHost(name: string, period: Period): Promise<HostStatsReply> {
+      const host = members().find((member) => member === name);
+      if (host === undefined)
+        throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
+      const samples = await peer
+        .ask(host, 'stats.host', period, responseTimeoutMs)
+        .catch((cause: unknown) => {
+          throw new HoldfastError('unreachable', `Host ${host} is unreachable`, { cause });
+        });
+      return { host, intervalMs: loadRanges[period.range ?? 'hour'].intervalMs, samples };
+    },
+
+    async latest(): Promise<ClusterLoadReply> {
+      const parts = await askEach(members(), 'stats.latest', null);
+      return {
+        hosts: parts.flatMap((part) => part?.hosts ?? []),
+        vms: parts.flatMap((part) => part?.vms ?? []),
+      };
+    },
+  };
 }

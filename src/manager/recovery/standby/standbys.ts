@@ -3,8 +3,10 @@
 import type { LabelledBackup } from '../../../model/backup/backup.ts';
 import { asHoldfastError, HoldfastError, reworded } from '../../../model/errors.ts';
 import { advise } from '../../../model/facts/action.ts';
+import type { VmId } from '../../../model/ids.ts';
 import { Control } from '../../../model/operations/control.ts';
 import {
+  assertNoStandby,
   originOf,
   type StandbyTag,
   settingsOf,
@@ -20,7 +22,7 @@ import type {
   StandbyTagReply,
 } from '../../../schema/standby/standbys.ts';
 import type { Task } from '../../../schema/tasks.ts';
-import type { VmView } from '../../../storage/api/storage.ts';
+import type { Storage, VmView } from '../../../storage/api/storage.ts';
 import { assertPoolMapping } from '../../cluster/pools/supply.ts';
 import { byName } from '../../name-order.ts';
 import { refused } from '../../refused.ts';
@@ -227,4 +229,12 @@ export class StandbyVms {
       throw refused('bridges', 'expected names of bridges as keys');
     assertPoolMapping(context.settings, pools);
   }
+}
+
+/** Keeps users' requests away from standby VMs. An unknown VM passes. */
+export function assertNotStandby(storage: Storage, nameOrId: string, verb: string): void {
+  const named = storage.vmsNamed(nameOrId);
+  const view =
+    storage.vm(nameOrId as VmId) ?? named.find(({ name }) => name === nameOrId) ?? named[0];
+  if (view !== undefined) assertNoStandby(view.spec, verb);
 }

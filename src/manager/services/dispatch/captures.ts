@@ -1,11 +1,11 @@
 // Opens captures for backups and clones, once the VM is known to run on this host or to be off.
 
 import type { CaptureRequest, VmCapture } from '../../../model/capture/capture.ts';
-import { HoldfastError } from '../../../model/errors.ts';
 import { VmMoved } from '../../../model/operations/control.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { noteReader } from '../export/disk-services.ts';
 import type { VmContext } from '../vm/context.ts';
+import { assertReady } from '../vm/in-use.ts';
 import { assertMayLock } from './placement.ts';
 
 export function createCaptures(context: VmContext) {
@@ -13,10 +13,8 @@ export function createCaptures(context: VmContext) {
   return {
     /** Waits for its turn. Rejects with `VmMoved`, and as `lock` does. */
     async open(view: VmView, request: CaptureRequest): Promise<VmCapture> {
-      const { vm, name } = view;
-      if (view.lifecycle !== 'ready') {
-        throw new HoldfastError('conflict', `VM ${name} is being created or removed`);
-      }
+      const { vm } = view;
+      assertReady(view);
       const { snapshot } = request;
       const open = () =>
         snapshot === undefined

@@ -3,7 +3,7 @@
 import { HoldfastError, reworded } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { defaultMaxImageBytes, isUrl, publicSource } from '../../../model/images/image.ts';
-import { type LinkParent } from '../../../model/storage/links.ts';
+import type { LinkParent } from '../../../model/storage/links.ts';
 import { type DiskSpec, isRbdDisk } from '../../../model/vm/vm.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';
 import type { DownloadJob, OpenImage } from '../../../ports/image-downloads.ts';
@@ -23,67 +23,18 @@ export interface Source extends Pick<OpenImage, 'facts'> {
 type Limits = Partial<Pick<DownloadJob, 'checksum' | 'maxBytes'>>;
 type Open = (from: string, limits?: Limits) => Promise<Source>;
 
-export class ImageSources {
-  readonly #context: HostContext;
+export function createImageSources(context: HostContext) {
+  const { imageDownloads, self, storage, nbd, onStop, runner } = context;
 
-  constructor(context: HostContext) {
-    this.#context = context;
-  }
-
-  /** What `work` opens is closed when it ends. */
-  async using<Result>(task: ImageTask, work: (open: Open) => Promise<Result>): Promise<Result> {
-    const { promise: cancelled, resolve: cancel } = Promise.withResolvers<HoldfastError>();
-    task.control.onCancel(cancel);
-    const { self, onStop, runner, storage } = this.#context;
-    const forget = onStop(() =>
-      cancel(new HoldfastError('stopped', `The daemon of ${self} is stopping`)),
-    );
-    const opened: OpenImage[] = [];
-    const open: Open = async (from, { checksum, maxBytes = defaultMaxImageBytes } = {}) => {
-      const onProgress = task.progress.bind(task);
-      const image: OpenImage & { readonly id?: VmId } = isUrl(from)
-        ? await this.#download({ url: from, checksum, maxBytes, onProgress, cancelled })
-        : await this.#fromLibrary(from, cancelled);
-      opened.push(image);
-      const onPart = (part: number) => task.progress(`Copying ${publicSource(from)}`, 100 * part);
-      const copyTo = (disk: ServedDisk) =>
-        image.copyTo(disk, onPart).finally(() => task.control.assertWanted());
-      const parentFor = async (disk: DiskSpec): Promise<LinkParent | null> => {
-        const { id } = image;
-        if (id === undefined || !isRbdDisk(disk)) return null;
-        task.progress(`Preparing ${from} in storage ${disk.storage}`);
-        return runner.baseImages
-          .parentIn(disk.storage, id, task.control, (base, flush) => copyTo(base).then(flush))
-          .catch((error: unknown) => {
-            if (storage.vm(id)?.lifecycle !== 'ready') throw removedMeanwhile(from);
-            throw reworded(
-              error,
-              (why) => `Cannot prepare ${from} in storage ${disk.storage}: ${why}`,
-            );
-          });
-      };
-      return { facts: image.facts, copyTo, parentFor };
-    };
-    try {
-      return await work(open);
-    } finally {
-      forget();
-      cancel(new HoldfastError('stopped', 'The copy was ended'));
-      for (const image of opened) await image.close();
-    }
-  }
-
-  #download(job: DownloadJob): Promise<OpenImage> {
-    const { imageDownloads, self } = this.#context;
+  function download(job: DownloadJob): Promise<OpenImage> {
     if (imageDownloads !== undefined) return imageDownloads.open(job);
     throw new HoldfastError('download-failed', `${self} cannot download images`);
   }
 
-  async #fromLibrary(
+  async function fromLibrary(
     name: string,
     until: Promise<unknown>,
   ): Promise<OpenImage & { readonly id: VmId }> {
-    const { storage, nbd } = this.#context;
     await storage.caughtUp();
     const { vm, spec } = readyImage(storage, name);
     function fail(error: unknown): never {
@@ -102,6 +53,50 @@ export class ImageSources {
       async close() {},
     };
   }
+
+  return {
+    /** What `work` opens is closed when it ends. */
+    async using<Result>(task: ImageTask, work: (open: Open) => Promise<Result>): Promise<Result> {
+      const { promise: cancelled, resolve: cancel } = Promise.withResolvers<HoldfastError>();
+      task.control.onCancel(cancel);
+      const forget = onStop(() =>
+        cancel(new HoldfastError('stopped', `The daemon of ${self} is stopping`)),
+      );
+      const opened: OpenImage[] = [];
+      const open: Open = async (from, { checksum, maxBytes = defaultMaxImageBytes } = {}) => {
+        const onProgress = task.progress.bind(task);
+        const image: OpenImage & { readonly id?: VmId } = isUrl(from)
+          ? await download({ url: from, checksum, maxBytes, onProgress, cancelled })
+          : await fromLibrary(from, cancelled);
+        opened.push(image);
+        const onPart = (part: number) => task.progress(`Copying ${publicSource(from)}`, 100 * part);
+        const copyTo = (disk: ServedDisk) =>
+          image.copyTo(disk, onPart).finally(() => task.control.assertWanted());
+        const parentFor = async (disk: DiskSpec): Promise<LinkParent | null> => {
+          const { id } = image;
+          if (id === undefined || !isRbdDisk(disk)) return null;
+          task.progress(`Preparing ${from} in storage ${disk.storage}`);
+          return runner.baseImages
+            .parentIn(disk.storage, id, task.control, (base, flush) => copyTo(base).then(flush))
+            .catch((error: unknown) => {
+              if (storage.vm(id)?.lifecycle !== 'ready') throw removedMeanwhile(from);
+              throw reworded(
+                error,
+                (why) => `Cannot prepare ${from} in storage ${disk.storage}: ${why}`,
+              );
+            });
+        };
+        return { facts: image.facts, copyTo, parentFor };
+      };
+      try {
+        return await work(open);
+      } finally {
+        forget();
+        cancel(new HoldfastError('stopped', 'The copy was ended'));
+        for (const image of opened) await image.close();
+      }
+    },
+  };
 }
 
 function removedMeanwhile(name: string): HoldfastError {

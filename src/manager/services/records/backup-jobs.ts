@@ -14,7 +14,7 @@ import { isRunOpen, type JobMember } from '../../../model/backup/job-run.ts';
 import { type SavedJob, savedJobOf } from '../../../model/backup/saved-jobs.ts';
 import { finished, interruption, type Schedule, stateOf } from '../../../model/backup/schedule.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
-import { sameJson } from '../../../model/json.ts';
+import { definedOf, sameJson } from '../../../model/json.ts';
 import { isVmRecord } from '../../../model/names.ts';
 import { atOnce, flatMapOf, type Work } from '../../../ports/slices.ts';
 import type { BackupJobReply, JobVmReply } from '../../../schema/backup/jobs.ts';
@@ -125,8 +125,7 @@ export function* jobInfo(
     name,
     ...settings,
     repositoryId,
-    ...(tag === undefined ? {} : { tag }),
-    ...(project === undefined ? {} : { project }),
+    ...definedOf({ tag, project }),
     exclude,
     excludedNames: exclude.map((vm) => context.storage.vm(vm)?.name ?? null),
     parallel,

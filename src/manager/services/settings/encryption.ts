@@ -23,15 +23,10 @@ const unheard = {
   votes: 0,
 } as const;
 
-export class DeviceEncryption {
-  readonly #context: HostContext;
+export function createDeviceEncryption(context: HostContext) {
+  const { storage, settings } = context;
 
-  constructor(context: HostContext) {
-    this.#context = context;
-  }
-
-  async status(): Promise<EncryptionReply> {
-    const { storage, settings } = this.#context;
+  async function status(): Promise<EncryptionReply> {
     await storage.caughtUp();
     const blocked = await storage.stuckUnencrypted();
     const hosts = storage.hosts().toSorted((a, b) => (a.host < b.host ? -1 : 1));
@@ -50,23 +45,12 @@ export class DeviceEncryption {
     return { required: requiresEncryption(settings), devices, blocked };
   }
 
-  /** Resolves when the setting is saved; replicas and votes move afterwards. Unless forced, rejects with `conflict` if one
-   * of them could not. */
-  async set({ required, force }: Request): Promise<EncryptionReply & SettingWrite> {
-    const { settings } = this.#context;
-    if (required && force !== true && !requiresEncryption(settings)) await this.#assertPossible();
-    const wanted = required ? { isRequired: true } : null;
-    const written = await settings.change('encryptedDevices', () => wanted);
-    return { ...(await this.status()), ...written };
-  }
-
-  async #assertPossible(): Promise<void> {
-    const { blocked } = await this.status();
-    const hosts = this.#context.storage.hosts();
+  async function assertPossible(): Promise<void> {
+    const { blocked } = await status();
+    const hosts = storage.hosts();
     const silent = hosts.filter(({ devices }) => devices.length === 0);
     const hasPlace = hosts.some(
-      ({ host, devices: [main] }) =>
-        main?.encryption === 'encrypted' && !this.#context.isWitness(host),
+      ({ host, devices: [main] }) => main?.encryption === 'encrypted' && !context.isWitness(host),
     );
     const causes = hasPlace
       ? [
@@ -82,4 +66,17 @@ export class DeviceEncryption {
       'Encrypt more devices first, or use --force: it moves what can move now, and the rest when it can. New disks and snapshots may be refused until then.';
     throw new HoldfastError('conflict', text, { hint });
   }
+
+  return {
+    status,
+
+    /** Resolves when the setting is saved; replicas and votes move afterwards. Unless forced, rejects with `conflict` if one
+     * of them could not. */
+    async set({ required, force }: Request): Promise<EncryptionReply & SettingWrite> {
+      if (required && force !== true && !requiresEncryption(settings)) await assertPossible();
+      const wanted = required ? { isRequired: true } : null;
+      const written = await settings.change('encryptedDevices', () => wanted);
+      return { ...(await status()), ...written };
+    },
+  };
 }

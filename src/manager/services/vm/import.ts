@@ -44,14 +44,8 @@ export function finishedImport(vm: VmId): VmImport {
   return { vm, disks: [], done: Promise.resolve(), writtenBytes: () => 0, finish() {}, abort() {} };
 }
 
-export interface VmImports {
-  /** `create` creates the VM, and calls `fill` when its disks exist. */
-  begin(
-    create: (fill: (vm: VmId, epoch: Epoch) => Promise<void>) => Promise<unknown>,
-  ): Promise<VmImport>;
-  /** For a VM that awaits its content. Rejects as taking its lock does. */
-  resume(vm: VmId): Promise<VmImport>;
-}
+/** Creates the VM, and calls `fill` when its disks exist. */
+type Create = (fill: (vm: VmId, epoch: Epoch) => Promise<void>) => Promise<unknown>;
 
 /** One import, from the moment its disks exist. */
 class Filling {
@@ -92,7 +86,7 @@ class Filling {
   }
 }
 
-export function createVmImports(context: HostContext): VmImports {
+export function createVmImports(context: HostContext) {
   const { self, storage } = context;
   const fillings = new Map<VmId, Filling>();
   let isListening = false;
@@ -163,8 +157,8 @@ export function createVmImports(context: HostContext): VmImports {
   });
 
   return {
-    begin: (create) =>
-      new Promise((resolve, reject) => {
+    begin: (create: Create) =>
+      new Promise<VmImport>((resolve, reject) => {
         listen();
         const filling = new Filling(notCreated);
         const done: Promise<void> = create((vm, epoch) =>
@@ -174,7 +168,8 @@ export function createVmImports(context: HostContext): VmImports {
         ).then(() => undefined);
         done.catch(reject);
       }),
-    resume(vm) {
+    /** For a VM that awaits its content. Rejects as taking its lock does. */
+    resume(vm: VmId) {
       listen();
       return resume(context, vm, fill);
     },

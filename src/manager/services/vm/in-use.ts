@@ -51,3 +51,8 @@ export function assertReadable(
     if (kind === 'namespace' || chain.includes(name)) assertAccessible({ ...view, accessible });
   }
 }
+
+export function assertReady({ name, lifecycle }: VmView): void {
+  if (lifecycle === 'ready') return;
+  throw new HoldfastError('conflict', `VM ${name} is being created or removed`);
+}

@@ -1,7 +1,7 @@
 // VMs as users see them. Each view is built on demand from the VM's objects, the hosts' reports of their guests, and
 // HA's wait list.
 
-import { type HaHostView, type RunningVm, type Waiting } from '../../../ha/api.ts';
+import type { HaHostView, RunningVm, Waiting } from '../../../ha/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { Grace, GraceReport } from '../../../model/ha/keeper.ts';
@@ -49,32 +49,13 @@ interface HaSnapshot {
   readonly graces: ReadonlyMap<HostId, GraceReport>;
 }
 
-export interface VmViews {
-  /** Throws `unknown-vm`, or `conflict` where several have the name. */
-  find(nameOrId: string): VmView;
-  /** The owner of objects: a VM, or an image of the library, whose content must never change. */
-  findOwner(nameOrId: string): VmView;
-  /** Returns where the VM runs, according to the reports of the hosts. */
-  running(view: VmView): Place | null;
-  info(view: VmView): VmInfo;
-  /** Returns the VM's current state. Throws `unknown-vm`. */
-  again(vm: VmId): VmInfo;
-  /** For decisions: it throws if the state of one VM cannot be computed. */
-  infos(): VmInfo[];
-  /** For reports, which pause in between. VMs that are removed meanwhile are skipped. One whose state cannot be computed
-   * is `unknown`. */
-  eachInfo(): Iterable<VmInfo>;
-  /** Returns the power state of a VM that runs nowhere, as far as is known. */
-  powerWhenNotRunning(view: VmView): PowerState;
-  /** Describes who exports a disk of the VM; null if nobody does. */
-  servedBy(view: VmView): string | null;
-}
+export type VmViews = ReturnType<typeof createVmViews>;
 
 export function createVmViews(
   context: HostContext,
   diskServices: DiskServices,
   containment: Containment,
-): VmViews {
+) {
   const { storage } = context;
 
   const haSnapshot = (): HaSnapshot => snapshotOf(context);
@@ -97,7 +78,7 @@ export function createVmViews(
     now = haSnapshot(),
     agesOf = backupAges(context, [view.vm]),
   ): VmInfo {
-    const served = servedBy(view, now);
+    const served = servedBy(diskServices, view, now);
     const migration = now.migrations.get(view.vm);
     const suspended = suspensionOf(view);
     const redundancy = storage.redundancy(view.vm);
@@ -144,27 +125,36 @@ export function createVmViews(
     };
   }
 
-  /** A failed host exports nothing: only its lock is left, until its lease expires. */
-  function servedBy(view: VmView, now = haSnapshot()): string | null {
-    const holder = holderOf(view, now);
-    return holder !== null && isOnline(holder) ? diskServices.servedBy(view) : null;
-  }
-
   return {
-    find: (nameOrId) => asVm(find(context, nameOrId)),
-    findOwner: (nameOrId) => find(context, nameOrId),
+    /** Throws `unknown-vm`, or `conflict` where several have the name. */
+    find: (nameOrId: string) => asVm(find(context, nameOrId)),
+    /** The owner of objects: a VM, or an image of the library, whose content must never change. */
+    findOwner: (nameOrId: string) => find(context, nameOrId),
+    /** Returns where the VM runs, according to the reports of the hosts. */
     running,
-    info,
-    again: (vm) => info(currentView(context, vm)),
+    info: (view: VmView) => info(view),
+    /** Returns the VM's current state. Throws `unknown-vm`. */
+    again: (vm: VmId) => info(currentView(context, vm)),
+    /** For decisions: it throws if the state of one VM cannot be computed. */
     infos: () =>
       storage
         .vms()
         .filter(({ name }) => isVmRecord(name))
         .map(infoOfMany()),
+    /** For reports, which pause in between. VMs that are removed meanwhile are skipped. One whose state cannot be computed
+     * is `unknown`. */
     eachInfo: () => reportedInfos(storage, containment, infoOfMany()),
-    powerWhenNotRunning: (view) => powerOf(context, view, null, haSnapshot()),
-    servedBy,
+    /** Returns the power state of a VM that runs nowhere, as far as is known. */
+    powerWhenNotRunning: (view: VmView) => powerOf(context, view, null, haSnapshot()),
+    /** Describes who exports a disk of the VM; null if nobody does. */
+    servedBy: (view: VmView) => servedBy(diskServices, view, haSnapshot()),
   };
+}
+
+/** A failed host exports nothing: only its lock is left, until its lease expires. */
+function servedBy(diskServices: DiskServices, view: VmView, now: HaSnapshot): string | null {
+  const holder = holderOf(view, now);
+  return holder !== null && isOnline(holder) ? diskServices.servedBy(view) : null;
 }
 
 function* reportedInfos(

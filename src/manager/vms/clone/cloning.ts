@@ -1,13 +1,12 @@
 // The task of `vm clone`.
 
-import { HoldfastError } from '../../../model/errors.ts';
 import { limits } from '../../../model/limits.ts';
 import { deviceDisks, readySnapshot } from '../../../model/snapshots/chain.ts';
 import { definitionAt } from '../../../model/snapshots/disk-history.ts';
 import { assertWholeSnapshot } from '../../../model/standby/recovery-points.ts';
 import type { CloneRequestBody, CloneResult } from '../../../schema/vm/clone.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { assertAccessible } from '../../services/vm/in-use.ts';
+import { assertAccessible, assertReady } from '../../services/vm/in-use.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { assertFreeName } from '../definition/change.ts';
 import { checkDraft } from '../definition/create.ts';
@@ -35,9 +34,7 @@ async function check(
   view: VmView,
   request: CloneRequestBody,
 ): Promise<void> {
-  if (view.lifecycle !== 'ready') {
-    throw new HoldfastError('conflict', `VM ${view.name} is being created or removed`);
-  }
+  assertReady(view);
   assertAccessible(view);
   assertFreeName(context, request.name);
   if (request.snapshot !== undefined && !request.skipUnreadable)

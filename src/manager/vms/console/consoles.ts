@@ -4,12 +4,12 @@
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
-import type { ConsoleChannel, ConsoleDevice } from '../../../ports/hypervisor/consoles.ts';
+import type { ConsoleDevice } from '../../../ports/hypervisor/consoles.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 import { hostOf } from '../../services/vm/views.ts';
 import { openRemoteChannel } from './channels.ts';
-import { type LogPage, type LogQuery, LogReader } from './logs.ts';
+import { type LogQuery, LogReader } from './logs.ts';
 import type { ChannelKind } from './messages.ts';
 import { ConsoleRpc } from './rpc.ts';
 import { ConsoleServer, notRunning } from './server.ts';
@@ -20,17 +20,7 @@ export interface ConsolePlace {
   readonly host: HostId;
 }
 
-/** All but `readLog` need a running guest. They reject with `not-running` (off or paused), `unreachable`,
- * `upgrade-required` (its host has no consoles) or `conflict` (the guest lacks the device). */
-export interface Consoles {
-  readLog(nameOrId: string, query: LogQuery): Promise<LogPage>;
-  /** Returns where the device can be used now. */
-  check(nameOrId: string, device: ConsoleDevice): Promise<ConsolePlace>;
-  /** Sends at most one chunk to the serial port, at most once. */
-  writeSerial(nameOrId: string, bytes: Uint8Array): Promise<void>;
-  /** The caller must close the channel. */
-  open(nameOrId: string, kind: ChannelKind): Promise<ConsoleChannel>;
-}
+export type Consoles = ReturnType<typeof createConsoles>;
 
 /** The bytes may wait in a socket, and a busy host looks the same as a guest that does not read. */
 function asUnconfirmed(cause: unknown): never {
@@ -42,7 +32,9 @@ function asUnconfirmed(cause: unknown): never {
   });
 }
 
-export function createConsoles(context: VmContext): Consoles {
+/** All but `readLog` need a running guest. They reject with `not-running` (off or paused), `unreachable`,
+ * `upgrade-required` (its host has no consoles) or `conflict` (the guest lacks the device). */
+export function createConsoles(context: VmContext) {
   const { views, storage } = context;
   const rpc = new ConsoleRpc(context.peer);
   const server = new ConsoleServer(context, rpc);
@@ -72,17 +64,20 @@ export function createConsoles(context: VmContext): Consoles {
   }
 
   return {
-    readLog: async (nameOrId, query) => logs.read(await find(nameOrId), query),
-    async check(nameOrId, device) {
+    readLog: async (nameOrId: string, query: LogQuery) => logs.read(await find(nameOrId), query),
+    /** Returns where the device can be used now. */
+    async check(nameOrId: string, device: ConsoleDevice) {
       const place = await locate(nameOrId);
       await rpc.call(place.host, 'console.check', { vm: place.vm, device });
       return place;
     },
-    async writeSerial(nameOrId, bytes) {
+    /** Sends at most one chunk to the serial port, at most once. */
+    async writeSerial(nameOrId: string, bytes: Uint8Array) {
       const { vm, host } = await locate(nameOrId);
       await rpc.call(host, 'console.input', { vm }, bytes).catch(asUnconfirmed);
     },
-    async open(nameOrId, kind) {
+    /** The caller must close the channel. */
+    async open(nameOrId: string, kind: ChannelKind) {
       const { vm, host } = await locate(nameOrId);
       lastChannel += 1;
       return openRemoteChannel(rpc, host, { channel: lastChannel, vm, kind });

@@ -2,7 +2,8 @@
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
-import type { HostId, VmId } from '../../../model/ids.ts';
+import type { VmId } from '../../../model/ids.ts';
+import { type HostId, hostId } from '../../../model/ids.ts';
 import { noPayload } from '../../../peer/frame.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { LogSource } from '../../../ports/hypervisor/consoles.ts';
@@ -11,7 +12,6 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import { findHost } from '../../cluster/maintenance/stop-check.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 import { hostOf, isOnHaNetwork } from '../../services/vm/views.ts';
-import { advance, type Cursor, formatCursor, parseCursor } from './cursor.ts';
 import type { LogPosition } from './messages.ts';
 import type { ConsoleRpc } from './rpc.ts';
 
@@ -144,5 +144,37 @@ function noLog(name: string, skippedHosts: readonly HostId[]): HoldfastError {
   const why = 'it has not been started, or its host has rebooted since';
   return new HoldfastError('not-running', `VM ${name} has no log: ${why}`, {
     hint: advise`Start it with ${action('POST /v1/vms/:vm/start', { vm: name })}.`,
+  });
+}
+
+/** The first entry is the host that was read last. */
+type Cursor = ReadonlyMap<HostId, LogPosition>;
+
+const prefix = 'v1';
+
+function advance(cursor: Cursor, host: HostId, position: LogPosition): Cursor {
+  return new Map([[host, position], ...[...cursor].filter(([other]) => other !== host)]);
+}
+
+function formatCursor(cursor: Cursor): string {
+  const entries = [...cursor].map(([host, { file, offset }]) => `${host}:${file}:${offset}`);
+  return [prefix, ...entries].join(',');
+}
+
+function parseCursor(text: string): Cursor {
+  const [version, ...entries] = text.split(',');
+  if (version !== prefix) throw invalid();
+  return new Map(
+    entries.map((entry) => {
+      const [, host, file, offset] = /^([\w.-]+):(\d{1,15}):(\d{1,15})$/.exec(entry) ?? [];
+      if (host === undefined) throw invalid();
+      return [hostId(host), { file: Number(file), offset: Number(offset) }];
+    }),
+  );
+}
+
+function invalid(): HoldfastError {
+  return new HoldfastError('bad-request', 'The cursor is not valid', {
+    hint: 'Pass the cursor of the previous reply unchanged, or none.',
   });
 }

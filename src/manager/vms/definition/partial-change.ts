@@ -1,6 +1,7 @@
 // A change keeps what it does not name, also within a setting that has parts. `withWholeValues` merges a request into the
 // definition, so that the parts of a definition see only whole values. `replacing` is its inverse for declarative clients.
 
+import { mapValues } from 'es-toolkit/object';
 import { canonicalFlags } from '../../../model/cpu/flags.ts';
 import { withoutNulls } from '../../../model/json.ts';
 import type { IpConfig } from '../../../model/vm/cloud-init.ts';
@@ -27,12 +28,6 @@ export interface WholeChange extends Omit<VmChangeBody, 'nics' | 'cloudInit' | '
   };
 }
 
-const mapped = <From, To>(
-  values: Readonly<Record<string, From>>,
-  map: (value: From, name: string) => To,
-): Record<string, To> =>
-  Object.fromEntries(Object.entries(values).map(([name, value]) => [name, map(value, name)]));
-
 /** Whether a host of release 0.8.0 would read the change differently. */
 export function hasParts(change: VmChangeBody): boolean {
   const { nics, affinity, topology, cloudInit, addShareClients } = change;
@@ -53,7 +48,7 @@ export function withWholeValues(change: VmChangeBody, spec: VmSpec): WholeChange
   const { ip, ...seed } = cloudInit ?? {};
   const addresses =
     ip &&
-    mapped(byCardName(ip, spec.nics ?? []), (one, name) =>
+    mapValues(byCardName(ip, spec.nics ?? []), (one, name) =>
       mergedAddress(name, spec.cloudInit?.ip?.[name], one),
     );
   const cardNamed = (name: string) => spec.nics?.find((card) => card.name === name);
@@ -64,7 +59,7 @@ export function withWholeValues(change: VmChangeBody, spec: VmSpec): WholeChange
     ...(affinity !== undefined && {
       affinity: affinity && mergedAffinity(spec.affinity, affinity),
     }),
-    ...(nics && { nics: mapped(nics, (one, name) => one && mergedCard(cardNamed(name), one)) }),
+    ...(nics && { nics: mapValues(nics, (one, name) => one && mergedCard(cardNamed(name), one)) }),
     ...(cloudInit && { cloudInit: { ...seed, ...(addresses && { ip: addresses }) } }),
   };
 }
@@ -90,8 +85,10 @@ export function replacing(change: WholeChange, spec: Present): VmChangeBody {
     ...change,
     ...(topology && { topology: { sockets: 1, cores: 1, threads: 1, ...topology } }),
     ...(affinity && { affinity: { ...Object.fromEntries(resets), ...affinity } }),
-    ...(nics && { nics: mapped(nics, (one, name) => one && replacingCard(cardNamed(name), one)) }),
-    ...(cloudInit?.ip && { cloudInit: { ...cloudInit, ip: mapped(cloudInit.ip, address) } }),
+    ...(nics && {
+      nics: mapValues(nics, (one, name) => one && replacingCard(cardNamed(name), one)),
+    }),
+    ...(cloudInit?.ip && { cloudInit: { ...cloudInit, ip: mapValues(cloudInit.ip, address) } }),
   };
 }
 

@@ -5,6 +5,7 @@ import { scheduleService } from '../../../model/backup/schedule.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { haService } from '../../../model/ha/protection.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { definedOf } from '../../../model/json.ts';
 import { limits } from '../../../model/limits.ts';
 import { standbyService } from '../../../model/standby/standby.ts';
 import { runnerService } from '../../../model/vm/vm.ts';
@@ -50,8 +51,7 @@ export function createVmMetadata(
       named?.map((view) => view.vm),
     );
     const values = new Map(found.map(({ vm, value }) => [vm, value]));
-    const views =
-      named ?? [...values.keys()].flatMap((vm): VmView[] => [storage.vm(vm)].filter(isKnown));
+    const views = named ?? [...values.keys()].flatMap((vm) => storage.vm(vm) ?? []);
     const having = views.filter((view) => values.has(view.vm));
     const others = views.filter((view) => !values.has(view.vm));
     return {
@@ -102,8 +102,7 @@ function changeOf(vm: VmId, request: MetadataRequest): MetadataChange {
   const condition: SetCondition = {
     withinBytes: limits.maxMetadataBytes,
     writer: 'user',
-    ...(expected === undefined ? {} : { expected }),
-    ...(revision === undefined ? {} : { revision }),
+    ...definedOf({ expected, revision }),
   };
   return { vm, service, key, value, condition };
 }
@@ -118,5 +117,3 @@ const failed = (vm: string, { code, message }: HoldfastError): MetadataOutcomeRe
 });
 
 const namesOf = (views: readonly VmView[]) => views.map((view) => view.name);
-
-const isKnown = (view: VmView | null): view is VmView => view !== null;

@@ -90,7 +90,7 @@ export class Projects {
 
   create(name: string, change: ProjectChangeBody): Saved {
     const { settings, random, clock } = this.#context;
-    return this.#edit((set) => {
+    return settings.edit((set) => {
       if (this.stored(name) !== null) {
         throw new HoldfastError('name-in-use', `Project ${name} already exists`, { hint: '' });
       }
@@ -101,12 +101,15 @@ export class Projects {
   }
 
   change(name: string, change: ProjectChangeBody, condition?: Precondition): Saved {
-    return this.#edit((set) => this.#save(set, name, this.#find(name), change), condition);
+    return this.#context.settings.edit(
+      (set) => this.#save(set, name, this.#find(name), change),
+      condition,
+    );
   }
 
   remove(name: string, condition?: Precondition): Saved {
     const { settings, storage } = this.#context;
-    return this.#edit(async (set) => {
+    return settings.edit(async (set) => {
       await storage.caughtUp();
       const project = await this.showInSlices(name);
       if (project.vms > 0) {
@@ -133,7 +136,7 @@ export class Projects {
   /** Null revokes. A new role keeps the grant's key, so that it loses against a revocation in another partition. */
   grant(name: string, grantee: Grantee, role: ProjectRole | null): Saved {
     const { settings, random } = this.#context;
-    return this.#edit(async (set) => {
+    return settings.edit(async (set) => {
       const [first, ...duplicates] = this.#grants(name)
         .filter(([, { kind, subject }]) => kind === grantee.kind && subject === grantee.subject)
         .map(([key]) => key);
@@ -203,10 +206,6 @@ export class Projects {
     return [...this.#context.settings.all('projectGrant')].filter(
       ([, { project }]) => project === id,
     );
-  }
-
-  #edit(work: (set: SetSetting) => Saved, condition?: Precondition): Saved {
-    return this.#context.settings.edit(work, condition);
   }
 
   async #save(

@@ -3,6 +3,7 @@
 import { uptimePercentOf } from '../../../../model/monitoring/availability.ts';
 import type { HistoryEvent } from '../../../../model/monitoring/history.ts';
 import { type OutageCause, outageCauses } from '../../../../model/monitoring/outage-causes.ts';
+import { append } from '../../../../model/primitives/multimap.ts';
 import { forEachOf, type Work } from '../../../../ports/slices.ts';
 import type { VmAvailability } from '../../../../schema/monitoring/availability.ts';
 import { sortedByName } from '../../../name-order.ts';
@@ -32,9 +33,7 @@ export function* availabilityOf(evidence: Evidence, period: Span): Work<VmAvaila
   const present = new Map(evidence.vms.map((vm) => [vm.id, vm]));
   const eventsOf = new Map(evidence.vms.map(({ id }) => [id, [] as HistoryEvent[]]));
   yield* forEachOf(evidence.events, (event) => {
-    if (event.vm === undefined) return;
-    if (!eventsOf.has(event.vm)) eventsOf.set(event.vm, []);
-    eventsOf.get(event.vm)?.push(event);
+    if (event.vm !== undefined) append(eventsOf, event.vm, event);
   });
   const rows: VmAvailability[] = [];
   for (const [vm, events] of eventsOf) {

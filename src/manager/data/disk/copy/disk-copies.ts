@@ -16,7 +16,7 @@ import type { TemporaryVms } from '../../../vms/temporary/temporary-vms.ts';
 import { type BackupSource, backupContent, findBackupSource } from './backup-source.ts';
 import { type BinSource, binContent, findBinSource } from './bin-source.ts';
 import { addCopy, defineCopy, type SourceFacts } from './content.ts';
-import { defineStaging, type Stage } from './staging.ts';
+import { defineStaging } from './staging.ts';
 import { findVmSource, type VmSource, withCapturedDisk } from './vm-source.ts';
 
 interface Order<Source extends SourceFacts> {
@@ -35,7 +35,7 @@ const common = {
 
 export function createDiskCopies(context: ManagerContext, temporaryVms: TemporaryVms) {
   const { dispatcher, views } = context;
-  const copies = new VmDiskCopies(context, temporaryVms);
+  const copies = createVmDiskCopies(context, temporaryVms);
   const ofVm = dispatcher.define<Order<VmSource>, AddedDisk>({
     ...common,
     message: 'manager.addDiskFromVm',
@@ -104,58 +104,54 @@ function assertOneSource(copyOf: DiskCopySource): void {
   }
 }
 
-class VmDiskCopies {
-  readonly #context: ManagerContext;
-  readonly #temporaryVms: TemporaryVms;
-  readonly #stage: Stage;
+function createVmDiskCopies(context: ManagerContext, temporaryVms: TemporaryVms) {
+  const { storage, views } = context;
   /** The VMs that are getting a copy on this host, one at a time. */
-  readonly #targets = new Set<VmId>();
-
-  constructor(context: ManagerContext, temporaryVms: TemporaryVms) {
-    this.#context = context;
-    this.#temporaryVms = temporaryVms;
-    this.#stage = defineStaging(context);
-  }
-
-  async add(vm: VmId, { request, source }: Order<VmSource>, task: TaskControl): Promise<AddedDisk> {
-    const context = this.#context;
-    const { control } = task;
-    while (this.#targets.has(vm)) {
-      control.reportWait('another disk is being copied to it');
-      await context.tasks.pause();
-      control.assertWanted();
-    }
-    control.reportWait(null);
-    const addFrom = (from: VmSource) =>
-      withCapturedDisk(context, from, task, (it) => addCopy(context, vm, request, it, task));
-    this.#targets.add(vm);
-    try {
-      if (this.#canRead(source.vm)) return await addFrom(source);
-      return await this.#temporaryVms.during(task, async () =>
-        addFrom(await this.#staged(vm, { request, source }, task)),
-      );
-    } finally {
-      this.#targets.delete(vm);
-    }
-  }
+  const targets = new Set<VmId>();
+  const stage = defineStaging(context);
 
   /** A direct copy holds its source while it waits for its target. If that source were a target too, copies could wait
    * for each other in a circle. */
-  #canRead(source: VmId): boolean {
-    const context = this.#context;
-    const view = context.views.find(source);
+  function canRead(source: VmId): boolean {
+    const view = views.find(source);
     const isHere = hostFor(context, view, 'lockHolder') === context.self;
-    return isHere && !isInTransit(context, view) && !this.#targets.has(source);
+    return isHere && !isInTransit(context, view) && !targets.has(source);
   }
 
   /** The temporary VM is in no project, so the target's project reserves its size meanwhile. */
-  async #staged(vm: VmId, { request, source }: Order<VmSource>, task: TaskControl) {
-    const { storage, views } = this.#context;
-    const disk = await defineCopy(this.#context, views.find(vm), request, source);
+  async function staged(vm: VmId, { request, source }: Order<VmSource>, task: TaskControl) {
+    const disk = await defineCopy(context, views.find(vm), request, source);
     const release = await storage.reserve(vm, (spec) => ({
       ...spec,
       disks: [...spec.disks, disk],
     }));
-    return this.#stage(source, disk, task).finally(release);
+    return stage(source, disk, task).finally(release);
   }
+
+  return {
+    async add(
+      vm: VmId,
+      { request, source }: Order<VmSource>,
+      task: TaskControl,
+    ): Promise<AddedDisk> {
+      const { control } = task;
+      while (targets.has(vm)) {
+        control.reportWait('another disk is being copied to it');
+        await context.tasks.pause();
+        control.assertWanted();
+      }
+      control.reportWait(null);
+      const addFrom = (from: VmSource) =>
+        withCapturedDisk(context, from, task, (it) => addCopy(context, vm, request, it, task));
+      targets.add(vm);
+      try {
+        if (canRead(source.vm)) return await addFrom(source);
+        return await temporaryVms.during(task, async () =>
+          addFrom(await staged(vm, { request, source }, task)),
+        );
+      } finally {
+        targets.delete(vm);
+      }
+    },
+  };
 }

@@ -11,7 +11,7 @@ import { hardDisks, isObjectDisk, isScratch } from '../../../../model/vm/vm.ts';
 import { UnreadableRanges } from '../../../../ports/nbd/unreadable-ranges.ts';
 import type { VmView } from '../../../../storage/api/storage.ts';
 import type { TaskControl } from '../../../services/tasks/registry.ts';
-import { assertAccessible } from '../../../services/vm/in-use.ts';
+import { assertAccessible, assertReady } from '../../../services/vm/in-use.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import type { DiskContent, SourceFacts } from './content.ts';
 
@@ -37,9 +37,7 @@ export function hardDiskNamed<Disk extends { readonly name: string }>(
 /** The size of a file is known only once it is open. */
 export function findVmSource(view: VmView, disk: string, snapshot?: string): VmSource {
   const { vm, name, spec } = view;
-  if (view.lifecycle !== 'ready') {
-    throw new HoldfastError('conflict', `VM ${name} is being created or removed`);
-  }
+  assertReady(view);
   assertAccessible(view);
   // The present disks of a standby VM may be half written.
   if (snapshot === undefined) assertNoStandby(spec, 'read without --snapshot');

@@ -16,6 +16,7 @@ import {
 import { HoldfastError } from '../../../../model/errors.ts';
 import { action, advise } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
+import { definedOf } from '../../../../model/json.ts';
 import { assertRoom, type Precondition } from '../../../../model/settings/editor.ts';
 import { unknownProject } from '../../../../model/settings/projects.ts';
 import { atOnce, inSlices } from '../../../../ports/slices.ts';
@@ -96,8 +97,7 @@ export class BackupJobs {
       id: current?.id ?? context.random.id(),
       settings,
       repositoryId,
-      ...(tag === undefined ? {} : { tag }),
-      ...(project === undefined ? {} : { project }),
+      ...definedOf({ tag, project }),
       exclude,
       parallel,
       retries,

@@ -63,7 +63,7 @@ export class NamedRepositories {
     newRepository,
     ...request
   }: RepositoryRequestBody): Promise<RepositorySavedReply> {
-    const { settings, emit } = this.#context;
+    const { settings } = this.#context;
     if (settings.get('backupRepository', name) !== null) {
       const hint = advise`Change it with ${action('PATCH /v1/backup-repositories/:repository', { repository: name })}.`;
       throw new HoldfastError('name-in-use', `There is a repository named ${name} already`, {
@@ -74,28 +74,24 @@ export class NamedRepositories {
     const { id } = await openTarget(
       this.#context,
       requireRepositories(this.#context),
-      this.#trialOf(access),
+      trialOf(access),
       newRepository,
     );
     const saved = await settings.edit((set) => this.#save(set, name, null, { ...access, id }));
-    emit('backup.repositorySet', `Added repository ${name} at ${access.path}`, undefined, {
-      repository: name,
-    });
+    this.#emitSet(name, `Added repository ${name} at ${access.path}`);
     return saved;
   }
 
   /** A new location or endpoint must have the same repository. */
   async change(name: string, change: RepositoryChangeBody): Promise<RepositorySavedReply> {
-    const { settings, emit } = this.#context;
+    const { settings } = this.#context;
     const current = repositoryNamed(settings, name);
     const fields = Object.keys(change).join(', ');
     if (fields === '') throw refused('The request', 'expected at least one setting');
     const wanted = { ...accessOf(change, current), id: current.id };
-    await requireRepositories(this.#context).open(this.#trialOf(wanted), { create: false });
+    await requireRepositories(this.#context).open(trialOf(wanted), { create: false });
     const saved = await settings.edit((set) => this.#save(set, name, current, wanted));
-    emit('backup.repositorySet', `Repository ${name} was changed: ${fields}`, undefined, {
-      repository: name,
-    });
+    this.#emitSet(name, `Repository ${name} was changed: ${fields}`);
     return saved;
   }
 
@@ -106,7 +102,7 @@ export class NamedRepositories {
   }
 
   async #changeKey(set: SetSetting, name: string, key: string): Promise<RepositorySavedReply> {
-    const { settings, storage, emit } = this.#context;
+    const { settings, storage } = this.#context;
     const repositories = requireRepositories(this.#context);
     await storage.caughtUp();
     const current = repositoryNamed(settings, name);
@@ -146,9 +142,7 @@ export class NamedRepositories {
         'Repeat the change with the same key.',
       );
     });
-    emit('backup.repositorySet', `The key of repository ${name} was changed`, undefined, {
-      repository: name,
-    });
+    this.#emitSet(name, `The key of repository ${name} was changed`);
     return saved;
   }
 
@@ -162,9 +156,7 @@ export class NamedRepositories {
         const hint = advise`Change or remove the schedules first: ${action('GET /v1/backup-schedules')}.`;
         throw new HoldfastError('conflict', text, { hint });
       }
-      const job = readJobs(this.#context).find(({ settings: used }) =>
-        [used.repository, used.copyTo].includes(name),
-      );
+      const job = readJobs(this.#context).find((one) => uses(one.settings, name));
       if (job !== undefined) {
         const hint = advise`Change or remove the job first: ${action('GET /v1/backup-jobs')}.`;
         const text = `Repository ${name} is used by backup job ${job.name}`;
@@ -181,8 +173,8 @@ export class NamedRepositories {
     });
   }
 
-  #trialOf(access: RepositoryAccess): RepositoryAccess {
-    return { ...access, isTrial: true };
+  #emitSet(repository: string, text: string): void {
+    this.#context.emit('backup.repositorySet', text, undefined, { repository });
   }
 
   async #save(
@@ -228,3 +220,5 @@ const uses = (
 function schedulesText([first, ...others]: readonly string[]): string {
   return `schedule ${first}${others.length === 0 ? '' : ` and ${others.length} more`}`;
 }
+
+const trialOf = (access: RepositoryAccess): RepositoryAccess => ({ ...access, isTrial: true });

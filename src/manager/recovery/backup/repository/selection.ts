@@ -48,14 +48,9 @@ function seriesOf({ storage }: RecordsContext, list: BackupList, filter: Filter)
     const view = storage.vm(vm);
     const backups = byVm.get(`${cluster} ${vm}`)?.backups ?? [];
     backups.push(backup);
+    const name = view?.name ?? backup.vmName;
     const isOwn = view !== null || storage.wasRemoved(vm);
-    byVm.set(`${cluster} ${vm}`, {
-      vm,
-      cluster,
-      name: view?.name ?? backup.vmName,
-      isOwn,
-      backups,
-    });
+    byVm.set(`${cluster} ${vm}`, { vm, cluster, name, isOwn, backups });
   }
   const all = [...byVm.values()];
   if (filter.vm === undefined) return all;

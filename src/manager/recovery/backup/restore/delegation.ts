@@ -34,67 +34,30 @@ export interface Attempt {
   onState(task: Task): void;
 }
 
-export class Delegation {
-  readonly #context: ManagerContext;
-  readonly #restores: NewVmRestores;
-  readonly #network: AnyNetwork<RestoreMessages>;
+export type Delegation = ReturnType<typeof createDelegation>;
+
+export function createDelegation(context: ManagerContext, restores: NewVmRestores) {
+  const { self, storage, tasks, random } = context;
   /** The attempts that this host has not given up, by their ids. */
-  readonly #open = new Map<string, Attempt>();
-
-  constructor(context: ManagerContext, restores: NewVmRestores) {
-    this.#context = context;
-    this.#restores = restores;
-    this.#network = new AnyNetwork(context.peers);
-    this.#network.serve('restore.probe', (sample) => this.#probe(sample), { keepaliveMs });
-    this.#network.serve('restore.begin', (body, { from }) => this.#begin(body, from), {
-      keepaliveMs,
-    });
-    this.#network.serve('restore.created', async (body) => this.#created(body));
-  }
-
-  /** Why the host cannot restore from the repository, as a clause that follows its name; null if it can. */
-  async problemOf(host: HostId, sample: RepositorySample): Promise<string | null> {
-    try {
-      const { problem } = await (host === this.#context.self
-        ? this.#probe(sample)
-        : this.#network.ask(host, 'restore.probe', sample, silenceTimeoutMs));
-      return problem;
-    } catch {
-      return 'does not answer';
-    }
-  }
-
-  /** After an error, the VM that `onCreated` has named may still become ready. No other VM can. */
-  async run(attempt: Attempt): Promise<RestoreTaskResult> {
-    const { tasks, random } = this.#context;
-    const { host, order, user, control } = attempt;
-    const id = random.id();
-    this.#open.set(id, attempt);
-    try {
-      const begun = await this.#send(host, { attempt: id, order, user });
-      if ('error' in begun) throw errorFrom(begun.error);
-      const result = await tasks.resultOf(begun.value, (task) => {
-        attempt.onState(task);
-        // It may have ended, or be past its final step. A request that is lost is repeated.
-        if (control.cancellation !== null) void tasks.cancel(task.id).catch(() => undefined);
-      });
-      return result as RestoreTaskResult;
-    } finally {
-      this.#open.delete(id);
-    }
-  }
+  const open = new Map<string, Attempt>();
+  const network = new AnyNetwork<RestoreMessages>(context.peers);
+  network.serve('restore.probe', (sample) => probe(sample), { keepaliveMs });
+  network.serve('restore.begin', (body, { from }) => begin(body, from), {
+    keepaliveMs,
+  });
+  network.serve('restore.created', async (body) => created(body));
 
   /** On one network only, because the request must not be repeated. */
-  async #send(host: HostId, body: Body<'restore.begin'>) {
-    if (host === this.#context.self) return this.#begin(body, host);
-    const peer = this.#network.peers.find((one) => one.isConnected(host));
+  async function send(host: HostId, body: Body<'restore.begin'>) {
+    if (host === self) return begin(body, host);
+    const peer = network.peers.find((one) => one.isConnected(host));
     if (peer === undefined) throw new HoldfastError('unreachable', `${host} does not answer`);
     return peer.ask(host, 'restore.begin', body, silenceTimeoutMs);
   }
 
-  async #probe({ at, repositoryId, backup }: RepositorySample) {
+  async function probe({ at, repositoryId, backup }: RepositorySample) {
     try {
-      const repositories = requireRepositories(this.#context);
+      const repositories = requireRepositories(context);
       const { id } = await repositories.open(at, { create: false });
       if (id !== repositoryId) return { problem: `has another repository at ${at.path}` };
       await repositories.read(at, backup);
@@ -107,26 +70,58 @@ export class Delegation {
     }
   }
 
-  #begin({ attempt, order, user }: Body<'restore.begin'>, from: HostId) {
-    const { self, storage } = this.#context;
+  function begin({ attempt, order, user }: Body<'restore.begin'>, from: HostId) {
     const beforeFill = async (vm: VmId): Promise<void> => {
       const body = { attempt, vm, entries: storage.exportEntries(vm) };
       const isWanted = await (from === self
-        ? this.#created(body)
-        : this.#network.ask(from, 'restore.created', body, silenceTimeoutMs));
+        ? created(body)
+        : network.ask(from, 'restore.created', body, silenceTimeoutMs));
       if (!isWanted) throw new HoldfastError('stopped', `${from} has given this restore up`);
     };
-    return this.#restores.beginHere({ ...order, beforeFill }, user).then(
+    return restores.beginHere({ ...order, beforeFill }, user).then(
       (value) => ({ value }),
       (error: unknown) => ({ error: errorData(error) }),
     );
   }
 
-  #created({ attempt: id, vm, entries }: Body<'restore.created'>): boolean {
-    const attempt = this.#open.get(id);
+  function created({ attempt: id, vm, entries }: Body<'restore.created'>): boolean {
+    const attempt = open.get(id);
     if (attempt === undefined || attempt.control.cancellation !== null) return false;
-    this.#context.storage.importEntries(entries);
+    storage.importEntries(entries);
     attempt.onCreated(vm);
     return true;
   }
+
+  return {
+    /** Why the host cannot restore from the repository, as a clause that follows its name; null if it can. */
+    async problemOf(host: HostId, sample: RepositorySample): Promise<string | null> {
+      try {
+        const { problem } = await (host === self
+          ? probe(sample)
+          : network.ask(host, 'restore.probe', sample, silenceTimeoutMs));
+        return problem;
+      } catch {
+        return 'does not answer';
+      }
+    },
+
+    /** After an error, the VM that `onCreated` has named may still become ready. No other VM can. */
+    async run(attempt: Attempt): Promise<RestoreTaskResult> {
+      const { host, order, user, control } = attempt;
+      const id = random.id();
+      open.set(id, attempt);
+      try {
+        const begun = await send(host, { attempt: id, order, user });
+        if ('error' in begun) throw errorFrom(begun.error);
+        const result = await tasks.resultOf(begun.value, (task) => {
+          attempt.onState(task);
+          // It may have ended, or be past its final step. A request that is lost is repeated.
+          if (control.cancellation !== null) void tasks.cancel(task.id).catch(() => undefined);
+        });
+        return result as RestoreTaskResult;
+      } finally {
+        open.delete(id);
+      }
+    },
+  };
 }

@@ -2,6 +2,7 @@
 
 import type { Losses } from '../../../../model/backup/losses.ts';
 import { asHoldfastError, HoldfastError, isError, withHint } from '../../../../model/errors.ts';
+import { action, advise } from '../../../../model/facts/action.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import type { DeviceSettings } from '../../../../model/passthrough/requests.ts';
 import { unknownProject } from '../../../../model/settings/projects.ts';
@@ -9,15 +10,18 @@ import type { RestoreRequestBody } from '../../../../schema/backup/backups.ts';
 import type { RestoreTaskResult } from '../../../../schema/backup/results.ts';
 import type { Task } from '../../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../../schema/vm/vm-request-check.ts';
+import type { VmView } from '../../../../storage/api/storage.ts';
 import { assertMappingFits, assertPoolMapping } from '../../../cluster/pools/supply.ts';
 import { blockedCards } from '../../../network/cards/changes.ts';
 import type { Remote } from '../../../services/forward/forwarding.ts';
+import { IdentityInUse } from '../../../services/identity/identity.ts';
 import { addressOf, requireRepositories } from '../../../services/repositories/requests.ts';
 import { warnOfNewObjects } from '../../../services/tasks/degraded-warning.ts';
 import type { TaskControl } from '../../../services/tasks/registry.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import { assertFitsOtherRules } from '../../../vms/definition/contradictions.ts';
-import { copyPlacement, type VmCopy } from '../../../vms/definition/copy.ts';
+import type { VmCopy } from '../../../vms/definition/copy.ts';
+import { copyPlacement } from '../../../vms/definition/copy.ts';
 import { checkDraft } from '../../../vms/definition/create.ts';
 import {
   withoutBootImage,
@@ -36,7 +40,6 @@ import {
   unreadNotes,
 } from './inheritance.ts';
 import { assertMayRestoreLive, createLiveVm, startRestoring } from './live.ts';
-import { asLostRace, lostRace } from './lost-race.ts';
 import { reportRestored } from './report.ts';
 import { type RestoreOrder, restoreVm, withFreeIdentity } from './restore-job.ts';
 import { planRestore } from './restore-plan.ts';
@@ -252,4 +255,30 @@ export class NewVmRestores {
       ? startRestoring(context, at, result)
       : reportRestored(context, { at, backup }, result, losses);
   }
+}
+
+function lostRace(name: string, other?: Pick<VmView, 'lifecycle'>): HoldfastError {
+  const isRemoval = other?.lifecycle === 'removing';
+  const text = isRemoval
+    ? `A former VM ${name} is still being removed`
+    : `Another request is already restoring or creating VM ${name}, so this one has restored nothing`;
+  const hint = isRemoval
+    ? 'Try again when it is gone, or give another name with --as.'
+    : advise`Wait for that request; ${action('GET /v1/tasks')} shows its progress. For a second VM, give \`--as NAME --identity new\`.`;
+  return new HoldfastError('name-in-use', text, {
+    hint,
+    subjects: [],
+    details: { kind: 'being-created' },
+  });
+}
+
+/** For `catch`. The loser meets the winner's claim to the identity, or its record. It must not go on under a new identity: of two
+ * VMs with one name, the other one could then be given up after all its data has been copied. */
+function asLostRace({ request: { name } }: VmCopy): (cause: unknown) => never {
+  return (cause) => {
+    const { details, subjects = [] } = asHoldfastError(cause);
+    const isClaimed = cause instanceof IdentityInUse && subjects.some((one) => one.name === name);
+    const isRecorded = details?.kind === 'being-created';
+    throw isClaimed || isRecorded ? lostRace(name) : cause;
+  };
 }

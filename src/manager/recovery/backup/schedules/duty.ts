@@ -78,12 +78,8 @@ export function obstacleOf(context: ScheduleContext, view: VmView): string | nul
 /** For the metrics: the VMs that run here, and the others with backups for which this host is on duty. */
 export function ownBackupAges(context: ScheduleContext): VmAges[] {
   const { self, storage, ha } = context;
-  const running = new Set(
-    ha
-      .hosts()
-      .find(({ host }) => host === self)
-      ?.running.map(({ vm }) => vm),
-  );
+  const own = ha.hosts().find(({ host }) => host === self);
+  const running = new Set(own?.running.map(({ vm }) => vm));
   const temporary = temporaryMarks(storage);
   const isResponsible = responsibility(context);
   const agesOf = backupAges(context);

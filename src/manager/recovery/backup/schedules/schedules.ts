@@ -54,7 +54,7 @@ class Schedules {
     await this.#context.storage.caughtUp();
     if (nameOrId !== undefined) {
       const view = this.#context.views.find(nameOrId);
-      return this.#of(view).map((it) => this.#info(view, it));
+      return this.#of(view).map((it) => infoOf(this.#context, view, it));
     }
     const all = scheduleInfos(this.#context);
     return all.sort((a, b) => compareTexts(a.vmName, b.vmName));
@@ -142,7 +142,7 @@ class Schedules {
       changesOf(recordedValues(removed), null),
     );
     this.#context.emit('backup.scheduleRemoved', text, view, { schedule: name, ...details });
-    return this.#info(view, removed);
+    return infoOf(this.#context, view, removed);
   }
 
   async #find(nameOrId: string): Promise<VmView> {
@@ -158,15 +158,11 @@ class Schedules {
   ): Promise<ScheduleInfo> {
     let result!: Schedule;
     await changeSchedule(this.#context, view.vm, name, (...now) => (result = edit(...now)));
-    return this.#info(view, result);
+    return infoOf(this.#context, view, result);
   }
 
   #of({ vm }: VmView): Schedule[] {
     return ownSchedules(this.#context, [vm]).map(({ schedule }) => schedule);
-  }
-
-  #info(view: VmView, schedule: Schedule): ScheduleInfo {
-    return infoOf(this.#context, view, schedule);
   }
 }
 

@@ -27,10 +27,8 @@ export function checkSettings(
     throw refused('repository', `with the key file, the paths exceed ${maxPathBytes} bytes`);
   }
   checkCopySettings(context, settings);
-  for (const check of [verify, test]) {
-    if (check === undefined) continue;
-    parseCalendar(check);
-  }
+  if (verify !== undefined) parseCalendar(verify);
+  if (test !== undefined) parseCalendar(test);
 }
 
 /** Call this when a schedule or job that exists gets new settings, unless the request allows plain backups. */

@@ -14,7 +14,6 @@ import type { CloneResult } from '../../../../schema/vm/clone.ts';
 import type { VmView } from '../../../../storage/api/storage.ts';
 import { testNotes } from '../../../cluster/pools/supply.ts';
 import { refused } from '../../../refused.ts';
-import type { DefinedTask } from '../../../services/dispatch/definition.ts';
 import type { TemporaryMark } from '../../../services/records/temporary.ts';
 import type { ManagerContext } from '../../../shared-context.ts';
 import { CloneJob } from '../../../vms/clone/clone-job.ts';
@@ -35,71 +34,34 @@ type CopyOrder = {
   readonly testNetwork?: string;
 };
 
-export class StandbyTests {
-  readonly #context: ManagerContext;
-  readonly #temporaryVms: TemporaryVms;
-  readonly #copy: DefinedTask<CopyOrder, CloneResult>;
+export function createStandbyTests(context: ManagerContext, temporaryVms: TemporaryVms) {
+  const { storage, self, views, timings } = context;
+  const copy = context.dispatcher.define<CopyOrder, CloneResult>({
+    kind: 'standby.copy',
+    message: 'manager.copyStandby',
+    whileOff: 'lockHolder',
+    endsWithDaemon: true,
+    describe: ({ name }) => ({
+      title: `Copy standby VM ${name} for a test`,
+      cancelRole: 'admin',
+    }),
+    work(view, { snapshot, mark, bridge, testNetwork }, task) {
+      const name = `test-${view.name.slice(0, 40)}-${context.random.id().slice(0, 6)}`;
+      const options = { name, ...(bridge && { bridge }) };
+      const plan = (source: CopySource): VmCopy => {
+        const copy =
+          testNetwork !== undefined && source.spec.nics?.some(isBridged)
+            ? planCopy(context, 'networkTest', source, { name, testNetwork })
+            : planCopy(context, bridge ? 'bridgedTest' : 'test', source, options);
+        return asTemporary(copy, mark);
+      };
+      return new CloneJob(context, { name, snapshot, keepTpm: true, full: true }, task, plan).run(
+        view,
+      );
+    },
+  });
 
-  constructor(context: ManagerContext, temporaryVms: TemporaryVms) {
-    this.#context = context;
-    this.#temporaryVms = temporaryVms;
-    this.#copy = context.dispatcher.define({
-      kind: 'standby.copy',
-      message: 'manager.copyStandby',
-      whileOff: 'lockHolder',
-      endsWithDaemon: true,
-      describe: ({ name }) => ({
-        title: `Copy standby VM ${name} for a test`,
-        cancelRole: 'admin',
-      }),
-      work(view, { snapshot, mark, bridge, testNetwork }, task) {
-        const name = `test-${view.name.slice(0, 40)}-${context.random.id().slice(0, 6)}`;
-        const options = { name, ...(bridge && { bridge }) };
-        const plan = (source: CopySource): VmCopy => {
-          const copy =
-            testNetwork !== undefined && source.spec.nics?.some(isBridged)
-              ? planCopy(context, 'networkTest', source, { name, testNetwork })
-              : planCopy(context, bridge ? 'bridgedTest' : 'test', source, options);
-          return asTemporary(copy, mark);
-        };
-        return new CloneJob(context, { name, snapshot, keepTpm: true, full: true }, task, plan).run(
-          view,
-        );
-      },
-    });
-  }
-
-  async start(request: StandbyTestRequest, user: string | null): Promise<Task<Outcomes>> {
-    const context = this.#context;
-    const views = await selected(context, request);
-    for (const { spec } of views) standbyOf(spec);
-    const { bridge, privateNetwork = false, holdMs } = request;
-    if (privateNetwork && bridge !== undefined)
-      throw refused('bridge', 'it excludes privateNetwork');
-    if (bridge !== undefined) this.#assertUnused(bridge);
-    const order = { ...request, ...(privateNetwork && { testNetwork: context.random.id() }) };
-    const spec = { kind: 'standby.test', title: titleOf('Test the failover of', views), user };
-    return context.tasks.begin(spec, (task) =>
-      this.#temporaryVms.during(task, async () => {
-        const group = new Group(context, task, views);
-        const outcomes = await group.run((view, report) => this.#test(group, view, order, report));
-        for (const { vm, name, backup, elapsedMs, error } of outcomes.vms) {
-          const text = `Standby VM ${name} has ${error ? `failed its test: ${error.message}` : 'passed its test'}`;
-          context.emit(
-            error ? 'standby.testFailed' : 'standby.tested',
-            text,
-            { vm: vm as VmId, name },
-            { backup, elapsedMs },
-          );
-        }
-        await this.#temporaryVms.hold(task, outcomes, holdMs);
-        return outcomes;
-      }),
-    );
-  }
-
-  #assertUnused(bridge: string): void {
-    const { storage } = this.#context;
+  function assertUnused(bridge: string): void {
     for (const { name, spec, activeSpec } of storage
       .vmIds()
       .flatMap((vm) => storage.vm(vm) ?? [])) {
@@ -109,13 +71,12 @@ export class StandbyTests {
     }
   }
 
-  async #test(
+  async function testOne(
     group: Group,
     view: VmView,
     request: StandbyTestRequest & Pick<CopyOrder, 'testNetwork'>,
     report: Report,
   ): Promise<void> {
-    const { self, storage, views, timings } = this.#context;
     const { bridge = null, timeoutMs = defaultTimeoutMs, testNetwork } = request;
     const { vm } = await group.limited(() => {
       const points = recoveryPoints(views.find(view.vm).spec).filter(
@@ -129,7 +90,7 @@ export class StandbyTests {
       group.step(`Copying ${view.name}`);
       const mark = { host: self, task: group.task.id };
       return group.follow(
-        this.#copy.startHere(view.vm, {
+        copy.startHere(view.vm, {
           snapshot: point.snapshot,
           mark,
           bridge,
@@ -139,7 +100,37 @@ export class StandbyTests {
     });
     report.notes.push(...testNotes(view.spec));
     await group.until(() => storage.vm(vm)?.lifecycle === 'ready', timings.changeTimeoutMs);
-    const bootMs = await this.#temporaryVms.bootInOrder(vm, group, view, timeoutMs);
-    report.notes.push(...this.#temporaryVms.bootNotes(vm, bootMs, view.spec.checks));
+    const bootMs = await temporaryVms.bootInOrder(vm, group, view, timeoutMs);
+    report.notes.push(...temporaryVms.bootNotes(vm, bootMs, view.spec.checks));
   }
+
+  return {
+    async start(request: StandbyTestRequest, user: string | null): Promise<Task<Outcomes>> {
+      const views = await selected(context, request);
+      for (const { spec } of views) standbyOf(spec);
+      const { bridge, privateNetwork = false, holdMs } = request;
+      if (privateNetwork && bridge !== undefined)
+        throw refused('bridge', 'it excludes privateNetwork');
+      if (bridge !== undefined) assertUnused(bridge);
+      const order = { ...request, ...(privateNetwork && { testNetwork: context.random.id() }) };
+      const spec = { kind: 'standby.test', title: titleOf('Test the failover of', views), user };
+      return context.tasks.begin(spec, (task) =>
+        temporaryVms.during(task, async () => {
+          const group = new Group(context, task, views);
+          const outcomes = await group.run((view, report) => testOne(group, view, order, report));
+          for (const { vm, name, backup, elapsedMs, error } of outcomes.vms) {
+            const text = `Standby VM ${name} has ${error ? `failed its test: ${error.message}` : 'passed its test'}`;
+            context.emit(
+              error ? 'standby.testFailed' : 'standby.tested',
+              text,
+              { vm: vm as VmId, name },
+              { backup, elapsedMs },
+            );
+          }
+          await temporaryVms.hold(task, outcomes, holdMs);
+          return outcomes;
+        }),
+      );
+    },
+  };
 }
