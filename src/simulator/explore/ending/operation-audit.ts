@@ -50,7 +50,7 @@ export class OperationAudit implements Observer {
       for (const tag of this.#tags.get(vm) ?? []) {
         if (spec.tags?.includes(tag) !== true) problems.push(`${name} has lost its tag ${tag}`);
       }
-      if (!isSuspendedByUser(spec) || !hasPlace(vm)) continue;
+      if (record.binned !== undefined || !isSuspendedByUser(spec) || !hasPlace(vm)) continue;
       problems.push(`${name} does not resume`);
       void ask(
         world,
