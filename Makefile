@@ -13,7 +13,7 @@ BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo manual package iso apt-repository check test bench lint format golden examples reference screenshots clean
 .PHONY: explore failure-matrix fuzz soak planted-bugs release-check rotation test-affected crash-test packages minio tofu terraform guest debian-image package-root
-.PHONY: test-rest test-long test-qemu test-ceph-trixie list-tests quick-files ansible-root kvm-root shared-disks-root
+.PHONY: test-rest test-long test-qemu test-ceph-trixie list-tests ansible-root kvm-root shared-disks-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -51,9 +51,6 @@ test-rest: node_modules/.stamp ## the tests that .ci/run adds to `make test`
 
 list-tests: node_modules/.stamp ## list the files of `make test`; TIER=rest, TIER=long
 	@$(NODE) scripts/list-tests.ts $(or $(TIER),test)
-
-quick-files: node_modules/.stamp ## select the cheap test files for `make test`, by the times of the last .ci/run
-	@$(NODE) scripts/quick-files.ts
 
 bench: bench-$(or $(SUITE),NAME) ## run a benchmark: SUITE=storage, or `make bench-storage`; its options go in ARGS
 

@@ -3,12 +3,8 @@
 import { relative } from 'node:path';
 import type { Reporter, TestModule } from 'vitest/node';
 
-const listedRow = /^ *([\d.]+) s +[\d.]+ s {2}(.*)\n/gm;
+const listedRow = /^ *[\d.]+ s +[\d.]+ s {2}.*\n/gm;
 const heading = '       CPU   elapsed';
-
-/** Reads the list back from a log. */
-export const cpuSecondsIn = (log: string): [file: string, seconds: number][] =>
-  [...log.matchAll(listedRow)].map(([, seconds, file = '']) => [file, Number(seconds)]);
 
 export const withoutCpuTimes = (log: string): string =>
   log.replace(listedRow, '').replace(`${heading}\n`, '');

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { machineTests } from '../scripts/test-groups.ts';
-import { dependsOnSeeds, needsNoPackage, testFiles, tierOf } from '../scripts/tiers/files.ts';
+import { dependsOnSeeds, testFiles, tierOf } from '../scripts/tiers/files.ts';
 import { filesOfSuites, firstTier } from '../scripts/tiers/table.ts';
 
 const files = testFiles();
@@ -31,12 +31,6 @@ test.each([
   ['src/storage/new.test.ts', '// Slow.\n// @longRun\n', 'long'],
 ])('the new file %s with %j is in the tier %s', (file, text, tier) => {
   expect(tierOf(file, text)).toBe(tier);
-});
-
-test('a quick file stays out of `make test` if it may need further packages', () => {
-  expect(needsNoPackage('test/machine/cli/new.test.ts', '')).toBe(true);
-  expect(needsNoPackage('test/machine/cli/new.test.ts', "from 'node:child_process'")).toBe(false);
-  expect(needsNoPackage('test/machine/qemu/new.test.ts', '')).toBe(false);
 });
 
 test('a file depends on the seeds through its fixtures, too', () => {

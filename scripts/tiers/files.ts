@@ -9,12 +9,10 @@ import { filesOfSuites, firstTier } from './table.ts';
 export type FileTier = 'test' | 'rest' | 'long' | 'suite';
 export type Project = 'virtual' | 'machine*' | 'e2e';
 
-export const quickFilesPath = 'scripts/tiers/quick-files.txt';
 /** Holds the output and the CPU times of each step of `make test` and `make test-rest`. */
 export const logFolder = 'build/test-logs';
 
 const read = (file: string): string => readFileSync(file, 'utf8');
-const quickFiles = new Set(read(quickFilesPath).split('\n'));
 
 export function testFiles(): string[] {
   return ['src', 'test', 'web'].flatMap((folder) =>
@@ -30,22 +28,11 @@ export function projectOf(file: string): Project {
   return machineTests.some((folder) => file.startsWith(folder)) ? 'machine*' : 'virtual';
 }
 
-export const isInFirstTier = (file: string): boolean =>
-  firstTier.some((pattern) => pattern.test(file));
-
-/** Tests on a simulated cluster need no Debian package beyond those of `make test`, unless they start other programs. */
-export function needsNoPackage(file: string, text = read(file)): boolean {
-  if (projectOf(file) === 'virtual') return true;
-  const isSimulated = /^test\/machine\/(cli\/(?!import\/|setup\/)|terraform\/)/.test(file);
-  return isSimulated && !/child_process|support\/(import\/|guests)/.test(text);
-}
-
 /** A line `// @longRun`, or `// @coveredBy PATH` with a quicker test of the same behaviour, keeps a file out of CI. */
 export function tierOf(file: string, text = read(file)): FileTier {
   if (filesOfSuites.some((path) => file.startsWith(path))) return 'suite';
   if (/^\/\/ @(coveredBy|longRun)\b/m.test(text)) return 'long';
-  const isQuick = quickFiles.has(file) && needsNoPackage(file, text);
-  return isQuick || isInFirstTier(file) ? 'test' : 'rest';
+  return firstTier.some((pattern) => pattern.test(file)) ? 'test' : 'rest';
 }
 
 export const filesOf = (tier: FileTier): string[] =>

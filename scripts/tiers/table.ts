@@ -3,7 +3,7 @@
 
 import type { Entry, Suite } from './suite.ts';
 
-/** The files of `make test`, beside those in quick-files.txt. They may use only the packages `quick` of scripts/setup.sh. */
+/** The files of `make test`. They may use only the packages `quick` of scripts/setup.sh. */
 export const firstTier = [
   /^(src|web)\//,
   /^test\/[^/]*$/,
