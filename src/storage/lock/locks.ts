@@ -133,6 +133,7 @@ export class Locks {
     vm: VmId,
     wanted: LockOptions = {},
     assert: (record: NamespaceRecord) => void = assertReady,
+    mayRetry = wanted.use !== 'repair',
   ): Promise<Epoch> {
     const { log, probe, directory, records, holder } = this.#options;
     this.#options.takeovers.cancel(vm);
@@ -176,10 +177,14 @@ export class Locks {
     } catch (error) {
       // Whether or not the record names this host now, nothing of the VM runs here.
       if (isProposed) holder.drop(vm);
-      throw error;
+      const isOvertaken = isProposed && mayRetry && isError(error, 'lock-held');
+      const status = isOvertaken ? await this.status(vm).catch(() => null) : null;
+      if (status?.use !== 'repair') throw error;
     } finally {
       this.#busy.delete(vm);
     }
+    // A repair has taken the lock since this host found it free, and gives it up on request.
+    return this.lock(vm, wanted, assert, false);
   }
 
   prepareTakeover(vm: VmId): void {

@@ -1,6 +1,6 @@
 // Making and removing VMs on a small cluster: whatever fails on the way, nothing is left half-created.
 
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { isLongRun } from '../../../test/support/effort.ts';
 import { LeaseWorld } from '../../../test/support/lease-world.ts';
 import { h1, h2, h3, h4, h5 } from '../../../test/support/numbered-hosts.ts';
@@ -10,6 +10,7 @@ import type { VmId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { DiskError } from '../../ports/disk.ts';
+import { Locks } from '../lock/locks.ts';
 
 const MiB = 2 ** 20;
 let world: LeaseWorld;
@@ -353,3 +354,28 @@ describe('removing a VM', () => {
     expect(files()).toEqual([]);
   });
 });
+
+it.each([
+  ['repair', 'taken'],
+  ['serve', 'lock-held'],
+] as const)(
+  'a lock that a rival takes to %s just after it was free is %s',
+  async (use, outcome) => {
+    await clusterOf(3, 'overtaken');
+    const vm = await world.clock.wait(store(1).createVm(spec('web', 1)));
+    await world.clock.run(1000);
+    const free = await world.clock.wait(store(2).lockStatus(vm));
+    const epoch = await world.clock.wait(store(1).lock(vm, { use }));
+    const status = vi.spyOn(Locks.prototype, 'status').mockResolvedValueOnce(free);
+    onTestFinished(() => status.mockRestore());
+    const taking = store(2)
+      .lock(vm, { use: 'serve' })
+      .then(
+        () => 'taken',
+        ({ code }) => code,
+      );
+    await world.clock.run(500);
+    await world.clock.wait(store(1).unlock(vm, epoch));
+    expect(await world.clock.wait(taking)).toBe(outcome);
+  },
+);
