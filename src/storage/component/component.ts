@@ -31,6 +31,7 @@ import { recheck } from './proof/recheck.ts';
 import { CacheWindow } from './scrub/cache-window.ts';
 import type { ComponentSyncs } from './syncs.ts';
 import type { Summary } from './table/summary.ts';
+import type { WriteBack } from './write-back.ts';
 import { type WriteDone, WritePath } from './write-path.ts';
 import { WritesUnderWay } from './writes-under-way.ts';
 
@@ -235,9 +236,9 @@ export class OpenComponent {
     );
   }
 
-  /** Calls `start` when so little is unsynced that a write may begin; see `WriteBack`. */
-  admitWrite(isRepair: boolean, bytes: number, start: () => void): void {
-    this.syncs.writeBack.admit(isRepair, bytes, start);
+  /** Says when so little is unsynced that a write may begin. */
+  get writeBack(): Pick<WriteBack, 'admit' | 'isNarrow'> {
+    return this.syncs.writeBack;
   }
 
   /** No two requests of a writer may touch the same block at once, unless both read. */

@@ -31,6 +31,7 @@ import {
   type WriteComponent,
   type ZeroComponent,
 } from '../block/messages.ts';
+import { isLarge } from '../block/stream-window.ts';
 import type { OpenComponent } from './component.ts';
 import { componentError } from './errors.ts';
 import type { OpenComponents } from './open-components.ts';
@@ -53,6 +54,8 @@ export class ComponentServer {
   private readonly options: ServerOptions;
   private readonly self: HostId;
   private readonly responder: Responder;
+  /** The components to which a guest has made a small write since its last flush. */
+  private readonly uncommitted = new WeakSet<OpenComponent>();
 
   constructor(options: ServerOptions) {
     this.options = options;
@@ -179,12 +182,17 @@ export class ComponentServer {
     reply: TypedReply<number | null>,
   ): void {
     const { token, offset, fua, badBytes, entry } = request;
+    const { scheduler } = this.options;
     this.inTurn(request, 'write', bytes.length, reply, (component, ended, disk) => {
+      if (request.isRepair !== true && !isLarge(bytes.length)) {
+        if (fua) scheduler.queuesOf(disk).committing();
+        else this.uncommitted.add(component);
+      }
       const done: Done = (error) => {
         ended(error === null);
         if (error !== null) return reply.fail(error);
         releaseBuffer(bytes);
-        reply.ok(this.options.scheduler.windowBytes(disk));
+        reply.ok(scheduler.windowBytes(disk, bytes.length));
       };
       if (fua) component.noteVersions(token, request);
       if (badBytes === undefined) return component.write(token, offset, bytes, fua, done);
@@ -216,7 +224,9 @@ export class ComponentServer {
     const { scheduler, pool, open } = this.options;
     const component = this.usable(request.component, reply);
     if (component === null) return;
-    const ended = scheduler.began(pool.holding(request.component).disk, reply.working);
+    const { disk } = pool.holding(request.component);
+    if (this.uncommitted.delete(component)) scheduler.queuesOf(disk).committing();
+    const ended = scheduler.began(disk, reply.working);
     const flushed: Done = (error) => {
       ended(error === null);
       if (error !== null) return reply.fail(error);
@@ -238,7 +248,8 @@ export class ComponentServer {
   ): void {
     const queuedFor = this.usable(id, reply);
     if (queuedFor === null) return;
-    const { disk } = this.options.pool.holding(id);
+    const { scheduler, pool } = this.options;
+    const { disk } = pool.holding(id);
     const flow = isRepair === true ? repairFlow : queuedFor;
     const begin = (ended: Ended): void => {
       const component = this.usable(id, reply);
@@ -253,10 +264,11 @@ export class ComponentServer {
     };
     const admit = (ended: Ended): void => {
       const component = kind === 'write' ? this.options.open.get(id) : undefined;
-      if (component === undefined) begin(ended);
-      else component.admitWrite(isRepair === true, bytes, () => begin(ended));
+      if (component === undefined) return begin(ended);
+      component.writeBack.isNarrow = scheduler.queuesOf(disk).hasCommits;
+      component.writeBack.admit(isRepair === true, bytes, () => begin(ended));
     };
-    this.options.scheduler.enqueue(disk, flow, kind, bytes, reply.working, admit, sharePercent);
+    scheduler.enqueue(disk, flow, kind, bytes, reply.working, admit, sharePercent);
   }
 
   private reserve({ component: id, fence, ...growth }: ReserveComponent, reply: Reply): void {

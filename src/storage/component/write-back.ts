@@ -4,6 +4,7 @@
 // the device waits behind more than a few MiB of them. docs/internals/protocols/disk.md, "Unsynced writes".
 
 import { limits } from '../../model/limits.ts';
+import { isLarge, StreamWindow } from '../block/stream-window.ts';
 import type { ReadTimeout } from './block-reads.ts';
 
 const mebibyte = 1024 * 1024;
@@ -24,12 +25,11 @@ const targetPart = 1 / 4;
 const maxGrowth = 8;
 /** Writes wait while so many batches are unsynced. Copies wait first, which leaves room for the guest. */
 const maxBatches = { repair: 1.5, small: 2, large: 2 };
-/** A *burst* is so many bytes of large writes, and begins a write-back: 4 MiB. */
-const burstBytes = (): number => 4 * limits.regionBytes;
-/** Writes wait while so many bursts are not written back. A guest's small writes pass its large ones. */
+/** A *burst* is so many bytes of large writes, and begins a write-back: 4 MiB, unless the window is narrow. */
+const maxBurstBytes = (): number => 4 * limits.regionBytes;
+/** Writes wait while so many bursts are not written back. A guest's small writes pass its large ones. They gain
+ * from staying in the cache, where they merge and are overwritten. */
 const maxBursts = { repair: 1.5, small: Number.POSITIVE_INFINITY, large: 2 };
-/** From 64 KiB on. Smaller writes gain from staying in the cache, where they merge and are overwritten. */
-const isLarge = (bytes: number): boolean => bytes >= limits.regionBytes / 16;
 
 type WriteKind = keyof typeof maxBatches;
 
@@ -41,6 +41,9 @@ interface Background {
 }
 
 export class WriteBack {
+  /** Some guest on the device flushes small writes, so bursts are as small as keep the drive busy. */
+  isNarrow = false;
+  readonly #narrowBurst = new StreamWindow(maxBurstBytes());
   readonly #timeout: ReadTimeout | null;
   readonly #background: Background;
   #batch: Amount;
@@ -137,10 +140,14 @@ export class WriteBack {
     this.#update();
   }
 
+  get #burstBytes(): number {
+    return this.isNarrow ? this.#narrowBurst.bytes : maxBurstBytes();
+  }
+
   #hasRoom(kind: WriteKind): boolean {
     if (this.#isClosed) return true;
     const { inFlight, dirty, leaving } = this.#large;
-    if (inFlight + dirty + leaving >= maxBursts[kind] * burstBytes()) return false;
+    if (inFlight + dirty + leaving >= maxBursts[kind] * this.#burstBytes) return false;
     const bytes = this.#bytesInFlight + this.#bytes + this.#syncing.bytes;
     const places = this.#places.size + this.#syncing.places;
     const most = maxBatches[kind];
@@ -153,7 +160,7 @@ export class WriteBack {
     if (this.#isSyncing || this.#isClosed) return;
     // If writes wait although no batch or burst is full, then running calls are the cause, and their end calls this again.
     if (this.#bytes >= this.#batch.bytes || this.#places.size >= this.#batch.places) this.#sync();
-    else if (this.#large.dirty >= burstBytes() && this.#large.leaving === 0) this.#writeBack();
+    else if (this.#large.dirty >= this.#burstBytes && this.#large.leaving === 0) this.#writeBack();
   }
 
   #sync(): void {
@@ -167,7 +174,9 @@ export class WriteBack {
   #writeBack(): void {
     const left = this.#leaving();
     this.#background.writeBack(() => {
-      this.#writeBackMs += left();
+      const tookMs = left();
+      this.#writeBackMs += tookMs;
+      if (this.isNarrow) this.#narrowBurst.took(this.#narrowBurst.bytes, tookMs, true);
       this.#update();
     });
   }

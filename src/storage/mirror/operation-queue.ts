@@ -2,15 +2,17 @@
 // Writes in flight never overlap, so resending is idempotent.
 
 import type { HoldfastError } from '../../model/errors.ts';
-import type { Timings } from '../../model/limits.ts';
+import { inBlocks, type Timings } from '../../model/limits.ts';
 import { LinkedList, type ListNode } from '../../model/primitives/linked-list.ts';
 import type { Component } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ComponentMessages } from '../block/messages.ts';
+import { sliceBytes } from '../block/stream-window.ts';
 import type { Durability } from './durability.ts';
 import { isRefusal } from './replica-errors.ts';
 import { SendWindow } from './send-window.ts';
+import { toAll } from './to-all.ts';
 
 type OperationType = 'component.write' | 'component.zero' | 'component.flush';
 
@@ -77,6 +79,34 @@ export class OperationQueue {
     return this.outstanding.removeAll();
   }
 
+  /** Submits a write of plain data. In a narrow window it is cut into equal slices, no two of which share a block. */
+  write(
+    fields: FieldsOf<'component.write'>,
+    bytes: Uint8Array,
+    done: () => void,
+    refused: Operation['refused'],
+  ): void {
+    const { offset, fua } = fields;
+    const count = Math.ceil(bytes.length / sliceBytes());
+    // Each slice of a FUA write would need its own sync.
+    if (count < 2 || fua || !this.window.isNarrow)
+      return this.submit('component.write', fields, bytes, fua, 0, done, refused);
+    const startOf = (slice: number): number =>
+      slice === 0 ? 0 : inBlocks(offset + (slice * bytes.length) / count) - offset;
+    let outcome = done;
+    const submitSlice = (slice: number, landed: () => void): void => {
+      const from = startOf(slice);
+      const part = bytes.subarray(from, startOf(slice + 1));
+      const sliceRefused = (): void => {
+        outcome = refused ?? done;
+        landed();
+      };
+      const at = { ...fields, offset: offset + from };
+      this.submit('component.write', at, part, false, 0, landed, refused && sliceRefused);
+    };
+    toAll([...Array(count).keys()], submitSlice, () => outcome());
+  }
+
   submit<Type extends OperationType>(
     type: Type,
     fields: FieldsOf<Type>,
@@ -117,7 +147,8 @@ export class OperationQueue {
       operation.bytes,
       timings.componentTimeoutMs,
       (error, answer) => {
-        if (error === null && operation.type === 'component.write') this.window.resize(answer);
+        if (error === null && operation.type === 'component.write')
+          this.window.acknowledged(operation, answer, clock.now() - sentAtMs);
         this.window.answered(operation);
         if (this.link.hasEnded() || !this.outstanding.has(operation)) return;
         if (error !== null) {

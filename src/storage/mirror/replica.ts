@@ -391,7 +391,7 @@ export class Replica {
     if (fua && this.#facts.isCatchingUp)
       return this.write(offset, bytes, false, this.lateFua(done), refused);
     const fields = fua ? { offset, fua, ...this.stamp() } : { offset, fua };
-    this.queue.submit('component.write', fields, bytes, fua, 0, done, refused);
+    this.queue.write(fields, bytes, done, refused);
   }
 
   /** Writes bytes or zeros for a resync or reconciliation. The replica may be the last one by now, and nothing waits for
@@ -413,7 +413,7 @@ export class Replica {
         done,
         done,
       );
-    } else this.queue.submit('component.write', fields, content, false, 0, done, done);
+    } else this.queue.write(fields, content, done, done);
   }
 
   /** Completes a FUA write that was sent without FUA. The replica may have had its last flush of the resync meanwhile. */

@@ -17,13 +17,15 @@ export interface Contention {
   /** The numbers of congested queues. */
   readonly guestQueues: number;
   readonly repairQueues: number;
+  /** A guest has lately flushed small writes. */
+  readonly hasCommits: boolean;
 }
 
-const none: Contention = { share: 0, guestQueues: 0, repairQueues: 0 };
+const none: Contention = { share: 0, guestQueues: 0, repairQueues: 0, hasCommits: false };
 /** No writer can take the whole device. */
 const maxShare = 0.9;
-/** A share lasts this long after its last request. */
-const shareLifeMs = 1000;
+/** A share lasts this long after its last request, and so does the effect of a commit. */
+const lifeMs = 1000;
 
 export class DeviceQueues {
   readonly guests: Queues;
@@ -33,6 +35,7 @@ export class DeviceQueues {
   readonly #clock: Clock;
   #share = 0;
   #askedAtMs = 0;
+  #committedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock, targetMs: number) {
     const queues = (isRepair: boolean): Queues => {
@@ -52,16 +55,31 @@ export class DeviceQueues {
     return this.#repairs[kind];
   }
 
+  /** A guest flushes small writes. */
+  committing(): void {
+    this.#committedAtMs = this.#clock.now();
+  }
+
+  /** See `Contention.hasCommits`. It covers all threads. */
+  get hasCommits(): boolean {
+    return this.others.hasCommits || this.#hasOwnCommits;
+  }
+
+  get #hasOwnCommits(): boolean {
+    return this.#clock.now() - this.#committedAtMs <= lifeMs;
+  }
+
   contention(): Contention {
     return {
       share: this.#ownShare(),
       guestQueues: congested(this.guests),
       repairQueues: congested(this.#repairs),
+      hasCommits: this.#hasOwnCommits,
     };
   }
 
   #ownShare(): number {
-    if (this.#share > 0 && this.#clock.now() - this.#askedAtMs > shareLifeMs) this.#share = 0;
+    if (this.#share > 0 && this.#clock.now() - this.#askedAtMs > lifeMs) this.#share = 0;
     return this.#share;
   }
 
@@ -79,6 +97,7 @@ export function sumOfContention(all: readonly Contention[]): Contention {
       share: Math.max(sum.share, one.share),
       guestQueues: sum.guestQueues + one.guestQueues,
       repairQueues: sum.repairQueues + one.repairQueues,
+      hasCommits: sum.hasCommits || one.hasCommits,
     }),
     none,
   );

@@ -3,6 +3,7 @@
 
 import type { Clock } from '../../../ports/clock.ts';
 import type { LocalDisk } from '../../../ports/disk.ts';
+import { isLarge, sliceBytes } from '../../block/stream-window.ts';
 import { DeviceQueues, type RequestKind } from './device-queues.ts';
 import { costOf } from './fair-queue.ts';
 import { Keepalives } from './keepalives.ts';
@@ -72,9 +73,11 @@ export class DeviceScheduler {
     return (isDone) => this.keepalives.ended(request, isDone ? 1 : 0);
   }
 
-  /** The data that the writer of one component may have unanswered. Null: there is no limit. */
-  windowBytes(disk: LocalDisk): number | null {
-    const components = this.queuesOf(disk).guests.write.activeComponents * this.threads;
+  /** The data that the writer of one component may have unanswered, in writes like one of `bytes`. Null: there is no limit. */
+  windowBytes(disk: LocalDisk, bytes = 0): number | null {
+    const queues = this.queuesOf(disk);
+    if (isLarge(bytes) && queues.hasCommits) return sliceBytes();
+    const components = queues.guests.write.activeComponents * this.threads;
     return components > maxUnboundedComponents ? Math.floor(maxQueuedBytes / components) : null;
   }
 
