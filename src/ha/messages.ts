@@ -42,6 +42,8 @@ export interface HaMessages {
   'ha.canReach': Message<ReachQuestion, ReachQuestion>;
   /** Why a start on the receiver would find no proof that the VM's former guests are fenced; null if it would. */
   'ha.writers': Message<LockQuestion, WriterObstacle | null>;
+  /** Fails if the receiver lacks something other than room or that proof for a start of the VM. */
+  'ha.checkStart': Message<LockQuestion, null>;
   /** A failure carries the runner's error code. */
   'ha.start': Message<StartOrder, { readonly epoch: Epoch }>;
   /** One way: launches a prestarted guest and keeps it for this time, or with 0 discards it. `isFar`: the VM's quorum needs a

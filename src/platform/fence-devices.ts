@@ -9,12 +9,17 @@ const maxComplaintLength = 300;
 
 export const fenceDevices: FenceDevices = {
   power: (agent) => run(agent, 'status'),
-  async switchOff(agent) {
-    if ((await run(agent, 'off')) !== 'off') throw new Error(`${agent.agent} reports power on`);
+  async switchOff(agent, signal) {
+    if ((await run(agent, 'off', signal)) !== 'off')
+      throw new Error(`${agent.agent} reports power on`);
   },
 };
 
-async function run(agent: FenceAgent, action: 'status' | 'off'): Promise<'on' | 'off'> {
+async function run(
+  agent: FenceAgent,
+  action: 'status' | 'off',
+  signal?: AbortSignal,
+): Promise<'on' | 'off'> {
   // The setting may come from a file or from another release.
   const problem = fenceAgentProblem(agent);
   if (problem !== null) throw new Error(problem);
@@ -25,6 +30,9 @@ async function run(agent: FenceAgent, action: 'status' | 'off'): Promise<'on' | 
     input: lines.join(''),
     env: { ...env, PYTHONWARNINGS: 'ignore' },
     timeoutMs: fenceTimings.runMs[action],
+    ...(signal && { signal }),
+    // fence_redfish waits for its controller without a limit, and would then switch off a host that is back.
+    endsWithCaller: true,
   }).then(
     (stdout) => ({ stdout, said: 'it reports no power state' }),
     // `status` exits with 2 for "off", which is also the code for bad arguments. So the output decides.

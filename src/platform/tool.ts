@@ -12,9 +12,13 @@ export interface ToolOptions {
   readonly timeoutMs?: number;
   readonly input?: string;
   readonly signal?: AbortSignal;
+  /** The program is killed if this process dies. */
+  readonly endsWithCaller?: boolean;
 }
 
 const defaultTimeoutMs = 10_000;
+/** How `setpriv` exits if it cannot find the program. */
+const notFoundStatus = 127;
 const maxOutputBytes = 64 * 1024 * 1024;
 /** Debian leaves these out of the PATH of users other than root. */
 const systemPath = '/usr/sbin:/sbin';
@@ -39,7 +43,7 @@ export function runTool(...call: Parameters<typeof toolBytes>): Promise<string> 
 export async function toolBytes(
   program: string,
   args: readonly string[],
-  { cwd, env, input, signal, timeoutMs = defaultTimeoutMs }: ToolOptions = {},
+  { cwd, env, input, signal, endsWithCaller, timeoutMs = defaultTimeoutMs }: ToolOptions = {},
 ): Promise<Buffer> {
   const options = { cwd, env: { ...toolEnvironment(), ...env }, encoding: 'buffer' } as const;
   const limits = {
@@ -49,13 +53,17 @@ export async function toolBytes(
     maxBuffer: maxOutputBytes,
   } as const;
   try {
-    const running = promisify(execFile)(program, args, { ...options, ...limits });
+    const [file, argv] = endsWithCaller
+      ? ['setpriv', ['--pdeathsig', 'KILL', '--', program, ...args]]
+      : [program, args];
+    const running = promisify(execFile)(file, argv, { ...options, ...limits });
     // A program that ends early says why.
     if (input !== undefined) running.child.stdin?.on('error', () => {}).end(input);
     return (await running).stdout;
   } catch (cause) {
     const { code, killed, message, stdout = '', stderr = '' } = cause as ExecFileException;
-    const [isMissing, install] = [code === 'ENOENT', installCommand([program])];
+    const isMissing = code === (endsWithCaller ? notFoundStatus : 'ENOENT');
+    const install = installCommand([program]);
     let said = String(stderr).trim().replaceAll('\n', '; ') || message;
     if (killed && code === null) said = `it did not finish within ${timeoutMs / 1000} s`;
     if (isMissing) said = `it is not installed${install === '' ? '' : ` (${install})`}`;

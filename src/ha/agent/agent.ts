@@ -5,6 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { TypedPeer, TypedReply } from '../../peer/typed-peer.ts';
+import type { VmView } from '../../storage/api/storage.ts';
 import type { HaContext } from '../context.ts';
 import type { HaMessages } from '../messages.ts';
 import type { VmAccess } from '../view/vm-access.ts';
@@ -50,10 +51,17 @@ export function serveMasterRequests(options: AgentOptions): void {
     else void runner.prestartedGuests?.discard(vm);
   });
 
-  forMaster('ha.writers', async ({ vm }) => {
+  function viewOf(vm: VmId): VmView {
     const view = storage.vm(vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
-    return (await runner.writerObstacle?.(view)) ?? null;
+    return view;
+  }
+
+  forMaster('ha.writers', async ({ vm }) => (await runner.writerObstacle?.(viewOf(vm))) ?? null);
+
+  forMaster('ha.checkStart', async ({ vm }) => {
+    await runner.assertResources(viewOf(vm));
+    return null;
   });
 
   forMaster('ha.endHung', async ({ vm, epoch }) => {

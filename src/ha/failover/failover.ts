@@ -105,8 +105,13 @@ export class Failover {
   }
 
   /** See `WriterWait.answered`. */
-  writersAnswered(vm: VmId, obstacle: string | null, nowMs: number): number | null {
-    return this.#writerWait.answered(vm, obstacle, nowMs);
+  writersAnswered(vm: VmId, obstacle: string | null, nowMs: number): void {
+    this.#writerWait.answered(vm, obstacle, nowMs);
+  }
+
+  /** See `WriterWait.waitedMs`. */
+  writersWaitedMs(vm: VmId, nowMs: number): number | null {
+    return this.#writerWait.waitedMs(vm, nowMs);
   }
 
   reachAnswered(

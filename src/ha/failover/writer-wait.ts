@@ -28,24 +28,31 @@ export class WriterWait {
     return true;
   }
 
-  /** `obstacle` is null if a proof is in sight. Returns how long the VM has waited, or null if it waits no longer. */
-  answered(vm: VmId, obstacle: string | null, nowMs: number): number | null {
+  /** Null: the VM does not wait for a proof. */
+  waitedMs(vm: VmId, nowMs: number): number | null {
+    const stage = this.#context.entries.get(vm)?.stage;
+    const wait = stage?.name === 'waiting' ? stage.wait : null;
+    const sinceMs = wait?.reason === 'storage' ? wait.writersSinceMs : undefined;
+    return sinceMs === undefined ? null : nowMs - sinceMs;
+  }
+
+  /** `obstacle` is null if a proof is in sight, or would be of no use. */
+  answered(vm: VmId, obstacle: string | null, nowMs: number): void {
     const { entries, world } = this.#context;
     const entry = entries.get(vm);
-    if (entry === undefined) return null;
+    if (entry === undefined) return;
     entry.writers.isAsking = false;
     const wait = entry.stage.name === 'waiting' ? entry.stage.wait : null;
-    if (wait?.reason !== 'storage' || wait.writersSinceMs === undefined) return null;
+    if (wait?.reason !== 'storage' || wait.writersSinceMs === undefined) return;
     if (obstacle !== null && !isHeldByDisarm(world, entry)) {
       if (obstacle !== wait.text) this.#waitList.add(entry, { ...wait, text: obstacle }, nowMs);
-      return nowMs - wait.writersSinceMs;
+      return;
     }
     // The voters are asked again, because a host that answers may have regained its lease.
     entry.writers.hasProofInSight = obstacle === null;
     entry.enter(
       { name: 'candidate' },
-      obstacle === null ? 'a proof is in sight' : 'HA is disarmed',
+      obstacle === null ? 'it waits for no proof' : 'HA is disarmed',
     );
-    return null;
   }
 }

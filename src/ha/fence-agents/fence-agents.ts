@@ -8,6 +8,8 @@ import { Agreement } from './agreement.ts';
 import { AgentChecks, type Finding, otherMachine } from './checks.ts';
 import type { FenceOptions } from './options.ts';
 
+const listenMs = 100;
+
 export class FenceAgents {
   readonly checks: AgentChecks;
   readonly #options: FenceOptions;
@@ -42,28 +44,25 @@ export class FenceAgents {
   }
 
   /** Resolves when an agent that was started after this call has reported that the host is off. Rejects at once while
-   * the host is heard or most hosts do not agree, and may then be called again. The host stays off. */
-  switchOff(host: HostId): Promise<void> {
-    return this.#pending.getOrInsertComputed(host, () => this.#attempt(host));
+   * the host is heard or most hosts do not agree, and may then be called again. The host stays off. `isWanted` is asked just
+   * before the agent starts. */
+  switchOff(host: HostId, isWanted = () => true): Promise<void> {
+    return this.#pending.getOrInsertComputed(host, () => this.#attempt(host, isWanted));
   }
 
-  async #attempt(host: HostId): Promise<void> {
+  async #attempt(host: HostId, isWanted: () => boolean): Promise<void> {
     let agent: FenceAgent;
     try {
       await this.#agreement.reach(host);
       await this.#options.settings.catchUp();
       await this.#agreement.bind(host);
+      if (!isWanted()) throw new HoldfastError('conflict', `No VM waits for ${host} any more`);
       agent = this.#trustedAgentOf(host);
     } finally {
       this.#pending.delete(host);
     }
-    const { devices, isHeard, emit, self } = this.#options;
-    const finding = await devices.switchOff(agent).then(
-      async (): Promise<Finding | null> =>
-        isHeard(host) && (await this.checks.answers(host)) ? otherMachine(host) : null,
-      (error: unknown): Finding => ({ text: asHoldfastError(error, 'unreachable').message }),
-    );
-    this.checks.record(host, agent, finding).catch(() => {}); // the next check records it again
+    const { emit, self } = this.#options;
+    const finding = await this.#run(host, agent);
     if (finding === null) {
       this.#failing.delete(host);
       const text = `${host} was silent, and its fence agent has confirmed to ${self} that it is off. It stays off until you switch it on.`;
@@ -73,6 +72,30 @@ export class FenceAgents {
     if (!this.#failing.has(host)) emit('host.switchOffFailed', text, undefined, { host });
     this.#failing.add(host);
     throw new HoldfastError('unreachable', text);
+  }
+
+  /** Resolves with null if the host is off. A slow controller must not switch off a host that has returned meanwhile. */
+  async #run(host: HostId, agent: FenceAgent): Promise<Finding | null> {
+    const { devices, clock, isHeard } = this.#options;
+    const returned = new AbortController();
+    const listen = (): void => {
+      if (isHeard(host)) returned.abort();
+      else timer = clock.after(listenMs, listen);
+    };
+    let timer = clock.after(listenMs, listen);
+    let finding: Finding | null = null;
+    try {
+      await devices.switchOff(agent, returned.signal);
+      if (isHeard(host) && (await this.checks.answers(host))) finding = otherMachine(host);
+    } catch (error) {
+      if (returned.signal.aborted)
+        return { text: `${host} is back, but its controller may have the order already` };
+      finding = { text: asHoldfastError(error, 'unreachable').message };
+    } finally {
+      timer.cancel();
+    }
+    this.checks.record(host, agent, finding).catch(() => {}); // the next check records it again
+    return finding;
   }
 
   #trustedAgentOf(host: HostId): FenceAgent {

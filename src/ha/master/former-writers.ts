@@ -1,6 +1,7 @@
 // Finds out for the master whether a VM's former guests can still write to its disks at paths, and has their hosts
 // switched off if nothing else will prove that they cannot. See docs/internals/protocols/shared-disks.md.
 
+import { excludesHost } from '../../model/ha/affinity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
   type PathWriter,
@@ -17,7 +18,7 @@ import { haLimits } from '../limits.ts';
 import type { HaMessages } from '../messages.ts';
 import type { HaOptions } from '../options.ts';
 
-interface Options extends Pick<HaOptions, 'fenceAgents' | 'installationOf' | 'peer'> {
+interface Options extends Pick<HaOptions, 'fenceAgents' | 'hostSites' | 'installationOf' | 'peer'> {
   readonly storage: StorageCatalog & StorageMetadata;
   readonly clock: Clock;
   readonly log: Log;
@@ -40,9 +41,17 @@ export class FormerWriters {
     return listed.length === 0 ? [] : unproven(listed, storage.vm(vm)?.spec ?? { disks: [] });
   }
 
-  /** Resolves with null as soon as one of the targets has a proof in sight. Never rejects. */
+  /** Those of the targets that the VM's affinity allows. */
+  allowed(vm: VmId, targets: readonly HostId[]): HostId[] {
+    const { storage, hostSites } = this.#options;
+    const affinity = storage.vm(vm)?.spec.affinity;
+    const sites = hostSites?.();
+    return targets.filter((host) => !excludesHost(affinity, host, sites?.siteOf(host) ?? null));
+  }
+
+  /** Resolves with null as soon as one of the targets has a proof in sight, or if there is no target. Never rejects. */
   ask(vm: VmId, targets: readonly HostId[]): Promise<WriterObstacle | null> {
-    if (this.of(vm).length === 0) return Promise.resolve(null);
+    if (this.of(vm).length === 0 || targets.length === 0) return Promise.resolve(null);
     const { promise, resolve } = Promise.withResolvers<WriterObstacle | null>();
     const answers = targets.map(async (host) => {
       const answer = await this.#peer.ask(host, 'ha.writers', { vm }, haLimits.writersTimeoutMs);
@@ -58,28 +67,44 @@ export class FormerWriters {
     return promise;
   }
 
-  /** Uses the fence agents of the hosts that keep the VM waiting. An NFS 4 server gets time to do without that. */
-  fence(vm: VmId, { writers }: WriterObstacle, waitedMs: number): void {
+  /** The hosts whose fence agents would end the VM's wait. An NFS 4 server gets time to do without that. */
+  dueHosts(vm: VmId, { writers }: WriterObstacle, waitedMs: number): HostId[] {
     const { storage, fenceAgents } = this.#options;
     const spec = storage.vm(vm)?.spec ?? { disks: [] };
-    for (const writer of writers) {
+    return writers.flatMap((writer) => {
       const { host } = writer;
       const isDue = unlockedDisks(writer, spec).length > 0 || waitedMs >= haLimits.nfsLockWaitMs;
       const isListed = this.of(vm).some((it) => it.host === host && this.#isPresent(it));
-      if (isDue && isListed && fenceAgents?.has(host) && !this.#switchingOff.has(host))
-        void this.#switchOff(host);
-    }
+      return isDue && isListed && fenceAgents?.has(host) && !this.#switchingOff.has(host)
+        ? host
+        : [];
+    });
   }
 
-  async #switchOff(host: HostId): Promise<void> {
+  /** Whether a proof would let one of the targets start the VM, given room. */
+  hasTaker(vm: VmId, targets: readonly HostId[]): Promise<boolean> {
+    const answers = targets.map((host) =>
+      this.#peer.ask(host, 'ha.checkStart', { vm }, haLimits.writersTimeoutMs),
+    );
+    return Promise.any(answers).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Gives up if none of the host's VMs `isWaiting` any more when the hosts have agreed. Never rejects. */
+  async switchOff(host: HostId, isWaiting: (vm: VmId) => boolean): Promise<void> {
     const { storage, fenceAgents, log } = this.#options;
+    if (this.#switchingOff.has(host)) return;
     // Only a writer that is listed before the agent runs is known to have lost its power.
     const listed = allPathWriters(storage).filter(
       ({ writer }) => writer.host === host && this.#isPresent(writer),
     );
+    const isWanted = () =>
+      listed.some(({ vm }) => isWaiting(vm) && this.of(vm).some((it) => it.host === host));
     this.#switchingOff.add(host);
     try {
-      await fenceAgents?.switchOff(host);
+      await fenceAgents?.switchOff(host, isWanted);
       await Promise.allSettled(listed.map((one) => markOff(this.#options, one)));
     } catch (error) {
       log.debug(`${host} is not switched off: ${String(error)}`);

@@ -335,12 +335,20 @@ export class Master {
   }
 
   async #askWriters(vm: VmId): Promise<void> {
-    const { self, writers, targets } = this.#options;
-    const hosts = targets.reported(self).map(({ host }) => host);
+    const { self, clock, writers, targets } = this.#options;
+    const reported = targets.reported(self).map(({ host }) => host);
+    const hosts = writers.allowed(vm, reported);
     const obstacle = await writers.ask(vm, hosts);
+    const waitedMs = (one: VmId) =>
+      this.#isClosed ? null : this.#failover.writersWaitedMs(one, clock.now());
+    const due = obstacle === null ? [] : writers.dueHosts(vm, obstacle, waitedMs(vm) ?? 0);
+    // Then the VM's only chance is its host's return. It goes on to the placement, which says what it lacks.
+    const isFutile = due.length > 0 && !(await writers.hasTaker(vm, hosts));
+    const text = isFutile ? null : (obstacle?.text ?? null);
     this.#answered((nowMs) => {
-      const waitedMs = this.#failover.writersAnswered(vm, obstacle?.text ?? null, nowMs);
-      if (obstacle !== null && waitedMs !== null) writers.fence(vm, obstacle, waitedMs);
+      this.#failover.writersAnswered(vm, text, nowMs);
+      if (waitedMs(vm) === null) return;
+      for (const host of due) void writers.switchOff(host, (one) => waitedMs(one) !== null);
     });
   }
 

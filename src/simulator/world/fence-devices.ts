@@ -19,8 +19,10 @@ export function virtualFenceDevices(world: Surroundings, process: Process): Fenc
   }
   return {
     power: async (agent) => ((await reach(agent)).isPowered ? 'on' : 'off'),
-    async switchOff(agent) {
+    async switchOff(agent, signal) {
       const machine = await reach(agent);
+      if (machine.controllerDelayMs > 0) await pause(process, machine.controllerDelayMs);
+      signal?.throwIfAborted();
       if (machine.isPowered) world.tell(`${machine.name} is switched off by its fence agent`);
       machine.cutPower();
       await pause(process, requestMs);

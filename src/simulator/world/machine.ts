@@ -189,6 +189,8 @@ export class Machine {
   isPowered = false;
   /** Whether its management controller answers fence agents. */
   isControllerUp = true;
+  /** How much longer that controller takes before it accepts an order. */
+  controllerDelayMs = 0;
   boots = 0;
   /** Memory for guests; a test may take some away. */
   memoryBytes: number;

@@ -1,10 +1,14 @@
 // Debian's real fence agents: fence_redfish against a mock on loopback, and fence_ipmilan with a script as its ipmitool.
 
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { FenceAgent } from '../../../src/model/ha/fence-agent.ts';
 import { fenceDevices } from '../../../src/platform/fence-devices.ts';
+import { runTool } from '../../../src/platform/tool.ts';
 import { redfishMock } from '../../support/redfish-mock.ts';
 import { testFolder } from '../cli/run-cli.ts';
 
@@ -61,6 +65,37 @@ it('takes no failure for "off"', async () => {
   const closed = await fenceDevices.switchOff(agent).catch(String);
   expect(closed).toMatch(/Connection refused/);
   expect(closed).not.toMatch(/object at|\d\d:\d\d:\d\d/);
+});
+
+it.each(['aborts', 'dies'])(
+  'ends an agent whose controller hangs when its caller %s',
+  async (how) => {
+    const server = createServer().listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    const options = { ipport: String((server.address() as AddressInfo).port) };
+    const agent = { ...common, agent: 'fence_redfish', options };
+    const script = `
+    const { fenceDevices } = await import(process.argv[1]);
+    const abort = new AbortController();
+    process.stdin.on('data', () => abort.abort());
+    await fenceDevices.switchOff(${JSON.stringify(agent)}, abort.signal).catch(() => {});`;
+    const module = join(import.meta.dirname, '../../../src/platform/fence-devices.ts');
+    const caller = spawn(process.execPath, ['--input-type=module', '--eval', script, module]);
+    onTestFinished(() => void caller.kill('SIGKILL'));
+    const [socket] = (await once(server, 'connection')) as [Socket];
+    onTestFinished(() => void socket.destroy());
+    if (how === 'dies') caller.kill('SIGKILL');
+    else caller.stdin.write('abort');
+    await once(socket.resume(), 'end');
+    expect(socket.readableEnded).toBe(true);
+  },
+);
+
+it('says that an agent is not installed', async () => {
+  await expect(runTool('fence_absent', [], { endsWithCaller: true })).rejects.toMatchObject({
+    isMissing: true,
+  });
 });
 
 it('runs no agent with a stored option that names a command', async () => {
