@@ -253,6 +253,10 @@ export interface Guest {
   /** Kills the guest, paused or not, because a user powers it off, and records that: a later daemon that finds it gets
    * a clean `exited` event. Resolves when no process of the guest is left; `kill` removes its files. */
   powerOff(): Promise<void>;
+  /** Records a power-off as `powerOff` does, for a guest that was killed and has not exited yet. */
+  notePowerOff?(): Promise<void>;
+  /** An earlier daemon has powered it off. It may not have exited yet. */
+  readonly wasPoweredOff?: boolean;
   /** Kills the guest, paused or not, unless it has exited, and removes its files. Resolves when no process of the guest
    * is left, and no request to a disk that it had locked. */
   kill(): Promise<void>;

@@ -11,6 +11,7 @@ import type { DiskMoves } from './disk-move/disk-moves.ts';
 import type { LocalVm } from './local-vms.ts';
 import { type Sweepable, startSweep } from './operations/sweep.ts';
 import type { SharedParts } from './parts.ts';
+import type { PowerOff } from './power-off.ts';
 import type { Suspensions } from './saved-memory/suspensions.ts';
 import type { Snapshots } from './snapshots/snapshots.ts';
 import { closeRelays } from './teardown.ts';
@@ -23,6 +24,7 @@ interface Parts extends SharedParts {
   readonly captures: { adopt(entry: LocalVm): void };
   readonly suspensions: Pick<Suspensions, 'settleAdopted'>;
   readonly onPoweredOn: PowerListener;
+  readonly powerOff: Pick<PowerOff, 'stop'>;
 }
 
 export class Adopter {
@@ -65,6 +67,7 @@ export class Adopter {
     if (entry.isLost) return; // its VM was removed
     // The guest's `exited` event says how it exited. Recording that waits for the directory.
     if (guest.state === 'exited') return;
+    if (guest.wasPoweredOff) return void this.#parts.powerOff.stop(vm, true).catch(() => undefined); // it retries
     this.#parts.captures.adopt(entry);
     this.#waiting.push(entry);
     entry.onLeaseValid = () => this.#queueReopen(entry);

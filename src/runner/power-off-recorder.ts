@@ -63,6 +63,27 @@ export class PowerOffRecorder {
     await this.#removeWhenRecorded(entry);
   }
 
+  /** Ends the protection of a VM whose killed guest has not exited. The guest stays a listed writer, and the lock stays until
+   * it has exited or the lease has ended, so no later start relies on this. */
+  async recordEarly(entry: LocalVm): Promise<void> {
+    const { storage, jobs, timings } = this.#context;
+    if (entry.isPoweredOff) return;
+    const { vm, epoch } = entry;
+    entry.isPoweredOff = true;
+    this.#vms.changed(entry);
+    this.#onPoweredOff(vm, epoch);
+    const attempt = async (): Promise<void> => {
+      if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || entry.epoch !== epoch) return;
+      if (storage.leaseDeadline(vm) === null) return this.#askOtherHosts(entry, epoch);
+      const state = { ...this.#unprotected(entry) };
+      await storage
+        .setMetadata(vm, haService, protectionKey, state, { heldAtEpoch: epoch })
+        .catch(() => jobs.afterUntilDone('power-off', vm, timings.resyncRetryMs, attempt));
+    };
+    // Otherwise a later daemon would take the guest for one that runs, and have it protected again.
+    await Promise.allSettled([entry.guest?.notePowerOff?.(), attempt()]);
+  }
+
   /** Retries until the power-off is recorded. This host may be shut down next, and then no host would know of it. */
   #askOtherHosts(entry: LocalVm, epoch: Epoch): void {
     const { jobs, timings } = this.#context;

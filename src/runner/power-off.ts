@@ -4,6 +4,8 @@
 import { HoldfastError, ifError, isError } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import { shutdownGraceOf } from '../model/vm/shutdown-grace.ts';
+import { pathDisks } from '../model/vm/vm.ts';
+import { settlesWithin } from '../ports/clock.ts';
 import type { LockOptions } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import { isSuperseded, type LocalVm } from './local-vms.ts';
@@ -12,6 +14,9 @@ import { lockToKeepOff } from './power-off-recorder.ts';
 import { powerOffGuest } from './teardown.ts';
 
 type Parts = Pick<SharedParts, 'vms' | 'teardown' | 'recorder'>;
+
+/** A killed guest that is still there after this time is taken to wait for its storage. */
+const exitWaitMs = 2000;
 
 export class PowerOff {
   readonly #context: RunnerContext;
@@ -35,10 +40,14 @@ export class PowerOff {
     const shutdown = this.#shutdowns.get(entry);
     if (shutdown !== undefined) {
       if (force) entry.onExit?.(); // the guest has been asked already: stop waiting for it
-      return this.#reboots.delete(entry) ? this.#cancelReboot(entry, shutdown) : shutdown;
+      if (!this.#reboots.delete(entry)) return shutdown;
+      const cancelling = this.#cancelReboot(entry, shutdown);
+      return force ? this.#unlessStuck(entry, cancelling) : cancelling;
     }
     if (entry.life.is('stopping')) {
-      await entry.steps.idle(); // a crashed guest is being torn down, and HA would restart it
+      // A crashed guest is being torn down, and HA would restart it.
+      await this.#unlessStuck(entry, entry.steps.idle());
+      if (this.#isStuck(entry)) return this.#parts.recorder.recordEarly(entry);
       if (!vms.isCurrent(entry)) return this.stop(vm, force);
       throw new HoldfastError('conflict', `VM ${entry.name} is ${entry.life.state}`);
     }
@@ -195,10 +204,25 @@ export class PowerOff {
       this.#context.emit('vm.stopped', `VM ${entry.name} ${how}`, entry);
       await recorder.record(entry);
     };
-    await finish().catch((error: unknown) => {
+    const finishing = finish().catch((error: unknown) => {
       vms.step(entry, 'power-off', finish);
       throw error;
     });
+    await this.#unlessStuck(entry, finishing);
+  }
+
+  /** Waits for work that ends the guest. If the guest cannot exit, the power-off is recorded first, and the work goes on. */
+  async #unlessStuck(entry: LocalVm, work: Promise<void>): Promise<void> {
+    if (!this.#isStuck(entry) || (await settlesWithin(this.#context.clock, exitWaitMs, work)))
+      return work;
+    return this.#isStuck(entry) ? this.#parts.recorder.recordEarly(entry) : work;
+  }
+
+  /** Whether the guest has yet to exit, and may have a request to a disk at a path. The kernel keeps that for any time. */
+  #isStuck(entry: LocalVm): boolean {
+    if (entry.guest === null || entry.guest.state === 'exited') return false;
+    const spec = this.#context.storage.vm(entry.vm)?.spec;
+    return spec !== undefined && pathDisks(spec.disks).length > 0;
   }
 
   /** Presses the power button. Resolves when the guest has exited, or the grace period is over. */

@@ -154,8 +154,8 @@ function createParts(context: RunnerContext) {
     liveRestores,
   };
   const sweeps = [...garbage.sweeps(), ...diskResizes.sweeps(), ...snapshots.sweeps()];
-  const adopter = new Adopter(context, { ...shared, ...features, sweeps });
   const powerOff = new PowerOff(context, shared);
+  const adopter = new Adopter(context, { ...shared, ...features, sweeps, powerOff });
   const control = createGuestControl(context, { ...shared, starter, powerOff });
   const outgoing = new OutgoingMigrations(context, shared);
   const incoming = new IncomingMigrations(context, { ...shared, prestartedGuests });

@@ -82,6 +82,7 @@ export class QemuGuest extends LaunchFacts implements Guest {
   readonly vm: VmId;
   readonly name: string;
   readonly wasMigrating: boolean;
+  readonly wasPoweredOff: boolean;
   readonly diskSizes: GuestDiskSizes;
   readonly blockCopy: QemuBlockCopy;
   readonly hotplug: LiveDisks;
@@ -115,6 +116,7 @@ export class QemuGuest extends LaunchFacts implements Guest {
     this.vm = identity.vm;
     this.name = identity.name;
     this.wasMigrating = context.launch?.migration === 'stopped';
+    this.wasPoweredOff = context.launch?.off === true;
     this.#firstEpoch = identity.epoch;
     this.#context = context;
     this.#up.promise.catch(() => undefined); // a guest may end while nobody waits for its start
@@ -378,6 +380,10 @@ export class QemuGuest extends LaunchFacts implements Guest {
   async expectRestart(restarts: boolean): Promise<void> {
     if (this.#ending.isReleased) return;
     await this.#saveOrThrow({ restarts });
+  }
+
+  async notePowerOff(): Promise<void> {
+    await this.#saveOrThrow({ off: true });
   }
 
   async reset(): Promise<void> {

@@ -6,7 +6,7 @@ import { protectionOf } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { isSuspendedByUser } from '../../model/snapshots/saved-memory.ts';
-import { specOf } from '../../model/vm/vm.ts';
+import { pathDisks, specOf } from '../../model/vm/vm.ts';
 import { Checker, type Watch } from './checker.ts';
 
 interface Acknowledged {
@@ -98,8 +98,9 @@ export class Protection extends Checker {
         name,
         `it was powered off at epoch ${state.epoch}, but is protected again at that epoch`,
       );
-    } else if (lock.epoch === state.epoch && lock.holder !== null) {
-      // If a later epoch has the lock, the change that ended this state was not reported.
+    } else if (lock.epoch === state.epoch && lock.holder !== null && !hasPaths(record)) {
+      // If a later epoch has the lock, the change that ended this state was not reported. A killed guest with a disk at a
+      // path keeps the lock while the kernel has a request of it.
       this.#say(name, `its state ended at epoch ${state.epoch} while ${lock.holder} has its lock`);
     } else if (before !== null) this.#checkEnd(record, before);
   }
@@ -120,4 +121,8 @@ export class Protection extends Checker {
   #say(name: string, text: string): void {
     this.report('protection-kept', `VM ${name}: ${text}`);
   }
+}
+
+function hasPaths(record: NamespaceRecord): boolean {
+  return pathDisks(specOf(record).disks ?? []).length > 0;
 }

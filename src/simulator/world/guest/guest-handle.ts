@@ -31,6 +31,7 @@ import type { VirtualGuest } from './guest.ts';
 
 /** As in the QEMU driver. */
 const watchdogMemoryMs = 120_000;
+const killTimeoutMs = 20_000;
 
 /** How a handle takes part in migrations. */
 interface Streams {
@@ -45,6 +46,7 @@ export class GuestHandle implements Guest {
   readonly #streams: Streams;
   readonly foundDeadlineMs: number;
   readonly wasMigrating: boolean;
+  readonly wasPoweredOff: boolean;
   readonly stalls: Stalls;
   isWatchdogOff = false;
   #onEvent: ((event: GuestEvent) => void) | null = null;
@@ -56,6 +58,7 @@ export class GuestHandle implements Guest {
     this.stalls = new Stalls(daemon);
     this.foundDeadlineMs = guest.deadlineMs;
     this.wasMigrating = !guest.isIncoming && (guest.isSwitching || guest.isSaving);
+    this.wasPoweredOff = guest.isSwitchedOff;
   }
 
   get memoryBytes(): number {
@@ -74,8 +77,10 @@ export class GuestHandle implements Guest {
     return this.#guest.epoch;
   }
 
+  /** A process that the kernel keeps a request of has not exited. */
   get state() {
-    return this.#guest.state;
+    const { state, paths } = this.#guest;
+    return state === 'exited' && paths.client.hasKeptRequests ? 'running' : state;
   }
 
   get disks() {
@@ -175,6 +180,10 @@ export class GuestHandle implements Guest {
     if (this.#guest.paths.client.hasKeptRequests) await this.#requestsEnded();
   }
 
+  async notePowerOff(): Promise<void> {
+    if (this.#daemon.isAlive && this.#guest.state === 'exited') this.#guest.switchOff();
+  }
+
   async kill(): Promise<void> {
     if (!this.#daemon.isAlive) return;
     const guest = this.#stoppable();
@@ -187,9 +196,17 @@ export class GuestHandle implements Guest {
   }
 
   #requestsEnded(): Promise<void> {
-    return new Promise((resolve) =>
-      this.#guest.paths.client.afterRequests(() => this.#daemon.receive(resolve)),
-    );
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const limit = this.#daemon.after(killTimeoutMs, () => reject(this.#doesNotExit()));
+    this.#afterRequests(() => {
+      limit.cancel();
+      resolve();
+    });
+    return promise;
+  }
+
+  #afterRequests(then: () => void): void {
+    this.#guest.paths.client.afterRequests(() => this.#daemon.receive(then));
   }
 
   get fencedDisks(): readonly string[] {
@@ -198,7 +215,11 @@ export class GuestHandle implements Guest {
 
   #stoppable(): VirtualGuest {
     if (!this.#guest.isUnstoppable) return this.#guest;
-    throw new HoldfastError('timeout', `the process of ${this.name} does not exit`);
+    throw this.#doesNotExit();
+  }
+
+  #doesNotExit(): HoldfastError {
+    return new HoldfastError('timeout', `the process of ${this.name} does not exit`);
   }
 
   get diskSizes(): GuestDiskSizes {
@@ -254,6 +275,8 @@ export class GuestHandle implements Guest {
     if (!this.#daemon.isAlive) return;
     this.#onEvent = onEvent;
     this.#guest.attach(this.#daemon, (event) => {
+      if (event.type === 'exited' && this.state !== 'exited')
+        return this.#afterRequests(() => onEvent(event));
       if (event.type === 'reset') this.isWatchdogOff = false;
       if (event.type !== 'watchdog' || !this.stalls.mayHaveStarvedWatchdog(watchdogMemoryMs))
         onEvent(event);

@@ -57,6 +57,8 @@ export interface GuestSurroundings extends ProgramSurroundings {
   changed(guest: VirtualGuest): void;
 }
 
+const switchedOff: GuestEvent = { type: 'exited', clean: true, detail: 'a user powered it off' };
+
 export class VirtualGuest implements DiskWriter {
   readonly vm: VmId;
   readonly name: string;
@@ -468,7 +470,12 @@ export class VirtualGuest implements DiskWriter {
 
   /** Kills the guest. Only the next daemon gets an event for that, because this one asked for it. */
   switchOff(): void {
-    this.#end({ type: 'exited', clean: true, detail: 'a user powered it off' });
+    this.#end(switchedOff);
+    this.#last = switchedOff;
+  }
+
+  get isSwitchedOff(): boolean {
+    return this.#last === switchedOff;
   }
 
   /** Sends the signal. The process stays, also for a later daemon, while the kernel keeps a request of it. */

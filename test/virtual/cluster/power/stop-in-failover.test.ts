@@ -74,8 +74,6 @@ describe('whose host has lost its storage network', () => {
   it.each(firstOf(2, [0, 100, 50, 200]))('%i ms after HA has placed it elsewhere', async (ms) => {
     const cluster = await clusterWithWeb(5, [{ path: '/mnt/nfs/web.img' }]);
     for (const machine of cluster.machines) machine.virtual.pathLookMs = 150;
-    // A write that is left in the kernel would keep the guest from ending.
-    cluster.machine('host-5').guest('web').isHung = true;
     await cluster.run(200);
     cutOff(cluster, 'host-5', 'storage');
     const { events } = cluster.machine('host-1');
