@@ -1,6 +1,7 @@
 // The guests that may write to a VM's disks at paths, as the VM's record lists them. A guest is listed before it opens
 // such a disk, and leaves only on a proof that it cannot write any more. See docs/internals/protocols/shared-disks.md.
 
+import { aboutVm, HoldfastError } from '../errors.ts';
 import { action, advise, type Hint } from '../facts/action.ts';
 import { type Advice, byCommand, run } from '../facts/advice.ts';
 import type { Epoch, HostId } from '../ids.ts';
@@ -64,6 +65,24 @@ export function writerText(writer: PathWriter, spec: Disks): string {
   return unlocked === undefined
     ? `the NFS server still keeps the lock of its former guest on ${writer.host}`
     : `its former guest on ${writer.host} may still write to ${unlocked.path}`;
+}
+
+/** Throws if a change takes a disk from the VM to which a former guest may still write. Another VM could get the path, and
+ * would know nothing of that guest. An NFS 4 lock keeps such a VM out by itself. */
+export function assertDisksMayLeave(
+  writers: readonly PathWriter[],
+  lock: { readonly holder: HostId | null; readonly epoch: Epoch },
+  before: VmSpec,
+  after: Disks,
+): void {
+  const staying = pathDisks(after.disks).map(({ path }) => path);
+  const leaving = { disks: pathDisks(before.disks).filter(({ path }) => !staying.includes(path)) };
+  const former = writers.filter(({ host, epoch }) => host !== lock.holder || epoch !== lock.epoch);
+  const writer = former.find((one) => unlockedDisks(one, leaving).length > 0);
+  if (writer === undefined) return;
+  throw new HoldfastError('conflict', aboutVm(before.name, writerText(writer, leaving)), {
+    hint: confirmOffHint([writer]),
+  });
 }
 
 export function confirmOffHint([writer]: readonly PathWriter[]): Hint {

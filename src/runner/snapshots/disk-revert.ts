@@ -3,20 +3,24 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { chainOf, coveredDisks, partsOf } from '../../model/snapshots/chain.ts';
 import { sizeAt, withDiskRetired, withDisksOf } from '../../model/snapshots/disk-history.ts';
+import { assertDisksMayLeave } from '../../model/storage/path-writers.ts';
 import { problemText } from '../../model/storage-problem.ts';
 import { imagesOf, objectDisks, type VmSnapshot, type VmSpec } from '../../model/vm/vm.ts';
+import { pathWritersOf } from '../../storage/api/path-writer-lists.ts';
 import type { RunnerContext } from '../context.ts';
 import { layerFormatOf } from './guest-chains.ts';
 import type { SnapshotVm } from './participant.ts';
 
 /** A revert that has begun keeps the VM from starting, so it begins only if all that it reads is there. */
 export function assertRevertible(
-  { cephPools }: RunnerContext,
-  { objects }: SnapshotVm,
+  { self, storage, cephPools }: RunnerContext,
+  { vm, epoch, objects }: SnapshotVm,
   snapshot: VmSnapshot,
 ): void {
   const { spec } = objects;
-  const disks = coveredDisks(withDisksOf(spec, snapshot));
+  const reverted = withDisksOf(spec, snapshot);
+  assertDisksMayLeave(pathWritersOf(storage, vm), { holder: self, epoch }, spec, reverted);
+  const disks = coveredDisks(reverted);
   if (disks.length === 0) {
     throw new HoldfastError('conflict', 'all its disks have been deleted', { hint: '' });
   }

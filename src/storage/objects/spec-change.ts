@@ -19,6 +19,11 @@ import { standbyKey, standbyService } from '../../model/standby/standby.ts';
 import { keepingItems, withMoveState } from '../../model/storage/disk-items.ts';
 import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import { diskResizeKey } from '../../model/storage/disk-resize.ts';
+import {
+  assertDisksMayLeave,
+  pathWritersKey,
+  readPathWriters,
+} from '../../model/storage/path-writers.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { attachmentOf, type DiskAttachment, withAttachment } from '../../model/vm/disk-settings.ts';
 import { hasWork, liveRestoreOf, snapshotWorkKey } from '../../model/vm/snapshot.ts';
@@ -115,6 +120,8 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   if (JSON.stringify(wanted) === JSON.stringify(before)) return record;
   if (wanted.template === true && before.template !== true) assertOff(record);
   if (wanted.standby && !before.standby) assertOff(record, 'a standby VM');
+  const writers = readPathWriters(record.metadata[runnerService]?.[pathWritersKey]);
+  if (writers.length > 0) assertDisksMayLeave(writers, record.lock, before, wanted);
   const isJoining = wanted.project !== undefined && wanted.project !== before.project;
   // The definition does not have the new size yet, so the project's quota would miss it.
   if (isJoining && record.metadata[runnerService]?.[diskResizeKey])

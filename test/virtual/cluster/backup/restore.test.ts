@@ -104,6 +104,24 @@ it('swaps all disks with a host down, and removes snapshots only if asked', asyn
   await expect(cluster.wait(replace(backup))).rejects.toMatchObject({ code: 'already-running' });
 });
 
+it('keeps a disk at a path while its former guest may write there', async () => {
+  const { cluster, manager, done, create, backUp, replace } = await started();
+  cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
+  await create('web', { disks: [inStore] });
+  const backup = await backUp('web');
+  await cluster.wait(manager.removeVm('web'));
+  await create('web', { disks: [{ path: '/dev/san/web' }] });
+  await cluster.machine('host-3').startVm('web');
+  await cluster.run(3000);
+  cluster.machine('host-3').crash();
+  await cluster.run(20_000);
+  await cluster.wait(manager.stopVm('web', {}));
+  const { error } = await ended(cluster, manager, replace(backup, { purge: true }));
+  expect(error?.message).toContain('its former guest on host-3 may still write to /dev/san/web');
+  await cluster.wait(manager.confirmOff('host-3'));
+  await done(replace(backup, { purge: true }));
+});
+
 it('brings back a removed disk and a lost one, and keeps one that the backup lacks', async () => {
   const { cluster, manager, done, create, backUp, replace } = await started();
   cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios

@@ -4,9 +4,11 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { pathWritersKey, readPathWriters } from '../../../../src/model/storage/path-writers.ts';
-import { runnerService } from '../../../../src/model/vm/vm.ts';
+import { pathDisks, runnerService } from '../../../../src/model/vm/vm.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { nfsLeaseMs } from '../../../../src/simulator/world/disk/shared-disk.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { ended } from '../tasks/support.ts';
 
 const lun = '/dev/san/web';
 const nfs3 = '/nfs3/web.img';
@@ -191,6 +193,30 @@ describe('a VM on a SAN', () => {
     await cluster.wait(manager().removeVm('web'));
   });
 
+  it.each(['purges', 'keeps'])(
+    'cannot lose its disk to a revert that %s the present state meanwhile',
+    async (how) => {
+      const outcome = async (task: Promise<Task>) =>
+        (await ended(cluster, manager(), task)).error?.message;
+      const revert = () =>
+        outcome(manager().snapshots.revert('web', 'one', false, null, how === 'purges'));
+      await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+      await outcome(manager().snapshots.create('web', { name: 'one' }, null));
+      await outcome(manager().addDisk('web', { path: lun }, null));
+      await cluster.machine('host-1').startVm('web');
+      await cluster.run(3000);
+      cluster.machine('host-1').crash();
+      await cluster.run(20_000);
+      await cluster.wait(manager().stopVm('web', {}));
+      expect(await revert()).toContain(`its former guest on host-1 may still write to ${lun}`);
+      expect(web().spec.snapshots).toMatchObject([{ state: 'ready' }]);
+      await confirmOff('host-1');
+      await cluster.run(1000);
+      expect(await revert()).toBeUndefined();
+      expect(pathDisks(web().spec.disks)).toEqual([]);
+    },
+  );
+
   it('needs a proof only for the target after a migration', async () => {
     await run(lun);
     await cluster.wait(manager().migrations.start('web', { to: hostId('host-4') }));
@@ -232,6 +258,14 @@ describe('a VM on a SAN', () => {
     expect(warnings()).toEqual([]);
     expect(await whatIf()).toMatchObject({ restarted: 1, lost: [] });
   });
+});
+
+it('asks for no fence agent for a VM that is bound to its host', async () => {
+  const affinity = { hosts: [hostId('host-1')], required: true };
+  const request = { name: 'db', memoryBytes: 96 * MiB, disks: [{ path: '/dev/db' }], affinity };
+  expect((await cluster.wait(manager().createVm(request))).warning).toBeUndefined();
+  await run(lun, { affinity });
+  expect(warnings()).toEqual([]);
 });
 
 describe('a VM on NFS', () => {
