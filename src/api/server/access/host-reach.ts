@@ -24,8 +24,12 @@ function reachOf({ mark, holder, key, name, isInPath }: MarkedField): string | n
       ? 'User networking without `restrict`'
       : null;
   }
-  if (mark === 'diskChange')
-    return 'identity' in (holder[key] as object) ? 'Replacing a disk at a path' : null;
+  if (mark === 'diskChange') {
+    const change = holder[key] as { identity?: null; unfenced?: boolean };
+    if ('identity' in change) return 'Replacing a disk at a path';
+    // On storage without ids, the guest then gets whatever the path names on any host.
+    return change.unfenced === true ? 'An unfenced disk' : null;
+  }
   if (name === undefined) return null;
   if (mark === 'diskPath' || (mark === 'storage' && name.includes('/'))) return 'A disk at a path';
   // A host reaches servers that the caller may not.

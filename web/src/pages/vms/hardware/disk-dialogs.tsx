@@ -190,6 +190,7 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   const [isReplaced, setReplaced] = useState(false);
   const wasUnfenced = 'path' in disk && disk.unfenced === true;
   const [unfenced, setUnfenced] = useState(wasUnfenced);
+  const isAdmin = refusal({ role: 'admin' }) === null;
   const ofPolicy = 'policy' in disk && ratesText(disk.policy.limits);
   const name = `${vm.name}/${disk.name}`;
   async function save(): Promise<void> {
@@ -220,7 +221,7 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
         <TextField label="Label" hint="For VM files and OpenTofu." {...bind('label')} />
       </div>
       <p class="muted">The bus and the serial number change at the next start or reboot.</p>
-      {'identity' in disk && (
+      {isAdmin && 'identity' in disk && (
         <CheckField
           label="I have replaced the file or device"
           hint={`The VM then uses whatever ${disk.path} names now.`}
@@ -228,7 +229,7 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
           onChange={setReplaced}
         />
       )}
-      {'path' in disk && (
+      {'path' in disk && (isAdmin || wasUnfenced) && (
         <CheckField
           label="Unfenced: restart the VM without a proof that its former guest has ended"
           hint="A host that was cut off can then overwrite newer data with its late writes."
