@@ -60,7 +60,9 @@ async function factsOf(path: string): Promise<PathFacts> {
 /** `root` has the folders /etc, /proc and /sys. */
 export async function identityOf(path: string, facts: PathFacts, root = ''): Promise<PathIdentity> {
   const { realPath, inode, birth, device, fsid, mount } = facts;
-  const machine = await textIn(`${root}/etc/machine-id`);
+  // Hosts that were cloned from one image may have the same machine id.
+  const machineIds = ['etc/machine-id', 'sys/class/dmi/id/product_uuid'];
+  const machine = (await Promise.all(machineIds.map((it) => textIn(`${root}/${it}`)))).join('/');
   if (device !== '0:0') {
     const id = await deviceId(await realpath(`${root}/sys/dev/block/${device}`));
     return [id ?? `${madeUpPrefix}${machine}:${path}`];

@@ -53,6 +53,22 @@ it('tells a replicated local file system from its original', async () => {
   expect(accepts({ identity: one, unfenced: true }, other)).toBe(false);
 });
 
+it('tells apart the local disks of two hosts that were cloned from one image', async () => {
+  const clones = ['a', 'b'].map((uuid) =>
+    machine(
+      'same',
+      { 'sys/class/dmi/id/product_uuid': uuid, 'sys/vdb/size': '8' },
+      { 'sys/dev/block/254:16': 'sys/vdb' },
+    ),
+  );
+  for (const facts of [{ mount: { fstype: 'ext4' } }, { device: '254:16' }]) {
+    const [identity, other] = await Promise.all(
+      clones.map((root) => identityOf('/a', { ...file, ...facts }, root)),
+    );
+    expect(accepts({ identity }, other)).toBe(false);
+  }
+});
+
 it('knows a file on NFS at another address or version, but not on another server', async () => {
   const onNfs = (address, fsid, fstype = 'nfs4') => {
     const volumes = `NV SERVER   PORT DEV          FSID     FSC\nv4 0a000001  801 0:52         ${fsid} no`;
