@@ -35,7 +35,7 @@ export async function locksAtStart(
 ): Promise<DiskLocks> {
   let locks: DiskLocks = {};
   for (const disk of disks) {
-    if (!('path' in disk) || locklessDisks.includes(disk.name)) continue;
+    if (!('path' in disk) || disk.unfenced || locklessDisks.includes(disk.name)) continue;
     let test = await testLock(tester, disk.path);
     if (lockedBySource === undefined && test.fences && test.state === 'free')
       test = await testLock(tester, disk.path, '--try-lock');

@@ -114,6 +114,15 @@ describe("QEMU's lock on an image", { timeout: patience }, () => {
     await there.guest.kill();
   });
 
+  test('is not taken by the target of a migration if the disk is unfenced', async () => {
+    const [one, two] = await twoHosts(qemuDriver);
+    const disk = { ...image(), unfenced: true };
+    const guest = await one.driver.start(launchWith(disk, { locklessDisks: ['disk0'] }));
+    const there = await migrate(guest, one, two, launchOf(null, { disks: [disk] }));
+    expect(othersCanWrite(disk)).toBe(true);
+    await there.guest.kill();
+  });
+
   test('moves to the target of a block copy', async () => {
     const { driver } = await qemuHost();
     const [disk, target] = [image(), image('disk0', 'raw')];
