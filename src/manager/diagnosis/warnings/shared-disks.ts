@@ -6,11 +6,12 @@ import { fenceRemedies, needsAdminText } from '../../../model/storage/path-write
 import { type Warning, warning } from '../../../model/warnings.ts';
 import { diskWithoutLock } from '../../../storage/api/path-writer-lists.ts';
 import type { HostContext } from '../../context/host.ts';
+import { failoverHosts } from '../../services/vm/former-guests.ts';
 import type { VmInfo } from '../../services/vm/info.ts';
 import { firstFew } from './vms.ts';
 
 export function sharedDiskWarnings(
-  { storage, fenceAgents }: HostContext,
+  { storage, fenceAgents, hostSites }: HostContext,
   vms: readonly VmInfo[],
 ): Warning[] {
   const all = vms.flatMap((vm) => {
@@ -18,6 +19,7 @@ export function sharedDiskWarnings(
     if (power !== 'running' || host === null || !spec.protected) return [];
     const disk = diskWithoutLock(storage, id, spec, host);
     if (disk === null || fenceAgents.has(host)) return [];
+    if (failoverHosts(hostSites(), spec).length === 0) return [];
     const text = `VM ${name} would not restart by itself if ${host} failed: ${needsAdminText(disk, host)}`;
     const confirm = action('POST /v1/hosts/:host/confirm-off', { host });
     const effect = advise`It would wait until ${host} is back, or you run ${confirm}.`.hint;

@@ -2,6 +2,9 @@
 
 import { aboutVm, HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
+import { excludesHost } from '../../../model/ha/affinity.ts';
+import type { HostSites } from '../../../model/host-sites.ts';
+import type { HostId } from '../../../model/ids.ts';
 import { confirmOffHint, unlockedDisks, writerText } from '../../../model/storage/path-writers.ts';
 import { namesText } from '../../../model/text/names-text.ts';
 import { pathDisks, type VmSpec } from '../../../model/vm/vm.ts';
@@ -10,14 +13,20 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 import type { VmContext } from './context.ts';
 
+/** The hosts between which HA may move the VM. Empty if it is bound to one, so that no fence would help it. */
+export function failoverHosts(sites: HostSites, { affinity }: VmSpec): HostId[] {
+  const hosts = sites.fullHosts().filter((it) => !excludesHost(affinity, it, sites.siteOf(it)));
+  return hosts.length > 1 ? hosts : [];
+}
+
 /** Says why HA would not restart the VM without an admin; null if it would, as far as this host's mounts tell. */
 export async function fenceWarningOf(
-  { runner, fenceAgents, members, isWitness }: HostContext,
+  { runner, fenceAgents, hostSites }: HostContext,
   spec: VmSpec,
 ): Promise<string | null> {
   const disks = pathDisks(spec.disks).filter(({ unfenced }) => !unfenced);
   if (disks.length === 0 || !spec.protected) return null;
-  const hosts = members().filter((host) => !isWitness(host) && !fenceAgents.has(host));
+  const hosts = failoverHosts(hostSites(), spec).filter((host) => !fenceAgents.has(host));
   if (hosts.length === 0) return null;
   const locks = await Promise.all(disks.map(({ path }) => runner.pathLock(path)));
   const disk = disks.find((_, index) => !locks[index]?.fences);
