@@ -9,6 +9,7 @@
 import { inBlocks, limits } from '../../model/limits.ts';
 import { DiskError, type Done } from '../../ports/disk.ts';
 import { type EntryMaker, entriesPerPage, knownBad, updated } from '../block/entries.ts';
+import type { Range } from '../block/piece-map.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { UnreadableError } from './block-reads.ts';
 import type { Page, PageCache } from './checksum-cache.ts';
@@ -45,6 +46,8 @@ export class BlockChecksums {
   /** Regions with blocks that were adopted since the last flush, and when (counted in adoptions). */
   private readonly adopted = new Map<number, number>();
   private adoptions = 0;
+  /** See `watchDoubts`. */
+  private readonly watches = new Set<Range[]>();
   private isClosed = false;
 
   constructor(
@@ -189,6 +192,7 @@ export class BlockChecksums {
    * Makes blocks unsettled after a failed write: nobody knows what they hold, and nobody has acknowledged the write.
    */
   lose(firstBlock: number, lastBlock: number): void {
+    for (const doubts of this.watches) doubts.push(rangeOf(firstBlock, lastBlock + 1));
     const blocks = blocksPerRegion();
     for (let block = firstBlock; block <= lastBlock; block += 1) {
       const region = regionOf(block);
@@ -249,33 +253,46 @@ export class BlockChecksums {
       .map((index) => ({ first: index * entriesPerPage, end: (index + 1) * entriesPerPage }));
   }
 
-  /** Finds the block up to which the entries from `first` on are those of zeros. It stops at `end` or at the end of the
-   * page; `isWhole` says that it came so far. */
-  zeroSums(first: number, end: number): Promise<{ zerosEnd: number; isWhole: boolean }> {
-    const limit = Math.min(end, (Math.floor(first / entriesPerPage) + 1) * entriesPerPage);
+  /** Those of the blocks, which must be of one page, whose entries may not be that of zeros. */
+  summedRanges(first: number, end: number): Promise<Range[]> {
     return new Promise((resolve) => {
       this.load(first, first, (error) => {
-        let block = first;
-        if (error === null) while (block < limit && this.get(block) === 0) block += 1;
-        resolve({ zerosEnd: block, isWhole: block === limit });
+        if (error !== null) return resolve([rangeOf(first, end)]);
+        const { entries } = this.loadedPage(first);
+        const ranges: Range[] = [];
+        for (let block = first; block < end; block += 1) {
+          const from = block;
+          while (block < end && entries[block % entriesPerPage] !== 0) block += 1;
+          if (block > from) ranges.push(rangeOf(from, block));
+        }
+        resolve(ranges);
       });
     });
   }
 
-  /** Settles the regions that lie within blocks found to be empty, as reading them would. Returns the block up to which
-   * they count as empty: a region that is only partly unsettled may have had a failed write since, and has to be read. */
-  settleEmpty(first: number, end: number): number {
-    if (this.isClosed) return first;
+  /** The returned function ends the watch, and gives the blocks that have to be read even if they were seen to be empty:
+   * those that have become unsettled in between, and the listed ones. */
+  watchDoubts(): () => Range[] {
+    const doubts: Range[] = [];
+    this.watches.add(doubts);
+    return () => {
+      this.watches.delete(doubts);
+      return [...doubts, ...[...this.listed].map((block) => rangeOf(block, block + 1))];
+    };
+  }
+
+  /** Settles blocks that were found to be empty, as reading them would. */
+  settleEmpty(first: number, end: number): void {
+    if (!this.isUnsettled) return;
     const blocks = blocksPerRegion();
-    let emptyEnd = end;
-    for (const region of this.partlyUnsettled.keys()) {
-      if (region >= regionOf(first))
-        emptyEnd = Math.min(emptyEnd, Math.max(first, region * blocks));
-    }
-    const isToEnd = emptyEnd * blockBytes === this.dataBytes;
-    const endRegion = isToEnd ? Math.ceil(emptyEnd / blocks) : regionOf(emptyEnd);
-    this.unsettled.deleteRange(Math.ceil(first / blocks), endRegion);
-    return emptyEnd;
+    const [from, to] = [Math.ceil(first / blocks), Math.floor(end / blocks)];
+    if (from > to) return this.settle(first, end);
+    if (first < from * blocks) this.settle(first, from * blocks);
+    if (end > to * blocks) this.settle(to * blocks, end);
+    this.unsettled.deleteRange(from, to);
+    const partly = this.partlyUnsettled;
+    if (to - from < partly.size) for (let at = from; at < to; at += 1) partly.delete(at);
+    else for (const at of partly.keys()) if (at >= from && at < to) partly.delete(at);
   }
 
   /** Whether so many pages must stay in memory that they are to be written out and synced. Not while the device
@@ -388,8 +405,9 @@ export class BlockChecksums {
     return ((this.partlyUnsettled.get(region)?.[at >> 3] ?? 0) & (1 << (at & 7))) !== 0;
   }
 
-  private settle(block: number): void {
-    const region = regionOf(block);
+  /** The blocks must be of one region. */
+  private settle(first: number, end = first + 1): void {
+    const region = regionOf(first);
     const blocks = blocksPerRegion();
     if (this.unsettled.delete(region)) {
       const held = Math.min(blocks, this.dataBytes / blockBytes - region * blocks);
@@ -401,8 +419,8 @@ export class BlockChecksums {
     }
     const bits = this.partlyUnsettled.get(region);
     if (bits === undefined) return;
-    const at = block % blocks;
-    bits[at >> 3] = (bits[at >> 3] as number) & ~(1 << (at & 7));
+    for (let at = first % blocks; at < end - region * blocks; at += 1)
+      bits[at >> 3] = (bits[at >> 3] as number) & ~(1 << (at & 7));
     if (bits.every((byte) => byte === 0)) this.partlyUnsettled.delete(region);
   }
 
@@ -450,6 +468,7 @@ export class BlockChecksums {
       if (error !== null) return done(error);
       page.entries.fill(0);
       page.digest = 0;
+      for (const doubts of this.watches) doubts.push(rangeOf(firstBlock, lastBlock + 1));
       this.unsettle(
         RegionSet.of(Array.from({ length: last - first + 1 }, (_, index) => first + index)),
       );
@@ -493,6 +512,10 @@ function merge(bits: Uint32Array, more: Uint32Array): void {
 
 function blocksPerRegion(): number {
   return limits.regionBytes / blockBytes;
+}
+
+function rangeOf(first: number, end: number): Range {
+  return { offset: first * blockBytes, length: (end - first) * blockBytes };
 }
 
 function regionOf(block: number): number {

@@ -14,6 +14,8 @@ import { type Done, type ReadDone, type ZeroOptions } from '../block/block-devic
 import { entriesPerPage, pageSpanBytes, type Remains } from '../block/entries.ts';
 import type { GrainHashes } from '../block/grain-hashes.ts';
 import type { ComponentState, FenceResponse, HashQuery, Stamp } from '../block/messages.ts';
+import type { Range } from '../block/piece-map.ts';
+import { coveredBytes, type Survey, spanOf } from '../block/range-lists.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { type Assembly, assemble } from './assemble.ts';
 import type { BlockChecksums } from './block-checksums.ts';
@@ -122,7 +124,7 @@ export class OpenComponent {
     this.sums = sums;
     this.syncs = parts.syncs;
     this.blocks = parts.blocks;
-    this.emptyRanges = new EmptyRanges(data, sums, timeout);
+    this.emptyRanges = new EmptyRanges((offset) => this.nextData(offset), sums, timeout);
     this.cacheWindow = new CacheWindow(data);
     this.writePath = new WritePath(parts);
   }
@@ -218,22 +220,39 @@ export class OpenComponent {
       .then(() => this.inFlight.ended());
   }
 
-  /** Finds out how many bytes at the start of the range are known to be empty; see `EmptyRanges`. The scrub has no token,
-   * and passes null. */
+  /** Finds out how many bytes at the start of the range are known to be empty. The scrub has no token, and passes null. */
   emptyBytes(
     token: string | null,
     offset: number,
     length: number,
     done: (error: HoldfastError | null, bytes: number) => void,
   ): void {
-    const check = () => (token === null ? null : this.validate(token, offset, length));
-    const invalid = check();
-    if (invalid !== null) return done(invalid, 0);
-    // Fencing does not wait for this, so the token is checked again.
-    this.emptyRanges.measure(offset, length).then(
-      (bytes) => done(check(), bytes),
+    const range = { offset, length };
+    this.survey(token, [range], true).then(
+      (found) => done(null, coveredBytes(found, range)),
       (error: unknown) => done(componentError(error, this.parts.name), 0),
     );
+  }
+
+  /** Finds out which parts of the ranges are not empty; see `EmptyRanges`. */
+  async survey(
+    token: string | null,
+    ranges: readonly Range[],
+    endsAtData = false,
+  ): Promise<Survey> {
+    const { offset, length } = spanOf(ranges);
+    if (token !== null) this.assertValid(token, offset, length);
+    const found = await this.emptyRanges.survey(ranges, endsAtData);
+    // Fencing does not wait for this.
+    if (token !== null) this.assertValid(token, offset, length);
+    return this.blocks.isClosed || this.parts.data.hasSyncFailed
+      ? { end: offset, used: [] }
+      : found;
+  }
+
+  /** All that a survey knows of where blocks are stored. See `NextData`. */
+  private nextData(offset: number): Promise<number> {
+    return new Promise((resolve) => this.parts.data.nextData(offset, resolve));
   }
 
   /** Says when so little is unsynced that a write may begin. */

@@ -6,12 +6,13 @@ import { limits } from '../../model/limits.ts';
 import { takeBuffer } from '../../ports/buffers.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { EntryMaker } from '../block/entries.ts';
+import { coveredBytes } from '../block/range-lists.ts';
 import { allRegions, RegionSet } from '../block/region-set.ts';
 import { BlockChecksums } from '../component/block-checksums.ts';
 import { BlockReads, UnreadableError } from '../component/block-reads.ts';
 import { PageCache } from '../component/checksum-cache.ts';
 import { damaged } from '../component/damage.ts';
-import { EmptyRanges } from '../component/empty-ranges.ts';
+import { EmptyRanges, type NextData } from '../component/empty-ranges.ts';
 import { type ComponentFiles, withFiles } from '../component/files.ts';
 import type { WriteIntent } from '../component/intent/write-intent.ts';
 import { contentBytes, dataPath } from '../component/layout.ts';
@@ -120,8 +121,10 @@ class ComponentReader {
     isFlushed = false,
   ): Promise<SalvagedPiece & { readonly bytes: Uint8Array }> {
     const limit = Math.min(end, this.#meta.sizeBytes);
-    const empty = new EmptyRanges(this.#data, this.#sums, null);
-    const offset = from + (await empty.measure(from, limit - from));
+    const nextData: NextData = (at) => new Promise((done) => this.#data.nextData(at, done));
+    const rest = { offset: from, length: limit - from };
+    const hole = await new EmptyRanges(nextData, this.#sums, null).survey([rest], true);
+    const offset = from + coveredBytes(hole, rest);
     const length = Math.max(0, Math.min(maxPieceBytes, limit - offset));
     // What a pooled buffer held before cannot pass where each block must match its checksum.
     const bytes = isFlushed && length > 0 ? takeBuffer(length) : new Uint8Array(length);
