@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster } from '../../support/cluster.ts';
+import { twoProjects } from './projects/two-projects.ts';
 import { served } from './served-cluster.ts';
 
 const password = 'the-secret';
@@ -60,6 +61,20 @@ it('refuses all that could run a command, write a file or change the action', as
     expect(body).not.toContain(password);
   }
   expect((await json('host fence-agent show host-2')).fenceAgent).toBeNull();
+});
+
+it("tells a project's member nothing of a controller", async () => {
+  const { cluster, run, ann, manager } = await twoProjects();
+  await run('vm create db --project shop --memory 96M --disk path=/dev/san/db');
+  await run('vm start db --on host-2');
+  cluster.machine('host-2').virtual.isControllerUp = false;
+  await manager.fenceAgents.set('host-2', { ...agent, address: 'host-2-bmc' });
+  cluster.machine('host-2').crash();
+  await cluster.run(100_000);
+  const routes = ['vms/db/why', 'vms/db', 'events', 'cluster', 'hosts/host-2/fence-agent'];
+  const replies = await Promise.all(routes.map((it) => ann(`GET /v1/${it}`)));
+  expect(replies[0].text).toContain('The fence agent of host-2 does not work');
+  expect(replies.map(({ text }) => text).join()).not.toContain('bmc');
 });
 
 it('waits for the end of an upgrade', async () => {

@@ -184,7 +184,10 @@ function formerWriters(context: ManagerContext, { vm, spec }: VmView): VmFacts['
     const { host, installation } = writer;
     const hasAgent = fenceAgents.has(host) && context.installationOf(host) === installation;
     const plan = `HA has the fence agent of ${host} switch it off, if no host hears it and most hosts agree`;
-    return { ...writer, agent: hasAgent ? (fenceAgents.problemOf(host) ?? plan) : null };
+    // The members of projects read this, and the problem names the controller.
+    const fault = `The fence agent of ${host} does not work, and the cluster's status says why`;
+    const agent = fenceAgents.problemOf(host) === null ? plan : fault;
+    return { ...writer, agent: hasAgent ? agent : null };
   });
 }
 
