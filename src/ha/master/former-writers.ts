@@ -4,6 +4,7 @@
 import { excludesHost } from '../../model/ha/affinity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
+  isSameWriter,
   type PathWriter,
   unlockedDisks,
   unproven,
@@ -12,7 +13,12 @@ import {
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { allPathWriters, markOff, pathWritersOf } from '../../storage/api/path-writer-lists.ts';
+import {
+  allPathWriters,
+  type ListedWriter,
+  markOff,
+  pathWritersOf,
+} from '../../storage/api/path-writer-lists.ts';
 import type { StorageCatalog, StorageMetadata } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { HaMessages } from '../messages.ts';
@@ -28,6 +34,9 @@ export class FormerWriters {
   readonly #options: Options;
   readonly #peer: TypedPeer<HaMessages>;
   readonly #switchingOff = new Set<HostId>();
+  /** The writers that have lost their power, but whose records could not be changed. Their host may be booting again, and
+   * be the voter that those records lack. */
+  readonly #unrecorded = new Map<HostId, readonly ListedWriter[]>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -100,12 +109,24 @@ export class FormerWriters {
     const listed = allPathWriters(storage).filter(
       ({ writer }) => writer.host === host && this.#isPresent(writer),
     );
-    const isWanted = () =>
-      listed.some(({ vm }) => isWaiting(vm) && this.of(vm).some((it) => it.host === host));
+    let off = this.#unrecorded.get(host) ?? [];
+    const needsAgent = ({ vm, writer }: ListedWriter): boolean =>
+      isWaiting(vm) &&
+      this.#isPresent(writer) &&
+      this.of(vm).some((it) => isSameWriter(it, writer)) &&
+      !off.some((it) => it.vm === vm && isSameWriter(it.writer, writer));
+    const isWanted = () => listed.some(needsAgent);
     this.#switchingOff.add(host);
     try {
-      await fenceAgents?.switchOff(host, isWanted);
-      await Promise.allSettled(listed.map((one) => markOff(this.#options, one)));
+      if (fenceAgents !== undefined && isWanted()) {
+        await fenceAgents.switchOff(host, isWanted);
+        off = listed;
+      }
+      const marks = await Promise.allSettled(off.map((one) => markOff(this.#options, one)));
+      this.#unrecorded.set(
+        host,
+        off.filter((_, index) => marks[index]?.status === 'rejected'),
+      );
     } catch (error) {
       log.debug(`${host} is not switched off: ${String(error)}`);
     } finally {

@@ -79,3 +79,17 @@ it('spares a host that returns while its controller is slow', async () => {
   expect(virtual(1).isPowered).toBe(true);
   expect(manager().status().warnings).toEqual([]);
 });
+
+it('lets a host boot again whose end cannot be recorded without it', async () => {
+  await cutOff();
+  cluster.machine('host-2').disk.isFull = true;
+  await cluster.until(() => !virtual(1).isPowered, 30_000);
+  await cluster.run(5000);
+  // It stays silent for a while, as in its firmware.
+  await cluster.machine('host-1').boot();
+  await cluster.run(60_000);
+  expect(virtual(1).isPowered).toBe(true);
+  expect(cluster.running('web')).toEqual([]);
+  cluster.machine('host-2').disk.isFull = false;
+  await cluster.until(() => cluster.running('web').length > 0, 60_000);
+});
