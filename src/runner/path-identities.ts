@@ -4,6 +4,7 @@
 import { aboutVm, HoldfastError } from '../model/errors.ts';
 import { excludesHost } from '../model/ha/affinity.ts';
 import type { HostId, VmId } from '../model/ids.ts';
+import { textHash } from '../model/primitives/text-hash.ts';
 import { type PathDisk, unusableText } from '../model/vm/path-disk.ts';
 import { accepts, type PathIdentity } from '../model/vm/path-identity.ts';
 import { type DiskSpec, isPathDisk, userOfPath, type VmSpec } from '../model/vm/vm.ts';
@@ -95,8 +96,9 @@ export class PathIdentities {
   async isUnshared(spec: Placed, disk: PathDisk): Promise<boolean> {
     if (disk.identity === undefined) return false;
     const hosts = this.#othersFor(spec);
-    // Usually the first host has it.
-    for (const some of [hosts.slice(0, 1), hosts.slice(1)]) {
+    // Usually any host has it. The path chooses the first one, so that no host answers for the whole cluster.
+    const first = (textHash(disk.path) >>> 0) % hosts.length;
+    for (const some of [hosts.slice(first, first + 1), hosts.toSpliced(first, 1)]) {
       const sightings = await this.#ask(some, disk);
       const hasIt = sightings.some(({ identity }) => identity !== null && accepts(disk, identity));
       if (hasIt || sightings.length < some.length) return false;

@@ -22,10 +22,10 @@ async function examine(
   if (spec === undefined) return { pathProblem: null, unsharedPath };
   for (const disk of pathDisks(spec.disks)) {
     const its = `its ${disk.name}, ${disk.path},`;
-    const problem = await guests.pathProblem(disk.path).catch(() => null);
+    const found = await guests.pathIdentity(disk.path).catch(() => null);
+    const problem = found === null ? await guests.pathProblem(disk.path).catch(() => null) : null;
     if (problem !== null)
       return { pathProblem: `${its} cannot be opened again: ${problem}`, unsharedPath };
-    const found = await guests.pathIdentity(disk.path);
     if (found === null) continue;
     if (!accepts(disk, found))
       return { pathProblem: `${its} cannot be opened again: ${otherDiskText}`, unsharedPath };

@@ -1,6 +1,6 @@
 // A disk at a path is known by what the path names, at creation, start, migration and failover.
 
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 import { upgradedCluster } from '../../../support/upgrades.ts';
 
@@ -92,6 +92,33 @@ it('tells when the path of a running guest comes to name another disk', async ()
   names('nfs:new', [1, 2, 3]);
   await cluster.until(() => warnings().some(({ code }) => code === 'vm-path-lost'), 65_000, 1000);
   expect(JSON.stringify(warnings())).toContain(otherDisk);
+});
+
+it('takes no replaced disk while a guest may have the former one', async () => {
+  await run();
+  const replace = () =>
+    cluster.wait(manager().changeVm('web', { disks: { disk0: { identity: null } } }));
+  await expect(replace()).rejects.toThrow('VM web is not powered off');
+  cluster.world.isolate('both', 'host-1');
+  await cluster.run(20_000);
+  await expect(replace()).rejects.toThrow('VM web is not powered off');
+  await cluster.wait(manager().stopVm('web', {}));
+  await cluster.run(1000);
+  await replace();
+  expect(identity()).toBeUndefined();
+});
+
+it('spreads the check of the disks of running guests over the other hosts', async () => {
+  for (let index = 0; index < 8; index += 1) {
+    await create(`vm${index}`, `/mnt/nfs/${index}.img`);
+    await cluster.wait(manager().startVm(`vm${index}`, { on: 'host-1' }));
+  }
+  const looks = cluster.machines.map(({ virtual }) => vi.spyOn(virtual.pathIds, 'get'));
+  await cluster.run(60_000);
+  const [own, ...others] = looks.map(({ mock }) => mock.calls.length);
+  expect(own).toBe(8);
+  expect(others[0] + others[1]).toBe(8);
+  expect(others).not.toContain(0);
 });
 
 it('records the disk of a guest from the last release once the upgrade is finished', async () => {

@@ -1,9 +1,12 @@
 // A VM's hard disks and CD-ROM images.
 
 import { HoldfastError } from '../../../../model/errors.ts';
+import { action, advise } from '../../../../model/facts/action.ts';
 import { vmSubject } from '../../../../model/facts/subject.ts';
+import type { VmId } from '../../../../model/ids.ts';
 import { withoutNulls } from '../../../../model/json.ts';
 import { diskBytesFor } from '../../../../model/limits.ts';
+import { savedMemoryOf } from '../../../../model/snapshots/saved-memory.ts';
 import { namedStorageOf } from '../../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../../model/storage/storage.ts';
 import { assertDistinctLabels } from '../../../../model/vm/device-labels/labels.ts';
@@ -32,6 +35,7 @@ import type { VmChangeBody } from '../../../../schema/vm/vm-change.ts';
 import type { VmView } from '../../../../storage/api/storage.ts';
 import { refused } from '../../../refused.ts';
 import type { DiskRequest } from '../../../requests.ts';
+import type { VmContext } from '../../../services/vm/context.ts';
 import { withDiskLayout } from '../layout.ts';
 import type { CopySource, CopyStep, Part, SourceDisk } from '../part.ts';
 import { withImages } from '../rbd-disks.ts';
@@ -54,7 +58,12 @@ export const disksPart: Part = {
     await identities.owners.caughtUp(); // for the images of other VMs
     return withImages(spec, vm, runner.cephPools, others);
   },
-  change: withChangedDisks,
+  change(spec, change, { context, vm }) {
+    const changed = withChangedDisks(spec, change);
+    if (Object.values(change.disks ?? {}).some(({ identity }) => identity === null))
+      assertOffForReplacement(context, vm, spec);
+    return changed;
+  },
   copy(spec, step) {
     const cdroms = cdromNames.flatMap((drive) => cdromOf(spec, drive) ?? []);
     const policy = step.options.policy ?? cdroms[0]?.policy;
@@ -121,6 +130,16 @@ function withChangedDisks(spec: VmSpec, { disks: changes = {} }: VmChangeBody): 
   const isRelabelled = Object.values(changes).some(({ label }) => label);
   if (isRelabelled) assertDistinctLabels('disks', hardDisks(disks));
   return { ...spec, disks };
+}
+
+/** A guest keeps the file that it has opened, also one that is paused on a host that is cut off. Saved memory has cached it. */
+function assertOffForReplacement({ views, ha }: VmContext, vm: VmId, spec: VmSpec): void {
+  const hasGuest = views.running(views.find(vm)) !== null || savedMemoryOf(spec) !== null;
+  if (!hasGuest && ha.protectionStatus(vm).status !== 'protected') return;
+  const text = `VM ${spec.name} is not powered off, and its guest would go on with the former disk`;
+  throw new HoldfastError('conflict', text, {
+    hint: advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: spec.name })}.`,
+  });
 }
 
 function changedDisk(
