@@ -4,6 +4,7 @@ import type { Command } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { sameIdsNote } from '../../model/text/disk-copy-text.ts';
+import type { AddedDisk } from '../../schema/storage/disk.ts';
 import { addWithImage, planImport } from '../images/import.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -15,8 +16,6 @@ import { resultOf, resultOrCancel } from '../tasks/wait-for-task.ts';
 import { copiedDiskArgument, type DiskSource, diskArguments } from '../values/disk-argument.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 import { addCopy, copySourceOf, isCopy, withCopyOptions } from './disk-copy.ts';
-
-type Added = { readonly disk: string; readonly isAttached: boolean };
 
 export function addDiskChanges(disk: Command, session: Session): void {
   const command = disk.command('add');
@@ -47,6 +46,7 @@ export function addDiskChanges(disk: Command, session: Session): void {
       const state = added.isAttached ? 'Its guest has the disk.' : await laterText(session, vm);
       const text = `Added ${added.disk} to VM ${vm}. ${state}${await limitsNote(session, vm, added)}`;
       session.print({ vm, ...added }, () => `${text}\n${copyOf ? `${sameIdsNote}\n` : ''}`);
+      if (added.warning !== undefined) session.io.err(`warning: ${added.warning}\n`);
     });
   disk
     .command('remove')
@@ -81,14 +81,14 @@ async function laterText(session: Session, vm: string): Promise<string> {
 }
 
 /** Names the limits of the new disk's policy, which the user may not have chosen; empty if there are none. */
-async function limitsNote(session: Session, vm: string, { disk }: Added): Promise<string> {
+async function limitsNote(session: Session, vm: string, { disk }: AddedDisk): Promise<string> {
   const found = await session.call('GET /v1/vms/:vm', { vm }).catch(() => null);
   const added = found?.spec.disks.find(({ name }) => name === disk);
   const text = added && policyLimitsText(added);
   return text ? ` Its limits: ${text}.` : '';
 }
 
-async function add(session: Session, vm: string, source?: DiskSource): Promise<Added> {
+async function add(session: Session, vm: string, source?: DiskSource): Promise<AddedDisk> {
   if (source === undefined) {
     throw new UsageError('Expected a definition such as 10GiB, or --copy or --backup.');
   }

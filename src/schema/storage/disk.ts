@@ -70,6 +70,7 @@ export interface ServeEndReply {
 export const AddedDiskSchema = closed({
   disk: text('Name of the disk.'),
   isAttached: boolean('False: the VM is off, or its guest gets the disk as soon as it can.'),
+  warning: optional(Type.String(), 'Why HA would not restart the VM with this disk by itself.'),
 });
 export type AddedDisk = Infer<typeof AddedDiskSchema>;
 

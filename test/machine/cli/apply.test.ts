@@ -306,3 +306,17 @@ it('leaves a VM the user data that an earlier release has accepted', async () =>
   expect((await apply([vm('web', { ...old, priority: 'high' })])).out).toContain('1 updated');
   expect(specs()).toMatchObject([old]);
 });
+
+it('sets and removes `unfenced`', async () => {
+  const file = (keys = {}) => [vm('web', { disks: [{ path: '/dev/san/web', ...keys }] })];
+  const unfenced = () => specs()[0]?.disks[0].unfenced;
+  await apply(file({ unfenced: true }));
+  expect(unfenced()).toBe(true);
+  expect((await apply(file({ unfenced: true }))).out).toContain('1 unchanged');
+  expect((await apply(file())).out).toContain('1 updated');
+  expect(unfenced()).toBeUndefined();
+  await apply(file({ unfenced: true }));
+  expect(unfenced()).toBe(true);
+  const { err } = await cli('disk', 'add', 'web', 'path=/dev/san/data');
+  expect(err).toContain('warning: VM web will not restart by itself after a host failure');
+});

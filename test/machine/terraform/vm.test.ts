@@ -5,6 +5,7 @@ import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { Diagnostics } from '../../../src/terraform/diagnostics.ts';
 import { plan } from '../../../src/terraform/life-cycle.ts';
 import { powerOf } from '../../../src/terraform/resources/vm/definition.ts';
+import { differenceOf } from '../../../src/terraform/resources/vm/difference.ts';
 import { vmResource } from '../../../src/terraform/resources/vm/vm.ts';
 import { unknownValue, type Values } from '../../../src/terraform/schema/values.ts';
 
@@ -37,6 +38,24 @@ it('does not require a scratch disk', () => {
 it('warns of a removed disk only if its data is deleted', () => {
   const prior = existing({ boot, data: boot, shared: { path: '/mnt/a.raw' } });
   expect(planned({}, prior).summaries).toEqual(['This plan destroys disk "data" of VM web']);
+});
+
+it('changes `unfenced` of a disk in place', () => {
+  const fenced = { path: '/dev/san/web' };
+  const state = (disk: Values): Values => {
+    const values = existing({ data: disk });
+    return { ...values, disks: { data: { ...values['disks'].data, name: 'disk0' } } };
+  };
+  const change = (from: Values, to: Values) => {
+    const [prior, disks] = [state(from), { data: to }];
+    const { values, summaries } = planned({ disks }, prior);
+    expect(summaries).toEqual([]);
+    return differenceOf({ prior, planned: values, config: { ...config, disks } }).change?.disks;
+  };
+  const unfenced = { ...fenced, unfenced: true };
+  expect(change(fenced, unfenced)).toEqual({ disk0: { unfenced: true } });
+  expect(change(unfenced, fenced)).toEqual({ disk0: { unfenced: false } });
+  expect(change(fenced, fenced)).toBeUndefined();
 });
 
 it('refuses a plan that cannot tell which disks it destroys', () => {

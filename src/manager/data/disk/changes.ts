@@ -29,7 +29,7 @@ import type { DiskRequest } from '../../requests.ts';
 import { assertMayLock } from '../../services/dispatch/placement.ts';
 import { externalDisksOf } from '../../services/identity/identity.ts';
 import { knownFacts, sizedDisk } from '../../services/images/lookup.ts';
-import { assertNoFormerWriter } from '../../services/vm/former-guests.ts';
+import { assertNoFormerWriter, fenceWarningOf } from '../../services/vm/former-guests.ts';
 import type { VmImport } from '../../services/vm/import.ts';
 import { assertAccessible } from '../../services/vm/in-use.ts';
 import { type Keeping, keepingFor, outcomeOf } from '../../services/vm/keeping.ts';
@@ -66,14 +66,18 @@ export function createDiskChanges(context: ManagerContext) {
     addsObjectsTo: ({ vm }) => vm,
     variant: 'add',
     describe: ({ name }) => ({ title: `Add a disk to VM ${name}` }),
-    work({ vm, name, spec }, { change }, { control }) {
+    async work({ vm, name, spec }, { change }, { control }) {
       const alone = { ...spec, disks: [change.add] };
-      return identities.holding({ vm, name, values: externalDisksOf(alone.disks) }, () =>
-        runner.diskChanges.add(vm, change.add, control, () => {
-          assertPathsFree(alone, () => storage.vms());
-          assertImagesFree(alone, () => storage.vms());
-        }),
+      const warning = await fenceWarningOf(context, alone);
+      const added = await identities.holding(
+        { vm, name, values: externalDisksOf(alone.disks) },
+        () =>
+          runner.diskChanges.add(vm, change.add, control, () => {
+            assertPathsFree(alone, () => storage.vms());
+            assertImagesFree(alone, () => storage.vms());
+          }),
       );
+      return warning === null ? added : { ...added, warning };
     },
   });
   const remove = dispatcher.define<{ change: Removal }, RemovedDisk>({
