@@ -125,6 +125,7 @@ export interface Surroundings {
   load(name: string): GuestLoad;
   /** The shared disk at this path, for a guest of the VM; created when it is first asked for. */
   sharedDisk(path: string, vm?: VmId): SharedDisk;
+  linkSharedDisk(path: string, name: string): void;
   reachesSharedStorage(host: HostId): boolean;
   notify<Event extends keyof Observer>(event: Event, ...news: News<Event>): void;
   logged(machine: Machine, room: string, message: string): void;
@@ -299,6 +300,7 @@ export class Machine {
       surroundings: (launch) => world.wiring.guestSurroundings(world, this, this.#clock, launch),
       machine: (name) => world.machine(name),
       pathLock: (path) => world.sharedDisk(path).lockState,
+      link: (path, name) => world.linkSharedDisk(path, name),
       usedBlocks: (disk) => world.usedBlocks(disk),
       streamTo: (target) => world.streamBetween(this.name, target),
     });

@@ -227,6 +227,10 @@ export class World implements Surroundings {
     return disk;
   }
 
+  linkSharedDisk(path: string, name: string): void {
+    this.#sharedDisks.set(name, this.sharedDisk(path));
+  }
+
   /** The cable of the storage network also leads to the shared storage. It counts as pulled if it reaches no other host. */
   reachesSharedStorage(host: HostId): boolean {
     const others = this.machines.filter(({ name }) => name !== host);

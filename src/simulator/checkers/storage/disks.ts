@@ -5,7 +5,7 @@ import { mergeablePair } from '../../../model/disk-copies.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../../model/ids.ts';
 import { type Component, compareFences, type DiskRecord } from '../../../model/record.ts';
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
-import { rbdDisks, specOf } from '../../../model/vm/vm.ts';
+import { pathDisks, rbdDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import { dataFileBytes, logAreaFor } from '../../../storage/component/layout.ts';
 import { blockBytes, type Stamp } from '../../world/guest/disk-truth.ts';
@@ -121,6 +121,9 @@ export class Disks {
     const images = rbdDisks((namespace && specOf(namespace).disks) ?? []);
     const isImage = images.some(({ name }) => name === `disk${stamp.disk}`);
     if (layer === undefined && isImage && guest.hadLayers?.(stamp.disk)) return;
+    // A disk that has moved to a path.
+    const files = pathDisks((namespace && specOf(namespace).disks) ?? []);
+    if (record === null && files.some(({ name }) => name === `disk${stamp.disk}`)) return;
     const what = () =>
       `${guest.name} disk${stamp.disk} block ${stamp.block}: write ${stamp.serial} (epoch ${guest.epoch}) was acknowledged`;
     if (record === null) {

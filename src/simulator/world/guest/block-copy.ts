@@ -1,4 +1,4 @@
-// The block copy of a simulated guest, for NBD targets. It copies the workload's blocks when the guest is held, so the
+// The block copy of a simulated guest. It copies the workload's blocks when the guest is held, so the
 // target is incomplete before that.
 
 import { HoldfastError } from '../../../model/errors.ts';
@@ -75,9 +75,12 @@ export class VirtualBlockCopy {
       start: (disk, id, to, bytesPerSecond = null) =>
         call(() => {
           this.bytesPerSecond = bytesPerSecond;
-          if ('path' in to) throw new HoldfastError('guest-failed', 'files are not modelled');
-          const target = new NbdClient(time, streams, to.socket, process);
-          const isRelay = to.name !== disk;
+          if ('path' in to) guest.paths.add({ name: disk, path: to.path });
+          const target =
+            'path' in to
+              ? this.#with.sharedDisk(to.path).open(guest.epoch, process, guest.paths.client)
+              : new NbdClient(time, streams, to.socket, process);
+          const isRelay = !('path' in to) && to.name !== disk;
           this.#job = { disk, id, target, isRelay, startedAtMs: time.now(), state: 'copying' };
         }),
       progress: () =>

@@ -37,7 +37,7 @@ export class VirtualHotplug {
       get served() {
         return [...changes].flatMap(([name, how]) => (how === 'other' ? [] : [name]));
       },
-      refusal: async (disk) => ('path' in disk ? 'files are not modelled' : null),
+      refusal: async () => null,
       plug: (disk, socket, layers = []) => {
         const served = 'path' in disk ? disk : { name: disk.name, socket: socket ?? '' };
         if (this.#expected.includes(disk.name) && !changes.has(disk.name) && daemon.isAlive) {
@@ -45,6 +45,7 @@ export class VirtualHotplug {
         }
         return command(commandMs, () => {
           if (guest.diskNames.includes(disk.name)) return;
+          if ('path' in disk) guest.paths.add(disk);
           changes.set(disk.name, isRbdDisk(disk) ? 'relayed' : 'path' in disk ? 'other' : 'served');
           return guest.attachDisk(served, layers);
         });

@@ -54,6 +54,8 @@ interface HypervisorWorld {
   streamTo(target: HostId): () => boolean;
   usedBlocks(disk: number): number[];
   pathLock(path: string): PathLock;
+  /** Gives the disk at `path` a second name. */
+  link(path: string, name: string): void;
 }
 
 /** From the order to start a guest until its process runs. */
@@ -93,6 +95,10 @@ export class Hypervisor {
       },
       bootProblem: async () => host.bootProblem,
       ruleCounts: async () => host.ruleCounts,
+      targetFiles: {
+        create: async (path, draft) => this.#world.link(path, draft),
+        remove: async () => {},
+      },
       pathHead: async () => null,
       pathLock: async (path) => this.#world.pathLock(path),
       pathIdentity: async (path) =>

@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Guest, GuestDisk, ServedDisk } from '../../../ports/guests.ts';
 import type { Process } from '../process.ts';
+import type { PathLocks } from './path-locks.ts';
 import type { DiskWriter, Program, ProgramSurroundings } from './program.ts';
 
 export interface GuestInside extends ProgramSurroundings {
@@ -10,6 +11,7 @@ export interface GuestInside extends ProgramSurroundings {
   readonly program: Program;
   readonly guest: DiskWriter & {
     readonly state: Guest['state'];
+    readonly paths: PathLocks;
     readonly diskNames: readonly string[];
     attachDisk(disk: GuestDisk, layers: readonly ServedDisk[]): Promise<void>;
     /** Calls back when the guest has flushed and closed the disk. */

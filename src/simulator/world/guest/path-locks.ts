@@ -20,12 +20,14 @@ export function lockingDisks({ disks, locklessDisks = [] }: GuestLaunch): PathDi
 
 export class PathLocks {
   readonly client: FileClient;
-  readonly fencedDisks: readonly string[];
+  fencedDisks: readonly string[];
+  readonly #sharedDisk: Parts['sharedDisk'];
   readonly #disks: readonly SharedDisk[];
 
   constructor({ fileClient, sharedDisk, state, tell }: Parts, launch: GuestLaunch) {
     const disks = lockingDisks(launch);
     this.client = fileClient;
+    this.#sharedDisk = sharedDisk;
     this.#disks = disks.map(({ path }) => sharedDisk(path));
     this.fencedDisks = disks.flatMap((it) => (sharedDisk(it.path).lockState.fences ? it.name : []));
     fileClient.isStopped = () => state() !== 'running';
@@ -34,6 +36,15 @@ export class PathLocks {
       const disk = disks.find((it) => it.path === path)?.name ?? path;
       tell({ type: 'ioError', disk, detail: 'its lock was lost' });
     };
+  }
+
+  /** For a disk that is plugged in, or the target of a move. */
+  add({ name, path, unfenced }: Pick<PathDisk, 'name' | 'path' | 'unfenced'>): void {
+    this.fencedDisks = this.fencedDisks.filter((one) => one !== name);
+    if (unfenced) return;
+    const disk = this.#sharedDisk(path);
+    disk.lock(this.client);
+    if (disk.lockState.fences) this.fencedDisks = [...this.fencedDisks, name];
   }
 
   take(): void {
