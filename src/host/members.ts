@@ -118,6 +118,11 @@ export function installationOf(members: Pick<MemberList, 'list'>, name: string):
   return member === undefined ? null : (member.installation ?? 1);
 }
 
+export function formerHosts(members: MemberList): HostId[] {
+  const successors = members.list().filter(({ installation = 1 }) => installation > 1);
+  return [...new Set([...members.removed(), ...successors].map(({ name }) => name))].sort();
+}
+
 export function memberAt(members: MemberList, ip: string): HostId | undefined {
   const isAt = (address: string): boolean => parseAddress(address)?.host === ip;
   return members.list().find((one) => isAt(one.haAddress) || isAt(one.storageAddress))?.name;

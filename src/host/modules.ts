@@ -51,7 +51,7 @@ import type { StoreOptions } from '../storage/wiring/local-state.ts';
 import { withAssignedSites } from './assigned-sites.ts';
 import { containedRunner, containedStorage } from './contained-listeners.ts';
 import { hasGrace } from './keeper/pulse.ts';
-import { installationOf, memberAt, memberNamed } from './members.ts';
+import { formerHosts, installationOf, memberAt, memberNamed } from './members.ts';
 import { Networks } from './networks.ts';
 import type { HostOptions, HostParts } from './options.ts';
 import { loadSettings } from './settings/local-copy.ts';
@@ -273,6 +273,7 @@ export function createModules(
     networksPassingTo: async (host, all) => (await networkProbes?.passingTo(host, all)) ?? [],
     hasTwoNetworks: () => members.list().some(hasTwoNetworks),
     installationOf: (name) => installationOf(members, name),
+    formerHosts: () => formerHosts(members),
     isWitness,
     setOffline(isOffline) {
       base.storage.excuseOutage();

@@ -303,6 +303,8 @@ export interface VmRunner {
   assertResources(view: VmView): Promise<void>;
   /** Why a start here would find no proof that the VM's former guests are fenced; null if it would. */
   writerObstacle?(view: VmView): Promise<WriterObstacle | null>;
+  /** False only if that host says that no guest of the VM, and no request of one, is left there. */
+  mayWriteOn(host: HostId, vm: VmId): Promise<boolean>;
   /** Probes all placement groups of these Ceph storages now, so that this host's offer is up to date. Never rejects. */
   probeStorages(names: readonly string[]): Promise<void>;
   /** Whether every placement group that these images depend on has answered a new probe. Never rejects. */

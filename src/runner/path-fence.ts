@@ -2,7 +2,7 @@
 // lists, and lists its own guest before that opens a disk. See docs/internals/protocols/shared-disks.md.
 
 import { aboutVm, HoldfastError } from '../model/errors.ts';
-import type { Epoch, VmId } from '../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import {
   confirmOffHint,
   endangeredBy,
@@ -38,6 +38,8 @@ interface WriterMessages {
     { readonly vm: VmId; readonly writer: PathWriter; readonly takenAt?: Epoch },
     WriterState
   >;
+  /** For a VM whose list is lost: whether the receiver may have a guest of it, or a request of one. */
+  'runner.mayWrite': Message<{ readonly vm: VmId }, boolean>;
 }
 
 const askTimeoutMs = 2000;
@@ -70,6 +72,22 @@ export class PathFence {
       if (takenAt !== undefined) await this.#end(vm, writer, takenAt);
       return this.#stateHere(vm, writer);
     });
+    this.#network.serve('runner.mayWrite', ({ vm }) => this.#mayWriteHere(vm));
+  }
+
+  async mayWriteOn(host: HostId, vm: VmId): Promise<boolean> {
+    if (host === this.#context.self) return this.#mayWriteHere(vm);
+    return this.#network
+      .askOnAll(host, 'runner.mayWrite', { vm }, askTimeoutMs + endWaitMs)
+      .catch(() => true);
+  }
+
+  async #mayWriteHere(vm: VmId): Promise<boolean> {
+    const entry = this.#vms.get(vm);
+    const hasGuest = entry?.life.is('starting') || (entry?.guest?.state ?? 'exited') !== 'exited';
+    if (!this.#hasAdopted || hasGuest || this.#vms.isIncoming(vm)) return true;
+    const own = pathWritersOf(this.#context.storage, vm).filter((it) => this.#isOwn(it));
+    return (await Promise.all(own.map((it) => this.#isDrained(vm, it)))).includes(false);
   }
 
   /** Why a start on this host would find no proof now; null if one is in sight. It takes no lock, and ends no guest. */

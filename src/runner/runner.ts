@@ -223,6 +223,7 @@ export function createRunner(context: RunnerContext): Runner {
     stallsOf: (vm) => parts.vms.get(vm)?.guest?.stalls.current ?? [],
     diskWaits: (vm) => vms.get(vm)?.disks?.waits() ?? null,
     assertResources: (view) => admission.assertResources(view),
+    mayWriteOn: (host, vm) => parts.pathFence.mayWriteOn(host, vm),
     writerObstacle: (view) => parts.pathFence.obstacle(view),
     async probeStorages(names) {
       await context.cephPools.probeInFull(Object.fromEntries(names.map((name) => [name, []])));

@@ -28,6 +28,8 @@ export type Mark =
   | 'bootImage'
   | 'rbdImage'
   | 'diskPath'
+  /** Hosts of which the caller states that they are off. */
+  | 'hostsOff'
   /** An object: a change to the settings of a disk. */
   | 'diskChange'
   /** An object: a network card. */

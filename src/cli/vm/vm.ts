@@ -100,13 +100,17 @@ function addRemove(vm: Command, session: Session): void {
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .option('--purge', 'destroy its disks at once')
     .option('--lost', 'ignore the removal lock of a VM that is lost for good')
+    .option(
+      '--confirm-off <hosts>',
+      'for a lost VM with a disk at a path: state that these removed hosts are switched off',
+    )
     .note('Disks on shared storage (path=) and adopted RBD images are not deleted.')
     .examples('holdfast vm remove web', 'holdfast vm remove web --purge')
-    .action(async (name, { yes, lost, purge }) => {
+    .action(async (name, { yes, lost, purge, confirmOff }) => {
       const client = await session.client();
       const info = await client.vm(name);
       if (!yes) await confirmRemoval(session, info, purge === true);
-      const query = { lost, purge };
+      const query = { lost, purge, confirmOff };
       // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
       const removal = await session.during(
         `removing ${name}`,

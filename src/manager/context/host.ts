@@ -79,6 +79,8 @@ export interface HostContext
   readonly hasTwoNetworks: () => boolean;
   /** It grows when a host joins again under its name; null if there is no such member. */
   readonly installationOf: (host: string) => number | null;
+  /** The names under which a host was removed. A later installation may have one of them. */
+  readonly formerHosts: () => readonly HostId[];
   readonly isWitness: (host: HostId) => boolean;
   /** Whether no host could ever join again without this one. */
   readonly isLastIssuer: (host: HostId) => boolean;

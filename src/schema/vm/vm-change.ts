@@ -34,7 +34,7 @@ const DiskChange = closed({
   bus: diskSettings.bus,
   identity: optional(
     Type.Null(),
-    'For a disk at a path that you have replaced: the VM takes what the path names now. Needs the role `admin`.',
+    'For a disk at a path that you have replaced: the VM takes what the path names now. The VM must be off. Needs the role `admin`.',
   ),
   unfenced: diskKeys.unfenced,
   serial: removable(diskSettings.serial, 'a serial number'),
@@ -102,6 +102,10 @@ export type VmChangeBody = Infer<typeof VmChangeSchema>;
 export const VmRemovalSchema = closed({
   lost: queryFlag(
     'Ignore the lock against removal if nobody can turn it off any more, because most hosts or devices of the VM were removed.',
+  ),
+  confirmOff: optional(
+    marked('hostsOff', Type.String({ maxLength: 16_384 })),
+    'For a lost VM with a disk at a path: states that these removed hosts, separated by commas, are switched off. Needs the role `admin`.',
   ),
   purge: queryFlag('Delete its data at once, instead of keeping it in the recycle bin.'),
 });

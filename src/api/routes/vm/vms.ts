@@ -42,6 +42,7 @@ export const vmRoutes = {
   },
   'DELETE /v1/vms/:vm': {
     role: 'operator',
+    adminFor: 'hostsOff',
     members: 'checked',
     checks: { temporary: 'skip', halfImported: 'skip' },
     summary: 'Remove a VM that is powered off.',

@@ -216,6 +216,8 @@ export const requestChecks: Record<Mark, Check | null> = {
   diskPath: null,
   diskChange: null,
   rbdImage: null,
+  // Its route needs an admin for it.
+  hostsOff: null,
 };
 
 export function checkRequest(

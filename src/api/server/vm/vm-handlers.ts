@@ -43,6 +43,7 @@ export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
         user: request.user,
         purge: request.query.purge === 'true',
         lost: request.query.lost === 'true',
+        confirmOff: request.query.confirmOff?.split(',') ?? [],
         ...(condition && { condition }),
       };
       return replyAfterTask(manager, reply, (user) => removeVmTask(manager, user, vm, how));

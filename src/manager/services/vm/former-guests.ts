@@ -37,19 +37,56 @@ export async function fenceWarningOf(
     .hint;
 }
 
+/** For a disk that the VM gives up. A guest that runs closes it first. */
+export function assertNoFormerWriter(context: VmContext, view: VmView, disk: string): void {
+  const disks = view.spec.disks.filter(({ name }) => name === disk);
+  const at = context.views.running(view);
+  const runsOn = at?.guest.state === 'stopping' ? undefined : at?.host;
+  assertNoWriter(context, { ...view, spec: { ...view.spec, disks } }, runsOn);
+}
+
 /** Another VM could get the path, and would know nothing of the writer. An NFS 4 lock keeps that VM out by itself. */
-export function assertNoFormerWriter(
-  { storage, views }: VmContext,
-  view: VmView,
-  disk?: string,
+export function assertNoWriter(
+  { storage }: VmContext,
+  { vm, name, spec }: VmView,
+  except?: HostId,
 ): void {
-  const spec = { disks: view.spec.disks.filter(({ name }) => name === (disk ?? name)) };
-  const runsOn = views.running(view)?.host;
-  const writer = pathWritersOf(storage, view.vm).find(
-    (one) => one.host !== runsOn && unlockedDisks(one, spec).length > 0,
+  const writer = pathWritersOf(storage, vm).find(
+    (one) => one.host !== except && unlockedDisks(one, spec).length > 0,
   );
   if (writer === undefined) return;
-  throw new HoldfastError('conflict', aboutVm(view.name, writerText(writer, spec)), {
+  throw new HoldfastError('conflict', aboutVm(name, writerText(writer, spec)), {
     hint: confirmOffHint([writer]),
   });
+}
+
+/** Why the VM could not be removed if its votes were lost; null if it could. What is left of its record may lack a writer,
+ * so each member must say that it has none, and each removed host must be off. */
+export async function lostWritersRefusal(
+  { runner, members, formerHosts, isWitness, upgrade }: VmContext,
+  { vm, name, spec, accessible }: VmView,
+  confirmedOff: readonly string[],
+): Promise<HoldfastError | null> {
+  const paths = pathDisks(spec.disks).flatMap(({ path, unfenced }) => (unfenced ? [] : path));
+  if (paths.length === 0) return null;
+  if (accessible.accessible)
+    return new HoldfastError('conflict', `VM ${name} has just lost its votes; try again`);
+  const refusal = (hosts: readonly HostId[], hint: string) => {
+    const text = `its record is lost, and a former guest on ${namesText(hosts)} may still write to ${namesText(paths)}`;
+    return new HoldfastError('conflict', aboutVm(name, text), { hint });
+  };
+  // Release 0.8.0 cannot answer.
+  const asked = upgrade.has('pathIdentity') ? members().filter((host) => !isWitness(host)) : [];
+  const answers = await Promise.all(asked.map((host) => runner.mayWriteOn(host, vm)));
+  const writing = asked.filter((_, index) => answers[index]);
+  if (writing.length > 0)
+    return refusal(
+      writing,
+      `Let ${namesText(writing)} reach the cluster and the storage, or reboot there.`,
+    );
+  const former = formerHosts();
+  const unknown = former.filter((host) => !confirmedOff.includes(host));
+  if (unknown.length === 0) return null;
+  const hint = `Switch these removed hosts off. Then state that, by adding \`--confirm-off ${former.join(',')}\` to \`holdfast vm remove\`.`;
+  return refusal(unknown, hint);
 }

@@ -12,7 +12,7 @@ import { knownValue } from '../../../storage/api/metadata.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { binItemOf } from '../../services/vm/bin-items.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
-import { assertNoFormerWriter } from '../../services/vm/former-guests.ts';
+import { assertNoWriter, lostWritersRefusal } from '../../services/vm/former-guests.ts';
 import { assertBinTakes, whyNoBin } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { routedRemove } from './routing.ts';
@@ -23,6 +23,8 @@ export interface RemovalRequest {
   readonly purge?: boolean;
   /** Its lock against removal does not count if the VM is lost. */
   readonly lost?: boolean;
+  /** The removed hosts that the user knows to be off. */
+  readonly confirmOff?: readonly string[];
   readonly condition?: VmCondition;
 }
 
@@ -54,7 +56,7 @@ export async function removeVm(
 async function remove(
   context: ManagerContext,
   nameOrId: string,
-  { user, purge = false, lost = false, condition }: RemovalRequest,
+  { user, purge = false, lost = false, confirmOff = [], condition }: RemovalRequest,
 ): Promise<Removal> {
   const { storage, runner, views, settings, clock, emit } = context;
   const view = views.find(nameOrId);
@@ -62,12 +64,15 @@ async function remove(
   if (view.accessible.accessible) assertUnlocked(view, false, lost);
   await assertIdle(context, view);
   await runner.diskMoves.collect(vm);
+  const unproven = await lostWritersRefusal(context, view, confirmOff);
   function check(current: VmSpec, isLost: boolean): void {
     assertUnlocked({ ...view, spec: current }, isLost, lost);
     specCheck(vm, condition)(current);
     // The store deletes a lost VM, whose last replicas may be all that is left of it.
     if (isLost && !purge && !lost)
       assertBinTakes(context, view, what, 'its votes are lost for good');
+    if (isLost && unproven !== null) throw unproven;
+    if (!isLost) assertNoWriter(context, { ...view, spec: current });
   }
   const what = `Cannot remove VM ${name}`;
   const obstacle = purge ? null : whyNoBin(context);
@@ -127,8 +132,6 @@ async function assertIdle(context: ManagerContext, view: VmView): Promise<void> 
   await inUse.assertNotExported(view);
   inUse.assertNotProtected(view);
   assertNoFormerImages(storage, view);
-  // Nothing can be recorded for a VM whose votes are lost.
-  if (view.accessible.accessible) assertNoFormerWriter(context, view);
 }
 
 /** A removal deletes all objects of the VM, but only the images that its definition names. */

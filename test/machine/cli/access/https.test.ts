@@ -123,6 +123,7 @@ it('refuses an operator whatever reaches the host', async () => {
     ['POST /v1/vms/web/boot', { boot: 'rescue' }],
     ['PATCH /v1/vms/web', { boot: 'rescue' }],
     ['PATCH /v1/vms/web', { disks: { disk0: { identity: null } } }],
+    ['DELETE /v1/vms/web?confirmOff=h2', undefined],
     ['PATCH /v1/vms/web', { nics: { nic0: null, nic1: forwarding } }],
     ['PATCH /v1/vms/web', { addNics: [{ user: true }] }],
   ] as const) {
