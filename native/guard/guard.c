@@ -282,7 +282,7 @@ static void watch(void)
 		if (info.si_pid == linker)
 			linker = 0;
 		else if (is_holder(info.si_pid))
-			forget_holder();
+			forget_holder(info.si_code != CLD_EXITED || info.si_status != 0);
 		else if (guest_has_tpm() || is_stopper(info.si_pid))
 			signal_guest(SIGKILL); /* its TPM or a stopper has died */
 		while (waitid(P_PID, (id_t)info.si_pid, &info, WEXITED) < 0 && errno == EINTR)
@@ -480,7 +480,8 @@ static void command(struct client *client, char *line)
 	} else if (strcmp(verb, "hold") == 0 || strcmp(verb, "holder") == 0) {
 		if (strcmp(verb, "hold") == 0)
 			hold_images();
-		say(client, "ok holder=%s", guest.state >= KILLED ? "failed" : holder_state());
+		say(client, "ok holder=%s",
+		    images_are_drained() ? "drained" : guest.state >= KILLED ? "failed" : holder_state());
 	} else if (strcmp(verb, "release") == 0) {
 		command_release(client);
 	} else {

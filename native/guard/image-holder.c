@@ -196,7 +196,7 @@ static struct {
 	pid_t pid; /* until it is reaped */
 	int channel;
 	enum job job; /* the one that it has not answered yet */
-	bool should_take, has_taken, has_failed;
+	bool should_take, has_taken, has_failed, has_drained;
 	bool has_unlocked; /* from the request to unlock until the locks are back */
 } holder = { .channel = -1 };
 
@@ -227,9 +227,15 @@ bool is_holder(pid_t pid)
 	return pid == holder.pid;
 }
 
-void forget_holder(void)
+void forget_holder(bool was_killed)
 {
 	holder.pid = 0;
+	holder.has_drained = !was_killed && strcmp(holder_state(), "ready") == 0;
+}
+
+bool images_are_drained(void)
+{
+	return holder.has_drained;
 }
 
 static bool start_holder(pid_t pid, int log_file)

@@ -14,4 +14,6 @@ bool steer_holder(pid_t guest, int log_file, bool is_paused);
 bool images_are_unlocked(void);
 bool is_holder(pid_t pid);
 /* The holder has exited. */
-void forget_holder(void);
+void forget_holder(bool was_killed);
+/* Whether a holder had the images when the guest ended, and has waited for its requests. */
+bool images_are_drained(void);

@@ -195,6 +195,9 @@ export interface Guest {
   /** Names of the disks at paths that it writes only under a lock that fences. It has those locks when its start resolves,
    * unless it is an incoming guest, which takes them before its first write. Undefined: no later disk gets one either. */
   readonly fencedDisks?: readonly string[] | undefined;
+  /** For a guest that has exited. False: its host's NFS client may still have writes of it, as when it was killed together
+   * with its holder. */
+  readonly isDrained?: boolean;
   /** The guest has sent a heartbeat since its start or last reset, to this daemon or an earlier one. */
   readonly hasSentHeartbeat: boolean;
   /** The guest's agent has since closed its port, so missing heartbeats do not indicate a hang. */
@@ -321,9 +324,10 @@ export interface GuestDriver {
   /** Returns why no guest can use what is at this path on this machine now, or null if no reason is known. Never waits
    * long, even if the storage does not answer. */
   pathProblem(path: string): Promise<string | null>;
-  /** Returns the first `signatureBytes` at this path, or null if they cannot be read in time. On NFS the read waits for
-   * the writes that killed processes of this machine have left behind. */
+  /** Returns the first `signatureBytes` at this path, or null if they cannot be read in time. */
   pathHead(path: string): Promise<Uint8Array | null>;
+  /** True only if no killed process has left a write to this path with the machine's NFS client. Never waits long. */
+  isPathDrained(path: string): Promise<boolean>;
   /** Never rejects, and never waits long. */
   pathLock(path: string): Promise<PathLock>;
   /** Returns the ids of what is at this path, or null if no guest can use it now. */

@@ -170,6 +170,13 @@ class QemuDriver implements GuestDriver {
     return (await this.pathProblem(path)) === null ? pathHead(path, this.#clock) : null;
   }
 
+  /** A read through the page cache waits for the direct writes to its file. A path that is missing is not mounted. */
+  async isPathDrained(path: string): Promise<boolean> {
+    const kind = await this.#paths.probe(path);
+    if (typeof kind !== 'string') return kind.isUnanswered !== true;
+    return (await pathHead(path, this.#clock)) !== null;
+  }
+
   async pathLock(path: string): Promise<PathLock> {
     if (!this.#machine.hasAgentPort) return { fences: false, isHeld: false };
     // Storage that hangs gets one probe at a time, and no test.

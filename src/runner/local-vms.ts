@@ -64,6 +64,8 @@ export interface LocalVm extends GuestWatch {
   guest: Guest | null;
   /** `clean`: the guest has shut down by itself, so it has no I/O in flight. Null until it ends. */
   exit: 'clean' | 'killed' | null;
+  /** `Guest.isDrained` of the guest that it had. */
+  wasDrained: boolean;
   /** IP addresses that the guest agent reported last. */
   addresses: readonly string[];
   disks: OpenDisks | null;
@@ -127,7 +129,7 @@ export function changeHardware(entry: LocalVm, change: Promise<void>): Promise<v
 }
 
 export class LocalVms {
-  onRemoved: (vm: VmId) => void = () => {};
+  onRemoved: (entry: LocalVm) => void = () => {};
   readonly #context: RunnerContext;
   readonly #entries = new Map<VmId, LocalVm>();
   readonly #incoming = new Map<VmId, IncomingVm>();
@@ -195,6 +197,7 @@ export class LocalVms {
       spec: null,
       guest: null,
       exit: null,
+      wasDrained: true,
       addresses: [],
       disks: null,
       start: null,
@@ -275,7 +278,7 @@ export class LocalVms {
     entry.hang.stop(); // not `end`: if the guest was hung, its last row must say so
     if (this.isCurrent(entry)) this.#entries.delete(entry.vm);
     this.changed(entry);
-    this.onRemoved(entry.vm);
+    this.onRemoved(entry);
   }
 
   /** Sets the epoch of the lock that was just taken. Listeners see it with the next change of anything. */

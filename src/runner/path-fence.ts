@@ -18,7 +18,7 @@ import type { PathDisk } from '../model/vm/path-disk.ts';
 import { pathDisks, runnerService, type VmSpec } from '../model/vm/vm.ts';
 import { AnyNetwork } from '../peer/any-network.ts';
 import type { Message } from '../peer/typed-peer.ts';
-import { pause } from '../ports/clock.ts';
+import { pause, settlesWithin } from '../ports/clock.ts';
 import type { Guest, PathLock } from '../ports/guests.ts';
 import {
   allPathWriters,
@@ -29,8 +29,9 @@ import type { LockOptions, VmView } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 
-/** `ending`: it was killed, and its process may be waiting for the storage. */
-type WriterState = 'ended' | 'ending' | 'alive';
+/** `ending`: it was killed, and its process may be waiting for the storage. `unlocked`: its process is gone, and its
+ * locks with it, but its host's NFS client may still have writes of it. */
+type WriterState = 'ended' | 'ending' | 'unlocked' | 'alive';
 
 interface WriterMessages {
   /** Asks a writer's host about it. `takenAt`: the sender has taken the VM's lock at this epoch, so the guest must end. */
@@ -46,6 +47,7 @@ const askTimeoutMs = 2000;
 /** How long a host that is told to end its guest waits for the process. */
 const endWaitMs = 5000;
 const endPollMs = 50;
+const readWaitMs = askTimeoutMs / 2;
 const tidyIntervalMs = 1000;
 
 /** What a guest that is listed needs for its launch. */
@@ -63,6 +65,8 @@ export class PathFence {
   readonly #network: AnyNetwork<WriterMessages>;
   /** Until then the table lacks the guests of an earlier daemon. */
   #hasAdopted = false;
+  /** The epochs of listed guests that are known to have left no write behind. */
+  readonly #drained = new Map<VmId, Epoch>();
 
   constructor(context: RunnerContext, vms: LocalVms) {
     this.#context = context;
@@ -86,6 +90,7 @@ export class PathFence {
     const entry = this.#vms.get(vm);
     const hasGuest = entry?.life.is('starting') || (entry?.guest?.state ?? 'exited') !== 'exited';
     if (!this.#hasAdopted || hasGuest || this.#vms.isIncoming(vm)) return true;
+    if (entry !== undefined) this.#noteEnd(entry);
     const own = pathWritersOf(this.#context.storage, vm).filter((it) => this.#isOwn(it));
     return (await Promise.all(own.map((it) => this.#isDrained(vm, it)))).includes(false);
   }
@@ -94,7 +99,7 @@ export class PathFence {
   async obstacle({ vm, spec }: Pick<VmView, 'vm' | 'spec'>): Promise<WriterObstacle | null> {
     const listed = unproven(pathWritersOf(this.#context.storage, vm), spec);
     const states = await Promise.all(listed.map((writer) => this.#state(vm, writer)));
-    const left = listed.filter((_, index) => states[index] === 'ending');
+    const left = remaining(listed, states, 'alive');
     return left.length === 0 ? null : this.#lockObstacle(left, spec, await this.#locks(spec));
   }
 
@@ -114,7 +119,7 @@ export class PathFence {
     const listed = pathWritersOf(this.#context.storage, vm);
     const needed = unproven(listed, spec);
     const states = await Promise.all(needed.map((writer) => this.#state(vm, writer, epoch)));
-    const left = needed.filter((_, index) => states[index] !== 'ended');
+    const left = remaining(needed, states);
     const locks = await this.#locks(spec);
     const obstacle = this.#lockObstacle(left, spec, locks);
     if (obstacle !== null) throw refusal(name, obstacle);
@@ -123,7 +128,7 @@ export class PathFence {
     const kept = [...left, ...listed.filter((it) => it.isOff && it.disks.some(isIn(stale)))];
     const locked = [...locks].flatMap(([disk, { fences }]) => (fences ? [disk] : []));
     const own = this.#writer(epoch, spec, locked);
-    const dropped = listed.filter((writer) => !kept.includes(writer));
+    const dropped = without(listed, kept);
     await this.#edit(vm, epoch, (all) => {
       // A writer that this host has not seen has no proof.
       const [unseen] = unproven(without(all, [...listed, own]), spec);
@@ -173,7 +178,9 @@ export class PathFence {
   }
 
   /** Call it when the guest's process is gone. Never rejects: the job repeats it. Null: the guest is not listed. */
-  ended({ vm, epoch }: LocalVm): Promise<void> | null {
+  ended(entry: LocalVm): Promise<void> | null {
+    const { vm, epoch } = entry;
+    this.#noteEnd(entry);
     const listed = pathWritersOf(this.#context.storage, vm);
     const own = listed.filter((writer) => this.#isOwn(writer) && writer.epoch === epoch);
     return own.length === 0 ? null : this.#dropDrained(vm, own).catch(() => undefined);
@@ -194,17 +201,30 @@ export class PathFence {
       },
     }));
     const review = (vms: Iterable<VmId>): void => {
-      for (const vm of vms) if (!this.#isTidy(vm)) wake(vm);
+      for (const vm of vms) {
+        if (!pathWritersOf(storage, vm).some((it) => this.#isOwn(it))) this.#drained.delete(vm);
+        if (!this.#isTidy(vm)) wake(vm);
+      }
     };
     const own = new Set(allPathWriters(storage).map(({ vm }) => vm));
     storage.watchMetadata(runnerService, review);
-    this.#vms.onRemoved = (vm) => review([vm]);
+    this.#vms.onRemoved = (entry) => {
+      this.#noteEnd(entry);
+      review([entry.vm]);
+    };
     this.review = review;
     review(own);
   }
 
   /** Has the entries of this host compared with its guests. */
   review: (vms: Iterable<VmId>) => void = () => {};
+
+  #noteEnd({ vm, epoch, guest, wasDrained }: LocalVm): void {
+    const isListed = pathWritersOf(this.#context.storage, vm).some(
+      (writer) => this.#isOwn(writer) && writer.epoch === epoch,
+    );
+    if (isListed && wasDrained && guest?.isDrained !== false) this.#drained.set(vm, epoch);
+  }
 
   #isTidy(vm: VmId): boolean {
     const listed = pathWritersOf(this.#context.storage, vm);
@@ -234,18 +254,18 @@ export class PathFence {
   async #dropDrained(vm: VmId, gone: readonly PathWriter[]): Promise<void> {
     const areDrained = await Promise.all(gone.map((writer) => this.#isDrained(vm, writer)));
     const ended = gone.filter((_, index) => areDrained[index]);
-    await editPathWriters(this.#context, vm, (all) => without(all, ended));
+    const isGone = (writer: PathWriter) => gone.some((one) => isSameWriter(one, writer));
+    await editPathWriters(this.#context, vm, (all) =>
+      without(all, ended).map((writer) => (isGone(writer) ? withoutLocks(writer) : writer)),
+    );
   }
 
-  /** For a writer whose process is gone. A read waits for the direct writes that this host still has for the file. */
+  /** For a writer whose process is gone. Unless its holder has waited for its writes to NFS, a read of each file must. */
   async #isDrained(vm: VmId, writer: PathWriter): Promise<boolean> {
+    if (this.#drained.get(vm) === writer.epoch) return true;
     const { storage, guests } = this.#context;
-    const disks = writer.isBare ? pathDisks(storage.vm(vm)?.spec.disks ?? []) : [];
-    for (const { path } of disks) {
-      if ((await guests.pathHead(path)) !== null) continue;
-      const isMissing = (await guests.pathProblem(path)) !== null;
-      if (!isMissing || (await guests.pathLock(path)).isHeld) return false;
-    }
+    const disks = endangeredBy(writer, storage.vm(vm)?.spec ?? { disks: [] }).filter(mayBeOnNfs);
+    for (const { path } of disks) if (!(await guests.isPathDrained(path))) return false;
     return true;
   }
 
@@ -259,7 +279,11 @@ export class PathFence {
   }
 
   async #stateHere(vm: VmId, writer: PathWriter): Promise<WriterState> {
-    if (this.#isGone(vm, writer)) return (await this.#isDrained(vm, writer)) ? 'ended' : 'ending';
+    if (this.#isGone(vm, writer)) {
+      const read = this.#isDrained(vm, writer);
+      const hasReturned = await settlesWithin(this.#context.clock, readWaitMs, read);
+      return hasReturned && (await read) ? 'ended' : 'unlocked';
+    }
     const entry = this.#isOwn(writer) ? this.#vms.get(vm) : undefined;
     return entry === undefined || entry.life.is('stopping') ? 'ending' : 'alive';
   }
@@ -322,8 +346,7 @@ export class PathFence {
 
   #writerOf({ vm, epoch, guest }: LocalVm): PathWriter {
     const spec = this.#context.storage.vm(vm)?.spec ?? { disks: [] };
-    const writer = this.#writer(epoch, spec, guest?.fencedDisks ?? []);
-    return guest?.fencedDisks === undefined ? { ...writer, isBare: true } : writer;
+    return this.#writer(epoch, spec, guest?.fencedDisks ?? []);
   }
 
   #edit(vm: VmId, epoch: Epoch, edit: Parameters<typeof editPathWriters>[2]): Promise<void> {
@@ -332,6 +355,25 @@ export class PathFence {
 }
 
 const isIn = (names: readonly string[]) => (name: string) => names.includes(name);
+
+const withoutLocks = (writer: PathWriter): PathWriter => ({ ...writer, locked: [] });
+
+/** The writers that have not ended, apart from those in the state `except`. */
+function remaining(
+  writers: readonly PathWriter[],
+  states: readonly WriterState[],
+  except?: WriterState,
+): PathWriter[] {
+  return writers.flatMap((writer, index) => {
+    const state = states[index];
+    if (state === 'ended' || state === except) return [];
+    return state === 'unlocked' ? withoutLocks(writer) : writer;
+  });
+}
+
+function mayBeOnNfs({ path, identity }: PathDisk): boolean {
+  return !path.startsWith('/dev/') && (identity?.some((id) => id.startsWith('nfs:')) ?? true);
+}
 
 function without(all: readonly PathWriter[], some: readonly PathWriter[]): PathWriter[] {
   return all.filter((writer) => !some.some((other) => isSameWriter(writer, other)));

@@ -11,6 +11,7 @@ import type { PathFence } from './path-fence.ts';
 
 export async function killAndCloseDisks(entry: LocalVm): Promise<void> {
   await entry.guest?.kill();
+  if (entry.guest?.isDrained === false) entry.wasDrained = false;
   entry.guest = null;
   await closeDisks(entry);
 }

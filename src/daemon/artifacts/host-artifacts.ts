@@ -57,6 +57,7 @@ export async function openHostArtifacts(
       },
       pathProblem: (path) => driver.pathProblem(path),
       pathHead: (path) => driver.pathHead(path),
+      isPathDrained: (path) => driver.isPathDrained(path),
       pathIdentity: (path) => driver.pathIdentity(path),
       async pathLock(path) {
         await ready().catch(() => undefined); // a start reports that

@@ -21,8 +21,6 @@ export type PathWriter = {
   readonly disks: readonly string[];
   /** Those of `disks` that it writes only under an NFS 4 lock. */
   readonly locked: readonly string[];
-  /** It runs under the guard of release 0.8.0, so its host's NFS client may keep writes of it after it was killed. */
-  readonly isBare?: true;
   /** A fence agent or an admin has confirmed that its host is off. An NFS 3 server may still keep its locks. */
   readonly isOff?: true;
 };

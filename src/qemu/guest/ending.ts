@@ -45,6 +45,8 @@ export class GuestEnding {
   isReleased = false;
   /** Why this driver has killed a QEMU that could not go on. */
   evidence: string | null = null;
+  /** See `Guest.isDrained`. */
+  isDrained = false;
   readonly #parts: EndingParts;
   #isLingering = false;
   #killing: Promise<void> | null = null;
@@ -60,6 +62,7 @@ export class GuestEnding {
     os.stopListening();
     try {
       await process.requireGuard().kill();
+      await this.#askHolder();
       process.markKilled();
       await save({ off: true });
     } catch (error) {
@@ -100,6 +103,7 @@ export class GuestEnding {
     try {
       const guard = process.requireGuard();
       await guard.kill();
+      await this.#askHolder();
       await guard.release();
     } catch (error) {
       logError('info', "killing the guest's processes without its guard", error);
@@ -121,6 +125,12 @@ export class GuestEnding {
     const isClean = await settlesWithin(clock, filesTimeoutMs, cleanup);
     if (!isClean) warn(deviceTimeout(name, files));
     gone(isClean ? null : cleanup);
+  }
+
+  async #askHolder(): Promise<void> {
+    const { launch, process } = this.#parts;
+    if (Object.keys(launch.record?.diskLocks ?? {}).length === 0) return;
+    if (await process.guard?.hasDrained().catch(() => false)) this.isDrained = true;
   }
 
   watchExit(): void {
@@ -159,7 +169,7 @@ export class GuestEnding {
   /** Waits for QEMU's last events before it reports the exit: SHUTDOWN and its reason may still be in the socket. */
   async reportExit(exit: GuestExit | null): Promise<void> {
     const { files, clock, monitor, launch, up, name, migration, events } = this.#parts;
-    await monitor.drainEvents();
+    await Promise.all([monitor.drainEvents(), this.#askHolder()]);
     const endReason = monitor.endReason ?? launch.record?.ends ?? null;
     const event: Exited =
       launch.record?.off === true

@@ -156,6 +156,11 @@ export class GuardClient {
     return state === 'ready';
   }
 
+  /** Whether the holder has waited for the requests of the guest, which has exited. */
+  async hasDrained(): Promise<boolean> {
+    return (await this.#ask('holder')).get('holder') === 'drained';
+  }
+
   /** Ends a guard whose guest has exited. */
   async release(): Promise<void> {
     await this.#ask('release');

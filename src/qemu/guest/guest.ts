@@ -382,6 +382,10 @@ export class QemuGuest extends LaunchFacts implements Guest {
     await this.#saveOrThrow({ restarts });
   }
 
+  get isDrained(): boolean {
+    return this.#ending.isDrained;
+  }
+
   async notePowerOff(): Promise<void> {
     await this.#saveOrThrow({ off: true });
   }

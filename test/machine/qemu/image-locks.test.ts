@@ -162,7 +162,29 @@ describe("QEMU's lock on an image", { timeout: patience }, () => {
     await exitOf(guest);
     expect(othersCanWrite(disk)).toBe(true);
     await guest.kill();
+    expect(guest.isDrained).toBe(false); // only the guard would know
   });
+
+  test.for(['kill', 'powerOff', 'crash', 'crash with the holder'])(
+    'tells whether the holder has waited for the requests: %s',
+    async (end) => {
+      const { driver, runDir } = await qemuHost();
+      const disk = image();
+      const guest = await driver.start(launchWith(disk));
+      const [pid, guard] = [guestPid(runDir), guardPid(runDir)];
+      if (end.startsWith('crash')) {
+        const exit = exitOf(guest);
+        process.kill(guard, 'SIGSTOP'); // or it would replace the holder
+        if (end !== 'crash') process.kill(holderOf(guard), 'SIGKILL');
+        process.kill(pid, 'SIGKILL');
+        process.kill(guard, 'SIGCONT');
+        await exit;
+      } else await guest[end]();
+      expect(guest.isDrained).toBe(end !== 'crash with the holder');
+      expect(await driver.isPathDrained(disk.path)).toBe(true);
+      await guest.kill();
+    },
+  );
 });
 
 test.for([

@@ -20,6 +20,8 @@ export class FileClient {
   hasExited: () => boolean = () => false;
   /** Called when the server refuses a write. */
   onRefused: (path: string) => void = () => {};
+  /** Its guest was killed together with its holder, so its requests outlive its process and its locks. */
+  isOrphaned = false;
   readonly #time: VirtualTime;
   #kept = 0;
 
@@ -30,6 +32,10 @@ export class FileClient {
 
   /** Then its process cannot end. */
   get hasKeptRequests(): boolean {
+    return this.hasRequests && !this.isOrphaned;
+  }
+
+  get hasRequests(): boolean {
     return this.#kept > 0 && !this.kernel.hasEnded();
   }
 

@@ -116,7 +116,7 @@ export class SharedDisk {
       write: (offset, data, _fua, done) => {
         const sent = data.slice(); // the sender may use its memory again
         send(() => {
-          if (client !== undefined && this.#revoked.has(client)) {
+          if (client !== undefined && this.#revoked.has(client) && !client.isOrphaned) {
             client.onRefused(this.#path);
             return answer(() => done(ioError));
           }

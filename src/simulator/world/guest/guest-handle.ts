@@ -209,6 +209,10 @@ export class GuestHandle implements Guest {
     this.#guest.paths.client.afterRequests(() => this.#daemon.receive(then));
   }
 
+  get isDrained(): boolean {
+    return !this.#guest.paths.client.isOrphaned;
+  }
+
   get fencedDisks(): readonly string[] {
     return this.#guest.paths.fencedDisks;
   }

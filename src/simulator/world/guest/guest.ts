@@ -497,6 +497,11 @@ export class VirtualGuest implements DiskWriter {
     this.#tell(event);
   }
 
+  killWithHolder(): void {
+    this.paths.client.isOrphaned = true;
+    this.exit(false, 'it was killed');
+  }
+
   #end(last: GuestEvent | null): void {
     if (this.#state === 'exited') return;
     this.#program.end();

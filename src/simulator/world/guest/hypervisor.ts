@@ -15,6 +15,7 @@ import type {
 } from '../../../ports/guests.ts';
 import { layersOfDisks } from '../../../ports/hypervisor/disk-layers.ts';
 import type { IncomingRequest, OutgoingRequest } from '../../../ports/hypervisor/migration.ts';
+import type { FileClient } from '../disk/file-client.ts';
 import { virtualLayerFormat } from '../layers/format.ts';
 import type { Process } from '../process.ts';
 import type { LocalStreams } from '../streams.ts';
@@ -65,6 +66,8 @@ export class Hypervisor {
   readonly #host: GuestHost;
   readonly #world: HypervisorWorld;
   #receivers = 0;
+  /** Those of its guests, and of former ones whose requests the kernel keeps. */
+  #clients: FileClient[] = [];
 
   constructor(host: GuestHost, world: HypervisorWorld) {
     this.#host = host;
@@ -100,6 +103,7 @@ export class Hypervisor {
         remove: async () => {},
       },
       pathHead: async () => null,
+      isPathDrained: async () => !this.#clients.some((it) => it.isOrphaned && it.hasRequests),
       pathLock: async (path) => this.#world.pathLock(path),
       pathIdentity: async (path) =>
         host.sharedStorageProblem === null ? [host.pathIds.get(path) ?? `nfs:${path}`] : null,
@@ -135,6 +139,8 @@ export class Hypervisor {
       const spawn = () => {
         const guest = this.#spawn(launch, request, daemon);
         if (guest instanceof HoldfastError) return reject(guest);
+        const kept = this.#clients.filter((it) => it.hasRequests || !it.hasExited());
+        this.#clients = [...kept, guest.paths.client];
         const handle = this.#handle(guest, daemon);
         // The start resolves when the guest answers, or when its guard has stopped it.
         const look = (leftMs: number) => {

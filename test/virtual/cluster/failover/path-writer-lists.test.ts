@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { pathWritersKey, readPathWriters } from '../../../../src/model/storage/path-writers.ts';
 import { runnerService } from '../../../../src/model/vm/vm.ts';
+import { nfsLeaseMs } from '../../../../src/simulator/world/disk/shared-disk.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 
 const lun = '/dev/san/web';
@@ -120,5 +121,42 @@ describe('a VM whose votes are lost', () => {
     client.kernel.reachesStorage = () => true;
     await cluster.run(3000);
     await remove(...lost);
+  });
+});
+
+describe('a guest on NFS that is killed with its holder', () => {
+  async function killWhileCut(path: string, cut: (client) => void) {
+    await run({ path });
+    await cluster.wait(manager().ha.setSecondPath(false));
+    const guest = cluster.machine('host-1').guest('web');
+    cut(guest.paths.client);
+    await cluster.until(() => guest.paths.client.hasKeptRequests, 3000);
+    guest.killWithHolder();
+    await cluster.run(5000);
+    return guest.paths.client;
+  }
+
+  async function expectWait(heal: () => void): Promise<void> {
+    await cluster.run(2 * nfsLeaseMs);
+    expect(cluster.boots('web')).toBe(1);
+    heal();
+    await cluster.until(() => cluster.running('web').length === 1, 30_000);
+    await cluster.run(5000);
+  }
+
+  it.each(['/nfs3/web.img', '/nfs4/web.img'])('is no proof until %s can be read', async (path) => {
+    await killWhileCut(path, () => cluster.world.isolate('storage', 'host-1'));
+    await expectWait(() => cluster.world.heal('both'));
+  });
+
+  it('is known to have no lock if its host falls silent later', async () => {
+    const { kernel } = await killWhileCut('/nfs4/web.img', ({ kernel }) => {
+      kernel.reachesStorage = () => false;
+    });
+    cluster.world.isolate('both', 'host-1');
+    await expectWait(() => {
+      kernel.reachesStorage = () => true;
+      cluster.world.heal('both');
+    });
   });
 });
