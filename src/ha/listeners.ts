@@ -33,7 +33,7 @@ function listenToHosts(ha: HaParts): void {
     ha.turns.schedule();
   });
   serveMasterRequests({
-    ...pick(ha, ['peer', 'own', 'reachability', 'log']),
+    ...pick(ha, ['peer', 'own', 'reachability', 'clock', 'log']),
     storage,
     ruleRefusal: (vm) => ha.targets.refusalHere(vm, true, ha.clock.now()),
     runner,

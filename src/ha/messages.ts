@@ -9,7 +9,7 @@ import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
 import type { DeviceReservation } from '../model/passthrough/reservations.ts';
-import type { WriterObstacle } from '../model/storage/path-writers.ts';
+import type { PathWriter, WriterObstacle } from '../model/storage/path-writers.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { VmSize } from '../model/vm/machine-settings.ts';
 import type { Message } from '../peer/typed-peer.ts';
@@ -59,6 +59,8 @@ export interface HaMessages {
   'ha.lockStatus': Message<LockQuestion, LockStatus>;
   /** Writes the VM's protection state to its metadata. */
   'ha.setProtection': Message<{ readonly vm: VmId; readonly state: ProtectionState }>;
+  /** Records that a fence agent has switched the writer's host off. */
+  'ha.writerOff': Message<{ readonly vm: VmId; readonly writer: PathWriter }>;
   /** Writes the VM's restart attempts to its metadata. */
   'ha.saveAttempts': Message<{ readonly vm: VmId; readonly attempts: Attempts | null }>;
 }
@@ -163,6 +165,8 @@ export interface ReportedVm extends SeenVm {
   /** Revision of the VM's namespace record. */
   readonly revision: number;
   readonly state: HaState | null;
+  /** See `unprovenOf`. Absent: it has none. */
+  readonly writers?: readonly PathWriter[];
 }
 
 export interface LockQuestion {

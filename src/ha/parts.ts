@@ -202,7 +202,7 @@ export class HaParts {
       targets: this.targets,
       own: this.own,
       recoveries: this.recoveries,
-      writers: new FormerWriters(this.options),
+      writers: (lists) => new FormerWriters(this.options, lists),
       timings: this.inForce,
       term: this.election.term,
       electionSinceMs: this.election.sinceMs,

@@ -5,13 +5,14 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { TypedPeer, TypedReply } from '../../peer/typed-peer.ts';
+import { markOff } from '../../storage/api/path-writer-lists.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HaContext } from '../context.ts';
 import type { HaMessages } from '../messages.ts';
 import type { VmAccess } from '../view/vm-access.ts';
 import type { ReachabilityReport } from './reachability-report.ts';
 
-interface AgentOptions extends Pick<HaContext, 'storage' | 'runner' | 'log'> {
+interface AgentOptions extends Pick<HaContext, 'storage' | 'runner' | 'clock' | 'log'> {
   readonly peer: TypedPeer<HaMessages>;
   readonly own: VmAccess;
   readonly reachability: ReachabilityReport;
@@ -57,9 +58,25 @@ export function serveMasterRequests(options: AgentOptions): void {
     return view;
   }
 
-  forMaster('ha.writers', async ({ vm }) => (await runner.writerObstacle?.(viewOf(vm))) ?? null);
+  /** Otherwise this host cannot start the VM, and its directory may lack a writer. */
+  function assertReached(vm: VmId): void {
+    const { accessible } = viewOf(vm);
+    if (!accessible.accessible) throw new HoldfastError('inaccessible', accessible.text);
+  }
+
+  forMaster('ha.writers', async ({ vm }) => {
+    const obstacle = (await runner.writerObstacle?.(viewOf(vm))) ?? null;
+    if (obstacle === null) assertReached(vm);
+    return obstacle;
+  });
+
+  forMaster('ha.writerOff', async (listed) => {
+    await markOff(options, listed);
+    return null;
+  });
 
   forMaster('ha.checkStart', async ({ vm }) => {
+    assertReached(vm);
     await runner.assertResources(viewOf(vm));
     return null;
   });

@@ -11,6 +11,7 @@ it('tells a new master only of VMs that were removed lately', () => {
   const clock = new VirtualClock();
   let there: VmId[] = [];
   const storage = {
+    getMetadata: () => ({ values: [], lastKnown: [] }),
     reachableHosts: () => [hostId('h1')],
     accessibility: () => new Map(there.map((vm) => [vm, { accessible: true }])),
     vm: (vm: VmId) =>

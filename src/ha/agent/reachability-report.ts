@@ -3,7 +3,8 @@
 // one. Nothing is tracked until a master first asks.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { StorageAccess, StorageCatalog } from '../../storage/api/storage.ts';
+import { unprovenOf } from '../../storage/api/path-writer-lists.ts';
+import type { StorageAccess, StorageCatalog, StorageMetadata } from '../../storage/api/storage.ts';
 import type { HaContext } from '../context.ts';
 import { haLimits } from '../limits.ts';
 import type { ReachabilityRequest, ReachabilityResponse, ReportedVm } from '../messages.ts';
@@ -18,7 +19,9 @@ interface Entry {
 }
 
 interface ReachabilityReportOptions extends Pick<HaContext, 'clock' | 'instance'> {
-  readonly storage: StorageAccess & Pick<StorageCatalog, 'vm'>;
+  readonly storage: StorageAccess &
+    Pick<StorageCatalog, 'vm'> &
+    Pick<StorageMetadata, 'getMetadata'>;
   readonly view: ProtectionView;
   readonly notifyMaster: (master: HostId) => void;
 }
@@ -80,7 +83,9 @@ export class ReachabilityReport {
         const { name, revision, lock, dataHosts } = view;
         const { holder, epoch } = lock;
         const state = current.get(vm) ?? null;
-        seen.push({ vm, name, revision, lock: { holder, epoch }, dataHosts, state });
+        const writers = unprovenOf(this.#options.storage, vm);
+        const reported = { vm, name, revision, lock: { holder, epoch }, dataHosts, state };
+        seen.push(writers.length === 0 ? reported : { ...reported, writers });
       }
     }
     return { vms: seen, gone, removed };

@@ -1,53 +1,48 @@
 // Finds out for the master whether a VM's former guests can still write to its disks at paths, and has their hosts
 // switched off if nothing else will prove that they cannot. See docs/internals/protocols/shared-disks.md.
 
+import { isError } from '../../model/errors.ts';
 import { excludesHost } from '../../model/ha/affinity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
   isSameWriter,
   type PathWriter,
-  unlockedDisks,
-  unproven,
   type WriterObstacle,
 } from '../../model/storage/path-writers.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import {
-  allPathWriters,
-  type ListedWriter,
-  markOff,
-  pathWritersOf,
-} from '../../storage/api/path-writer-lists.ts';
-import type { StorageCatalog, StorageMetadata } from '../../storage/api/storage.ts';
+import type { ListedWriter } from '../../storage/api/path-writer-lists.ts';
+import type { StorageCatalog } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { HaMessages } from '../messages.ts';
 import type { HaOptions } from '../options.ts';
+import type { PartitionVmAccess } from './partition-vm-access.ts';
 
 interface Options extends Pick<HaOptions, 'fenceAgents' | 'hostSites' | 'installationOf' | 'peer'> {
-  readonly storage: StorageCatalog & StorageMetadata;
-  readonly clock: Clock;
+  readonly storage: StorageCatalog;
   readonly log: Log;
 }
 
+type Lists = Pick<PartitionVmAccess, 'unprovenWriters' | 'allWriters' | 'markOff'>;
+
 export class FormerWriters {
   readonly #options: Options;
+  readonly #lists: Lists;
   readonly #peer: TypedPeer<HaMessages>;
   readonly #switchingOff = new Set<HostId>();
   /** The writers that have lost their power, but whose records could not be changed. Their host may be booting again, and
    * be the voter that those records lack. */
   readonly #unrecorded = new Map<HostId, readonly ListedWriter[]>();
 
-  constructor(options: Options) {
+  constructor(options: Options, lists: Lists) {
+    this.#lists = lists;
     this.#options = options;
     this.#peer = typedPeer(options.peer);
   }
 
-  /** By this host's directory. If that lags, the start finds out. */
-  of(vm: VmId): PathWriter[] {
-    const { storage } = this.#options;
-    const listed = pathWritersOf(storage, vm);
-    return listed.length === 0 ? [] : unproven(listed, storage.vm(vm)?.spec ?? { disks: [] });
+  /** By the directory of this host or of a proxy agent. If that lags, the start finds out. */
+  of(vm: VmId): readonly PathWriter[] {
+    return this.#lists.unprovenWriters(vm);
   }
 
   /** Those of the targets that the VM's affinity allows. */
@@ -68,25 +63,29 @@ export class FormerWriters {
       return answer;
     });
     void Promise.allSettled(answers).then((all) => {
-      const first = all.find((one) => one.status === 'fulfilled')?.value;
-      resolve(
-        first ?? { writers: [], text: 'no host can tell whether its former guest has ended' },
-      );
+      const given = all.flatMap((one) => (one.status === 'fulfilled' && one.value) || []);
+      // A target that does not reach the VM's record may name the writers of an earlier run.
+      const isCurrent = ({ writers }: WriterObstacle) => writers.some((it) => this.#listed(vm, it));
+      const first = given.find(isCurrent) ?? given[0];
+      const errors = all.flatMap((one) => (one.status === 'rejected' ? one.reason : []));
+      const text = errors.every((it) => isError(it, 'inaccessible'))
+        ? 'no host that may run it reaches its objects'
+        : 'no host can tell whether its former guest has ended';
+      resolve(first ?? { writers: [], text });
     });
     return promise;
   }
 
   /** The hosts whose fence agents would end the VM's wait. An NFS 4 server gets time to do without that. */
   dueHosts(vm: VmId, { writers }: WriterObstacle, waitedMs: number): HostId[] {
-    const { storage, fenceAgents } = this.#options;
-    const spec = storage.vm(vm)?.spec ?? { disks: [] };
+    const { fenceAgents } = this.#options;
     return writers.flatMap((writer) => {
-      const { host } = writer;
-      const isDue = unlockedDisks(writer, spec).length > 0 || waitedMs >= haLimits.nfsLockWaitMs;
-      const isListed = this.of(vm).some((it) => it.host === host && this.#isPresent(it));
-      return isDue && isListed && fenceAgents?.has(host) && !this.#switchingOff.has(host)
-        ? host
-        : [];
+      const { host, locked } = writer;
+      const listed = this.#listed(vm, writer);
+      if (listed === undefined || !this.#isPresent(writer)) return [];
+      const lacksLock = listed.disks.some((disk) => !locked.includes(disk));
+      const isDue = lacksLock || waitedMs >= haLimits.nfsLockWaitMs;
+      return isDue && fenceAgents?.has(host) && !this.#switchingOff.has(host) ? host : [];
     });
   }
 
@@ -103,17 +102,17 @@ export class FormerWriters {
 
   /** Gives up if none of the host's VMs `isWaiting` any more when the hosts have agreed. Never rejects. */
   async switchOff(host: HostId, isWaiting: (vm: VmId) => boolean): Promise<void> {
-    const { storage, fenceAgents, log } = this.#options;
+    const { fenceAgents, log } = this.#options;
     if (this.#switchingOff.has(host)) return;
     // Only a writer that is listed before the agent runs is known to have lost its power.
-    const listed = allPathWriters(storage).filter(
-      ({ writer }) => writer.host === host && this.#isPresent(writer),
-    );
+    const listed = this.#lists
+      .allWriters()
+      .filter(({ writer }) => writer.host === host && this.#isPresent(writer));
     let off = this.#unrecorded.get(host) ?? [];
     const needsAgent = ({ vm, writer }: ListedWriter): boolean =>
       isWaiting(vm) &&
       this.#isPresent(writer) &&
-      this.of(vm).some((it) => isSameWriter(it, writer)) &&
+      this.#listed(vm, writer) !== undefined &&
       !off.some((it) => it.vm === vm && isSameWriter(it.writer, writer));
     const isWanted = () => listed.some(needsAgent);
     this.#switchingOff.add(host);
@@ -122,7 +121,7 @@ export class FormerWriters {
         await fenceAgents.switchOff(host, isWanted);
         off = listed;
       }
-      const marks = await Promise.allSettled(off.map((one) => markOff(this.#options, one)));
+      const marks = await Promise.allSettled(off.map((one) => this.#lists.markOff(one)));
       this.#unrecorded.set(
         host,
         off.filter((_, index) => marks[index]?.status === 'rejected'),
@@ -132,6 +131,10 @@ export class FormerWriters {
     } finally {
       this.#switchingOff.delete(host);
     }
+  }
+
+  #listed(vm: VmId, writer: PathWriter): PathWriter | undefined {
+    return this.of(vm).find((it) => isSameWriter(it, writer));
   }
 
   /** The agent of a name does not reach the machine that had the name before. */

@@ -35,7 +35,7 @@ interface MasterOptions extends Omit<HaContext, 'timings'> {
   /** What this host itself sees of VMs, without proxy agents. */
   readonly own: VmAccess;
   readonly recoveries: Recoveries;
-  readonly writers: FormerWriters;
+  readonly writers: (lists: PartitionVmAccess) => FormerWriters;
   /** Those in force on this host. */
   readonly timings: () => FailoverTimings;
   /** Null: HA is armed. */
@@ -60,6 +60,7 @@ export class Master {
   readonly #peer: TypedPeer<HaMessages>;
   readonly #electedAtMs: number;
   readonly #monitor: Monitor;
+  readonly #writers: FormerWriters;
   readonly #failover: Failover;
   readonly #events: FailoverEvents;
   readonly #hung: HungGuests;
@@ -87,6 +88,7 @@ export class Master {
       onChange: (vms) => this.#proxyReported(vms),
     });
     const { vmAccess } = this;
+    this.#writers = options.writers(vmAccess);
     this.#monitor = new Monitor({
       ...options,
       vmAccess,
@@ -104,7 +106,7 @@ export class Master {
       {
         accessibility: (vms) => this.#images.narrow(vmAccess.accessibility(vms)),
         lock: (vm) => this.#lock(vm),
-        hasWriters: (vm) => options.writers.of(vm).length > 0,
+        hasWriters: (vm) => this.#writers.of(vm).length > 0,
         disarm: options.disarm,
         targets: () => targets.list(clock.now(), self),
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
@@ -335,7 +337,8 @@ export class Master {
   }
 
   async #askWriters(vm: VmId): Promise<void> {
-    const { self, clock, writers, targets } = this.#options;
+    const { self, clock, targets } = this.#options;
+    const writers = this.#writers;
     const reported = targets.reported(self).map(({ host }) => host);
     const hosts = writers.allowed(vm, reported);
     const obstacle = await writers.ask(vm, hosts);

@@ -6,8 +6,15 @@
 import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { Attempts } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import type { PathWriter } from '../../model/storage/path-writers.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
+import {
+  allPathWriters,
+  type ListedWriter,
+  markOff,
+  unprovenOf,
+} from '../../storage/api/path-writer-lists.ts';
 import type { Accessibility, LockStatus } from '../../storage/api/storage.ts';
 import type { HaContext } from '../context.ts';
 import { haLimits } from '../limits.ts';
@@ -110,6 +117,27 @@ export class PartitionVmAccess implements VmAccess {
     const via = this.#proxyFor(vm);
     if (via === null) return this.#own.saveAttempts(vm, attempts);
     await this.#options.peer.ask(via.host, 'ha.saveAttempts', { vm, attempts }, timeoutMs);
+  }
+
+  // ---- the writers of disks at paths --------------------------------------------------------------
+
+  unprovenWriters(vm: VmId): readonly PathWriter[] {
+    const via = this.#proxyFor(vm);
+    return via === null ? unprovenOf(this.#options.storage, vm) : (via.reported.writers ?? []);
+  }
+
+  allWriters(): ListedWriter[] {
+    const own = allPathWriters(this.#options.storage).filter(({ vm }) => !this.#proxyFor(vm));
+    const reported = [...this.#reportedVms()].flatMap((vm) =>
+      (this.#proxyFor(vm)?.reported.writers ?? []).map((writer) => ({ vm, writer })),
+    );
+    return [...own, ...reported];
+  }
+
+  async markOff(listed: ListedWriter): Promise<void> {
+    const via = this.#proxyFor(listed.vm);
+    if (via === null) return markOff(this.#options, listed);
+    await this.#options.peer.ask(via.host, 'ha.writerOff', listed, timeoutMs);
   }
 
   /** The proxy to use for this VM; null if this host reaches it itself, or no proxy does. Without a store this host

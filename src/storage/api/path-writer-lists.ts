@@ -4,6 +4,7 @@ import { isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
 import {
+  endangeredBy,
   isSameWriter,
   type PathWriter,
   pathWritersKey,
@@ -14,6 +15,7 @@ import type { PathDisk } from '../../model/vm/path-disk.ts';
 import { isPathDisk, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import { knownValue, knownValues, type StorageMetadata } from './metadata.ts';
+import type { StorageCatalog } from './storage.ts';
 
 const editAttempts = 5;
 const editPauseMs = 50;
@@ -33,6 +35,14 @@ export interface ListedWriter {
 /** By the directory, which may lag. Just after this host has taken the VM's lock, no writer is missing. */
 export function pathWritersOf(storage: Reader, vm: VmId): readonly PathWriter[] {
   return readPathWriters(knownValue(storage, runnerService, pathWritersKey, vm));
+}
+
+/** The writers for which a start needs a proof, each with only the disks that it endangers. */
+export function unprovenOf(storage: Reader & Pick<StorageCatalog, 'vm'>, vm: VmId): PathWriter[] {
+  return pathWritersOf(storage, vm).flatMap((writer) => {
+    const disks = endangeredBy(writer, storage.vm(vm)?.spec ?? { disks: [] });
+    return disks.length === 0 ? [] : { ...writer, disks: disks.map(({ name }) => name) };
+  });
 }
 
 export function allPathWriters(storage: Reader): ListedWriter[] {

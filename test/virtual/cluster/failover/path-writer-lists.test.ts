@@ -160,3 +160,27 @@ describe('a guest on NFS that is killed with its holder', () => {
     });
   });
 });
+
+it('has a host switched off by a master that does not reach the record', async () => {
+  cluster = await Cluster.started({ hosts: 5 });
+  await cluster.wait(manager().ha.setSecondPath(false));
+  const { virtual } = cluster.machine('host-5');
+  virtual.addFenceAgent();
+  await cluster.makeWeb({
+    disks: [{ path: lun }],
+    hosts: ['host-3', 'host-4', 'host-5'].map(hostId),
+  });
+  cluster.world.partition('storage', [
+    ['host-1', 'host-2'],
+    ['host-3', 'host-4', 'host-5'],
+  ]);
+  await cluster.run(10_000);
+  await cluster.wait(manager().startVm('web', { on: hostId('host-5') }));
+  await cluster.run(60_000);
+  expect(manager().status().master).toBe('host-1');
+  cluster.world.partition('storage', [['host-1', 'host-2'], ['host-3', 'host-4'], ['host-5']]);
+  cluster.world.isolate('ha', 'host-5');
+  await cluster.until(() => cluster.running('web').some((host) => host !== 'host-5'), 40_000);
+  expect(virtual.isPowered).toBe(false);
+  expect(manager().status().master).toBe('host-1');
+});
