@@ -7,12 +7,14 @@
 
 import { runParts } from './harness/report.ts';
 import { benchDirect, benchDisk, benchReplicas } from './storage/disk.ts';
+import { describeFileSystem } from './storage/drive.ts';
 import { benchGuest } from './storage/guest.ts';
 import { benchFlip, benchGet, benchSet } from './storage/metadata.ts';
-import { positionals } from './storage/options.ts';
+import { isChosen, positionals } from './storage/options.ts';
 import { benchScrub } from './storage/scrub.ts';
 import { endRealSizes, realSizeParts } from './storage/sizes/parts.ts';
-import { benchTable } from './storage/table/table.ts';
+import { steadyTitle } from './storage/sizes/steady.ts';
+import { benchTable, tableTitles } from './storage/table/table.ts';
 
 const parts = {
   table: benchTable,
@@ -31,7 +33,19 @@ const realSizes = Object.keys(realSizeParts);
 const chosen = positionals
   .flatMap((name) => (name === 'sizes' ? realSizes : name))
   .sort((a, b) => realSizes.indexOf(a) - realSizes.indexOf(b));
-await runParts(parts, chosen, ['table']);
+const usual = [
+  ...(tableTitles.some(isChosen) ? ['table'] : []),
+  ...(isChosen(steadyTitle) ? ['steady'] : []),
+];
+if (
+  chosen.length === 0 ? usual.length === 0 : chosen.includes('table') && !usual.includes('table')
+) {
+  const titles = chosen.length === 0 ? [...tableTitles, steadyTitle] : tableTitles;
+  console.error(`--only matches none of these rows:\n${titles.join('\n')}`);
+  process.exit(2);
+}
+console.log(describeFileSystem());
+await runParts(parts, chosen, usual);
 await endRealSizes();
 // Connections of our own may still be open.
 process.exit();

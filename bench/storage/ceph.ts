@@ -12,10 +12,15 @@ import { fioFigures } from './fio.ts';
 import type { Load } from './nbd.ts';
 
 /** Asks an OSD directly, because the `ceph` command takes a second to start. */
-export async function askOsd(folder: string, id: number, prefix: string): Promise<string> {
+export async function askOsd(
+  folder: string,
+  id: number,
+  prefix: string,
+  more = {},
+): Promise<string> {
   const socket = connect(`${folder}/osd.${id}.asok`);
   socket.setTimeout(30_000, () => socket.destroy(new Error(`osd.${id} does not answer`)));
-  socket.write(`${JSON.stringify({ prefix })}\0`);
+  socket.write(`${JSON.stringify({ prefix, ...more })}\0`);
   // The answer follows its length.
   return (await buffer(socket)).subarray(4).toString();
 }

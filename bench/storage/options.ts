@@ -28,6 +28,8 @@ export const longMs = Number(options.seconds ?? 5) * 1000;
 export const fullBytes = Number(options.size ?? 8192) * 2 ** 20;
 /** The program of the checkout that is measured beside this one. */
 export const otherProgram = options.checkout && path.resolve(options.checkout, 'bin/holdfast');
+/** Whether `--only` selects the row with this title. */
+export const isChosen = (title: string): boolean => new RegExp(options.only, 'i').test(title);
 const without = new Set(options.without.split(','));
 const at = makeFolder(options.folder);
 

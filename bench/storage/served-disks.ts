@@ -22,9 +22,14 @@ export async function startServedDisks(
   const daemons = await startDaemons(folder, network, settings, env, program);
   const { client } = daemons;
   let served = 0;
+  const isInSync = async (host = 'h1'): Promise<boolean> => {
+    const objects = await daemons.clientOf(host).call('GET /v1/objects');
+    return objects.every(({ components }) => components.every(({ state }) => state === 'active'));
+  };
   return {
     ...daemons,
     folder,
+    isInSync,
     /** Creates a VM with one disk. Its replicas are on the first hosts. */
     async create(vm: string, sizeBytes: number, replicas: number) {
       const policy = { failuresToTolerate: replicas === 1 ? 0 : 1, replicas, stripes: 1 };
@@ -55,10 +60,7 @@ export async function startServedDisks(
     },
     /** A disk that has lost a replica is faster, so its figures would be wrong. */
     async assertInSync() {
-      const objects = await client.call('GET /v1/objects');
-      const states = objects.flatMap(({ components }) => components.map(({ state }) => state));
-      if (states.some((state) => state !== 'active'))
-        throw new Error('a replica has fallen out of sync');
+      if (!(await isInSync())) throw new Error('a replica has fallen out of sync');
     },
     /** The longest delay of a heartbeat that arrived in one of the periods, given in Unix milliseconds. */
     latestHeartbeatMs(periods: [from: number, to: number][]) {

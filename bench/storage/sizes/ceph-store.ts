@@ -2,6 +2,7 @@
 // leaves, so Ceph misses and recovers the same data.
 
 import { waitFor } from '../../harness/processes.ts';
+import { sum } from '../../harness/statistics.ts';
 import { askOsd, fioOnImage, startCephImage } from '../ceph.ts';
 import { fullBytes, options } from '../options.ts';
 import type { ReplicatedStore } from './store.ts';
@@ -47,8 +48,14 @@ export async function startCephStore(
       ceph.startOsds(1);
       return { pid: ceph.osdPid(1) };
     },
-    hasResyncBegun: () => allGroupsAre(/^active.*(recover|backfill|clean)/),
     isInSync: () => allGroupsAre(/^active\+clean/),
+    async resyncSteps() {
+      const stepsOf = async (id: number): Promise<number> => {
+        const { osd } = JSON.parse(await askOsd(folder, id, 'perf dump', { logger: 'osd' }));
+        return osd.recovery_ops + osd.recovery_bytes;
+      };
+      return sum(await Promise.all(ceph.osds.map(stepsOf)));
+    },
     async rebuiltShare() {
       // The OSD does not answer while it starts.
       const counters = await askOsd(folder, 1, 'perf dump')

@@ -43,20 +43,28 @@ export async function runFio({ fio, countsClient }: Target, ...job: string[][]):
   return countsClient ? figures : { ...figures, clientCpuUs: 0 };
 }
 
-/** Runs a job for as long as `work` takes. */
+/** Runs the job on each of the targets at once, in one process. The figures are their sum. */
+export function runFioOnAll(targets: readonly Target[], ...job: string[][]): Promise<Figures> {
+  const ownFrom = (fio: string[]): number => fio.indexOf('fio') + 1;
+  const first = targets[0]?.fio ?? [];
+  const fio = [...first.slice(0, ownFrom(first)), '--thread', '--group_reporting', ...job.flat()];
+  return runFio({ fio }, ...targets.map((one) => one.fio.slice(ownFrom(one.fio))));
+}
+
+/** Runs a job for as long as `work` takes. `load` has the figures of the job's writes. */
 export async function beside<Result>(
   { fio }: Target,
   job: string[],
   work: () => Promise<Result>,
-): Promise<Result> {
-  const child = start(
-    [...fio, '--thread', ...job, ...lasting(3_600_000)],
-    path.join(newFolder('fio'), 'load.log'),
-  );
+): Promise<{ readonly result: Result; readonly load: () => Figures }> {
+  const log = path.join(newFolder('fio'), 'load.log');
+  rmSync(log, { force: true });
+  const args = ['--thread', '--output-format=json', ...job, ...lasting(3_600_000)];
+  const child = start([...fio, ...args], log);
   try {
     const result = await work();
     child.exited.throwIfAborted();
-    return result;
+    return { result, load: () => fioFigures(readOrNull(log) ?? '', { write: true }) };
   } finally {
     await end(child);
   }

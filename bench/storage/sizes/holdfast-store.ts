@@ -58,7 +58,6 @@ export async function startHoldfastStore(
     }),
     wipe: () => rm(path.join(folder, away, 'data/store'), { recursive: true }),
     comeBack: () => daemons.startHost(away),
-    hasResyncBegun: () => disk().then((now) => now.resync !== null || isWhole(now)),
     async isInSync() {
       // After a wipe the votes must be back too, before the next host may leave.
       const objects = await daemons.clientOf(writer).call('GET /v1/objects');

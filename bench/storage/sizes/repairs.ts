@@ -172,11 +172,11 @@ export async function benchBusyResync(): Promise<void> {
       await missWrites(store);
       idle.add(store.name, (await timeResync(store, async () => null)).seconds);
       await missWrites(store);
-      const { seconds, result } = await beside(store, busyGuest, () =>
+      const { result: timed } = await beside(store, busyGuest, () =>
         timeResync(store, (ended) => commits(store, [...offsets, ...lasting(3_600_000)], ended)),
       );
-      busy.add(store.name, seconds);
-      p99.add(store.name, result.p99);
+      busy.add(store.name, timed.seconds);
+      p99.add(store.name, timed.result.p99);
     }
   }
   for (const series of [idle, busy, p99]) series.print();
@@ -192,21 +192,37 @@ async function missWrites(store: ReplicatedStore): Promise<void> {
   await runFio(store, fill, [`--size=${missedBytes}`]);
 }
 
-/** Leaves out the start of the returning process. */
+/** More than a returning process exchanges before it gets data. */
+const begunAfterBytes = 4 * MiB;
+
+/** The time begins when the returning process has got its first data, which the kernel tells for every system alike. */
 async function timeResync<Result>(
   store: ReplicatedStore,
   meanwhile: (ended: AbortSignal) => Promise<Result>,
 ): Promise<{ seconds: number; result: Result }> {
-  store.comeBack();
-  await until('the resync begins', () => store.hasResyncBegun(), 100);
+  const returned = store.comeBack();
+  const hasBegun = async () =>
+    sum((await trafficOf(returned)).map(([, bytes]) => bytes)) > begunAfterBytes;
+  await until('the resync begins', hasBegun, 20);
   const beganMs = performance.now();
   const ended = new AbortController();
-  const [result, seconds] = await Promise.all([
+  const [result, lastStepMs, inSyncMs] = await Promise.all([
     meanwhile(ended.signal),
-    until('the resync ends', () => store.isInSync(), 250).then(() => {
+    timeOfLastStep(store, ended.signal),
+    until('the resync ends', () => store.isInSync(), 100).then(() => {
       ended.abort();
-      return (performance.now() - beganMs) / 1000;
+      return performance.now();
     }),
   ]);
-  return { seconds, result };
+  return { seconds: ((lastStepMs ?? inSyncMs) - beganMs) / 1000, result };
+}
+
+async function timeOfLastStep(store: ReplicatedStore, ended: AbortSignal): Promise<number | null> {
+  if (store.resyncSteps === undefined) return null;
+  let last = { steps: -1, atMs: 0 };
+  for (; !ended.aborted; await setTimeout(100)) {
+    const steps = await store.resyncSteps();
+    if (steps !== last.steps) last = { steps, atMs: performance.now() };
+  }
+  return last.atMs;
 }

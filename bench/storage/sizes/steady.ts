@@ -10,6 +10,7 @@ import { cpuUs, end, type Process } from '../../harness/processes.ts';
 import { heading, row } from '../../harness/report.ts';
 import { percentile, round, sum } from '../../harness/statistics.ts';
 import { startCephImage } from '../ceph.ts';
+import { watchDrive } from '../drive.ts';
 import { atLeast, atMost } from '../goals.ts';
 import { has, newFolder, options, otherProgram, repetitions } from '../options.ts';
 import { profiled } from '../profile.ts';
@@ -19,7 +20,8 @@ import { type Commit, commitsOnImage, commitsOnSocket, writesPerCommit } from '.
 import { addRatio } from './ratios.ts';
 import { removeStores, thinBytes } from './stores.ts';
 
-const turnMs = Number(options.seconds ?? 15) * 1000;
+export const steadyTitle = 'Commits of 16 writes over a thin 1 TiB, in the steady state';
+const turnMs = Number(options.seconds ?? (options.quick ? 0.2 : 15)) * 1000;
 /** The warm-up makes larger commits, which fill the marks and the log sooner. */
 const writesPerWarmUpCommit = 256;
 const maxWarmUpMs = 600_000;
@@ -34,9 +36,15 @@ interface System {
   readonly proof?: () => Proof;
   /** The time of each commit, by turn. */
   readonly turns: number[][];
-  cpuUs: number;
+  /** In all turns. */
+  readonly spent: { cpuUs: number; flushes: number; writtenKiB: number };
   stop(): Promise<unknown>;
 }
+
+const unmeasured = (): Pick<System, 'turns' | 'spent'> => ({
+  turns: [],
+  spent: { cpuUs: 0, flushes: 0, writtenKiB: 0 },
+});
 
 const dataFilesIn = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, encoding: 'utf8' })
@@ -60,7 +68,7 @@ async function startHoldfast(name: string, program?: string): Promise<System> {
     await daemons.assertInSync();
     await Promise.all(daemons.processes.map(end));
   };
-  return { name, processes: daemons.processes, commit, proof, turns: [], cpuUs: 0, stop };
+  return { name, processes: daemons.processes, commit, proof, ...unmeasured(), stop };
 }
 
 async function startCeph(): Promise<System> {
@@ -71,7 +79,7 @@ async function startCeph(): Promise<System> {
   // librbd is a part of the data path, and runs in this process.
   const processes = [...cluster.pids, process.pid].map((pid) => ({ pid }));
   const commit = commitsOnImage(cluster.adminConf, thinBytes);
-  return { name: ceph, processes, commit, turns: [], cpuUs: 0, stop: () => cluster.stop() };
+  return { name: ceph, processes, commit, ...unmeasured(), stop: () => cluster.stop() };
 }
 
 /** Returns the time of each commit. The other systems of Holdfast get one write a second meanwhile. */
@@ -115,7 +123,7 @@ async function warmUp(system: System, all: readonly System[]): Promise<string[][
     const cells = watchFiles(system);
     return cells(title, (await commitWhile(system, all, goesOn, writes)).length * writes);
   };
-  if (proof === undefined)
+  if (proof === undefined || options.quick)
     return [await phase('warm-up', (ms) => ms < 2 * turnMs, writesPerCommit)];
   const isFilling = (ms: number): boolean => {
     if (ms > maxWarmUpMs) throw new Error('the checksum log has not filled');
@@ -134,21 +142,23 @@ function report(systems: readonly System[], files: readonly string[][]): void {
   for (const cells of files) row(...cells);
   const waits = { median: 0.5, p99: 0.99, 'p99.9': 0.999, longest: 1 };
   const titles = Object.keys(waits).map((title) => `${title}, ms`);
-  heading('system', 'writes/s', 'in each turn', ...titles, 'CPU for each write, us');
-  for (const { name, turns, cpuUs: spentUs } of systems) {
+  const costs = ['CPU for each write, us', 'KiB for each write', 'drive flushes for each commit'];
+  heading('system', 'writes/s', 'in each turn', ...titles, ...costs);
+  for (const { name, turns, spent } of systems) {
     const all = turns.flat();
     const rates = [round(perSecond(all)), turns.map(perSecond).map(round).join(', ')];
     const times = Object.values(waits).map((share) => round(percentile(all, share)));
-    row(name, ...rates, ...times, round(spentUs / all.length / writesPerCommit));
+    const writes = all.length * writesPerCommit;
+    const each = [spent.cpuUs / writes, spent.writtenKiB / writes, spent.flushes / all.length];
+    row(name, ...rates, ...times, ...each.map((one) => (Number.isNaN(one) ? '-' : round(one))));
   }
   const beside = (figure: (timesMs: number[]) => number) => (name: string) => {
     const [ours, theirs] = [name, ceph].map((it) => systems.find((one) => one.name === it)?.turns);
     return ours && theirs ? [figure(ours.flat()) / figure(theirs.flat())] : [];
   };
-  const what = 'Commits of 16 writes over a thin 1 TiB, in the steady state';
-  addRatio(`${what}: the rate`, 'Ceph RBD', mirrored, beside(perSecond), atLeast(2));
+  addRatio(`${steadyTitle}: the rate`, 'Ceph RBD', mirrored, beside(perSecond), atLeast(2));
   const p99 = beside((timesMs) => percentile(timesMs, 0.99));
-  addRatio(`${what}: the p99`, 'Ceph RBD', mirrored, p99, atMost(1));
+  addRatio(`${steadyTitle}: the p99`, 'Ceph RBD', mirrored, p99, atMost(1));
 }
 
 export async function benchSteady(): Promise<void> {
@@ -164,10 +174,13 @@ export async function benchSteady(): Promise<void> {
   for (let turn = 0; turn < repetitions; turn += 1) {
     for (const system of systems) {
       const spentUs = () => sum(system.processes.map(cpuUs));
-      const beforeUs = spentUs();
+      const [beforeUs, driveWork] = [spentUs(), watchDrive()];
       const work = () => commitWhile(system, systems, (ms) => ms < turnMs);
       system.turns.push(await profiled(`steady ${system.name}`, system, work));
-      system.cpuUs += spentUs() - beforeUs;
+      const { flushes, writtenKiB } = driveWork();
+      system.spent.cpuUs += spentUs() - beforeUs;
+      system.spent.flushes += flushes;
+      system.spent.writtenKiB += writtenKiB;
       process.stderr.write('.');
     }
   }

@@ -22,9 +22,9 @@ export interface ReplicatedStore extends Store {
   wipe(): Promise<void>;
   /** Starts that process again. */
   comeBack(): Process;
-  /** Also true once it has ended. */
-  hasResyncBegun(): Promise<boolean>;
   isInSync(): Promise<boolean>;
+  /** If `isInSync` lags: a number that stops changing when the resync ends. */
+  resyncSteps?(): Promise<number>;
   /** The share of a wiped replica that is there again: 0 until the copying begins, and 1 when it has ended. */
   rebuiltShare(): Promise<number>;
   /** Closes the disk and opens it on another host. Ceph has no such writer. */

@@ -1,10 +1,12 @@
 // The rows of the part `table`, in the order in which they run.
 
 import { setTimeout } from 'node:timers/promises';
-import { type Figures, Samples } from '../../harness/statistics.ts';
+import { memoryMiB } from '../../harness/processes.ts';
+import { type Figures, median, Samples } from '../../harness/statistics.ts';
+import { type DriveWork, watchDrive } from '../drive.ts';
 import { atLeast, atMost, type Goal } from '../goals.ts';
 import { options } from '../options.ts';
-import { beside, freshOffsets, lasting, runFio } from '../sizes/fio-jobs.ts';
+import { beside, freshOffsets, lasting, runFio, runFioOnAll } from '../sizes/fio-jobs.ts';
 import {
   cachedBytes,
   ceph,
@@ -12,7 +14,9 @@ import {
   type DiskKind,
   largeStepBytes,
   limit,
+  manyDisks,
   other,
+  ours,
   type System,
 } from './systems.ts';
 
@@ -23,37 +27,80 @@ const rampMs = options.quick ? 50 : 300;
 /** Holdfast's own full disk, under the same work. */
 export const smallDisk = 'the small disk';
 
-export interface Row {
+const laterResync = 'a later one';
+
+/** By system: the figure of each repetition. */
+export type Series = ReadonlyMap<string, number[]>;
+
+/** One line of a table. */
+export interface Line {
   readonly title: string;
-  /** Less is better in `ms`. */
-  readonly unit: 'requests/s' | 'MiB/s' | 'ms';
-  readonly disk: DiskKind;
+  /** More is better in a rate, and less in all others. */
+  readonly unit: 'requests/s' | 'MiB/s' | 'ms' | 's' | 'MiB' | 'flushes' | 'KiB';
   /** A row without a goal is in the standard table. */
   readonly goal?: readonly [comparedWith: string, Goal];
-  /** Once, before the first turn. */
-  prepare?(disk: Disk, system: System): Promise<unknown>;
-  turn(disk: Disk, system: System, kind: DiskKind): Promise<number>;
+  /** Which of a turn's figures it shows; by default the first. */
+  readonly figure?: number;
+  /** What it shows of the repetitions; by default all. */
+  readonly pick?: (series: Series) => Series;
 }
 
-async function commits({ commit }: Disk, writes: number): Promise<Figures> {
-  const samples = new Samples();
-  const beganMs = performance.now() + rampMs;
-  let [firstMs, lastMs] = [Number.POSITIVE_INFINITY, performance.now()];
-  while (lastMs < beganMs + turnMs || samples.count === 0) {
+export interface Row extends Line {
+  readonly disk: DiskKind;
+  /** Further lines from the same turns. */
+  readonly also?: readonly Line[];
+  readonly minRepetitions?: number;
+  /** Once, before the first turn. */
+  prepare?(disk: Disk, system: System): Promise<unknown>;
+  turn(disk: Disk, system: System, kind: DiskKind): Promise<number[]>;
+}
+
+async function commits({ commit }: Disk, writes: number): Promise<Figures & DriveWork> {
+  for (const untilMs = performance.now() + rampMs; performance.now() < untilMs;)
+    await commit(writes);
+  const [samples, driveWork, beganMs] = [new Samples(), watchDrive(), performance.now()];
+  let lastMs = beganMs;
+  while (lastMs < beganMs + turnMs) {
     const fromMs = lastMs;
     await commit(writes);
     lastMs = performance.now();
-    if (lastMs < beganMs) continue;
-    firstMs = Math.min(firstMs, fromMs);
     samples.add(lastMs - fromMs);
   }
-  return samples.figures(lastMs - firstMs);
+  return { ...samples.figures(lastMs - beganMs), ...driveWork() };
 }
 
-const flushed = (writes: number) => ({
-  unit: 'requests/s' as const,
-  turn: async (disk: Disk) => writes * (await commits(disk, writes)).perSecond,
-});
+/** A row of commits with so many writes each, and what they cost the drive. */
+function flushed(
+  title: string,
+  writes: number,
+  measure = (disk: Disk, _: System) => commits(disk, writes),
+): Pick<Row, 'title' | 'unit' | 'also' | 'turn'> {
+  return {
+    title,
+    unit: 'requests/s',
+    also: [
+      { title: `${title}: drive flushes for each commit`, unit: 'flushes', figure: 1 },
+      { title: `${title}: written for each write`, unit: 'KiB', figure: 2 },
+    ],
+    async turn(disk, system) {
+      const { perSecond, count, flushes, writtenKiB } = await measure(disk, system);
+      return [writes * perSecond, flushes / count, writtenKiB / count / writes];
+    },
+  };
+}
+
+async function allOfMany(system: System): Promise<Disk[]> {
+  const disks: Disk[] = [];
+  while (disks.length < manyDisks) disks.push(await system.disk('many', disks.length));
+  return disks;
+}
+
+/** At depth 1, fio sends exactly one flush after each write. Without a ramp, its count is that of the drive's work. */
+async function commitsOnMany(_: Disk, system: System): Promise<Figures & DriveWork> {
+  const job = [...jobOf('writes', '4 KiB', 1), '--fsync=1', ...lasting(turnMs)];
+  const [disks, driveWork] = [await allOfMany(system), watchDrive()];
+  return { ...(await runFioOnAll(disks, job, freshOffsets())), ...driveWork() };
+}
 
 type Work = 'writes' | 'cold reads' | 'cached reads';
 type Size = '4 KiB' | '1 MiB';
@@ -79,6 +126,8 @@ function requests(work: Work, size: Size, depth: number): Pick<Row, 'title' | 'u
       // A second pass would find the data cached.
       return runFio(disk, job, freshOffsets(), aligned, [`--runtime=${turnMs}ms`]);
     }
+    // The final flush is timed, or the limit would only fill the page cache. It would also pay for a ramp's writes.
+    if (size === '1 MiB') return runFio(disk, job, lasting(turnMs), ['--end_fsync=1']);
     const figures = await runFio(disk, job, freshOffsets(), timed);
     // Without this flush, the next system would pay for the write-back.
     await disk.commit(1);
@@ -87,31 +136,40 @@ function requests(work: Work, size: Size, depth: number): Pick<Row, 'title' | 'u
   return {
     title: `${size} ${work}, depth ${depth}`,
     unit: size === '4 KiB' ? 'requests/s' : 'MiB/s',
-    turn: async (...args) => (await measure(...args)).perSecond,
+    turn: async (...args) => [(await measure(...args)).perSecond],
   };
 }
 
-/** The p99 of a write and its flush, while another guest writes the main disk from end to end. */
-async function besideStream(disk: Disk, system: System): Promise<number> {
-  const main = await system.disk('main');
-  const { p99 } = await beside(main, jobOf('writes', '1 MiB', 4), async () => {
-    await setTimeout(options.quick ? 300 : 1000); // until fio has begun
-    return commits(disk, 1);
-  });
-  await main.commit(1);
-  return p99;
+/** The p99 of a write and its flush while another guest writes the main disk from end to end, and that guest's rate. */
+function besideStream(title: string, disk: DiskKind): Row {
+  const headStartMs = options.quick ? 300 : 1000;
+  const job = [...jobOf('writes', '1 MiB', 4), '--end_fsync=1'];
+  if (!options.quick) job.push(`--ramp_time=${headStartMs}ms`);
+  return {
+    title,
+    unit: 'ms',
+    disk,
+    goal: [ceph, atMost(0.5)],
+    also: [
+      { title: 'The rate of that stream', unit: 'MiB/s', figure: 1, goal: [ceph, atLeast(1)] },
+    ],
+    prepare: (_, system) => system.disk('main'),
+    async turn(own, system) {
+      const main = await system.disk('main');
+      const { result, load } = await beside(main, job, async () => {
+        await setTimeout(headStartMs); // until fio has begun
+        return commits(own, 1);
+      });
+      return [result.p99, load().perSecond];
+    },
+  };
 }
 
-const stream = {
-  unit: 'ms',
-  turn: besideStream,
-  goal: [ceph, atMost(1.25)],
-  prepare: (_: Disk, system: System) => system.disk('main'),
-} as const;
 const underSnapshot = {
   disk: 'layered',
   prepare: async (disk: Disk) => disk.snapshot?.(),
 } as const;
+const noWorse = [other, atMost(1.05)] as const;
 
 const standard: Row[] = [
   ...(['writes', 'cold reads', 'cached reads'] as const).flatMap((work) =>
@@ -119,28 +177,49 @@ const standard: Row[] = [
       [1, 16].map((depth) => requests(work, size, depth)),
     ),
   ),
-  { title: 'A 4 KiB write and a flush', ...flushed(1) },
-  { title: '16 writes of 4 KiB and a flush', ...flushed(16) },
+  flushed('16 writes of 4 KiB and a flush', 16),
 ].map((row) => ({ ...row, disk: 'main' }));
+
+const sliced = (series: Series, from: number, end?: number): Series =>
+  new Map([...series].map(([name, all]) => [name, all.slice(from, end)]));
+
+const resyncs: Line[] = [
+  {
+    title: 'Large disk: the first resync after a crash',
+    unit: 's',
+    figure: 1,
+    pick: (series) =>
+      new Map([...sliced(series, 0, 1), [laterResync, [median(series.get(ours)?.slice(1) ?? [])]]]),
+    goal: [laterResync, atMost(2)],
+  },
+  {
+    title: 'Large disk: a later resync',
+    unit: 's',
+    figure: 1,
+    pick: (series) => sliced(series, 1),
+    goal: noWorse,
+  },
+];
 
 export const rows: readonly Row[] = [
   ...standard,
-  { title: "p99 of a quiet guest's flushed write beside a stream", disk: 'quiet', ...stream },
+  { ...flushed('A 4 KiB write and a flush', 1), disk: 'main', goal: [ceph, atLeast(2)] },
   {
-    title: "p99 of a flushed write beside a stream on the guest's own disk",
-    disk: 'main',
-    ...stream,
+    ...flushed(`A write and a flush on each of ${manyDisks} disks at once`, 1, commitsOnMany),
+    disk: 'many',
+    prepare: (_, system) => allOfMany(system),
+    goal: [ceph, atLeast(1.5)],
   },
+  besideStream("p99 of a quiet guest's flushed write beside a stream", 'quiet'),
+  besideStream("p99 of a flushed write beside a stream on the guest's own disk", 'main'),
   {
-    title: 'Under a snapshot: a write and a flush',
+    ...flushed('Under a snapshot: a write and a flush', 1),
     ...underSnapshot,
-    ...flushed(1),
     goal: [ceph, atLeast(1)],
   },
   {
-    title: 'Under a snapshot: 16 writes and a flush',
+    ...flushed('Under a snapshot: 16 writes and a flush', 16),
     ...underSnapshot,
-    ...flushed(16),
     goal: [ceph, atLeast(1.3)],
   },
   { ...requests('writes', '1 MiB', 4), disk: 'main', goal: [limit, atLeast(0.7)] },
@@ -148,13 +227,12 @@ export const rows: readonly Row[] = [
     ...requests('cached reads', '1 MiB', 4),
     title: '1 MiB cached reads without a replica, depth 4',
     disk: 'remote',
-    goal: [ceph, atLeast(1)],
+    goal: [ceph, atLeast(1.2)],
   },
   {
-    title: 'Large disk: 16 writes and a flush',
+    ...flushed('Large disk: 16 writes and a flush', 16),
     disk: 'large',
-    ...flushed(16),
-    goal: [smallDisk, atLeast(0.8)],
+    goal: [smallDisk, atLeast(0.85)],
   },
   {
     ...requests('cold reads', '4 KiB', 16),
@@ -162,12 +240,25 @@ export const rows: readonly Row[] = [
     disk: 'large',
     goal: [smallDisk, atLeast(0.85)],
   },
+  {
+    title: 'The peak memory of the largest daemon',
+    unit: 'MiB',
+    disk: 'large',
+    prepare: (_, system) => system.disk('main'),
+    turn: async (_, { processes }) => [Math.max(...processes.map((it) => memoryMiB(it, 'VmHWM')))],
+    goal: noWorse,
+  },
   // The last row, because a killed host no longer serves the other disks.
   {
     title: 'Large disk: a failover until the first write',
     unit: 'ms',
     disk: 'large',
-    turn: async (disk) => Number(await disk.failOver?.()),
-    goal: [other, atMost(1.05)],
+    also: resyncs,
+    minRepetitions: 2,
+    async turn(disk) {
+      const times = await disk.failOver?.();
+      return [Number(times?.writeMs), Number(times?.resyncMs) / 1000];
+    },
+    goal: noWorse,
   },
 ];

@@ -1,12 +1,12 @@
 // The systems of the part `table`, and their disks. A disk is created and filled when a row first asks for it.
 
 import { once } from 'node:events';
-import { existsSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { run } from '../../../src/lab/program.ts';
 import { hostNames } from '../../harness/daemons.ts';
-import { type Child, type Process, start, waitFor } from '../../harness/processes.ts';
+import { type Child, end, type Process, start, waitFor } from '../../harness/processes.ts';
 import { askOsd, fioOnImage, startCephImage } from '../ceph.ts';
 import { openNbd } from '../nbd.ts';
 import { has, newFolder, options, otherProgram } from '../options.ts';
@@ -26,11 +26,13 @@ const mainBytes = Number(options.size ?? (options.quick ? 64 : 4096)) * MiB;
 /** The large disk has one block of 4 KiB in each step. */
 export const largeStepBytes = 4 * MiB;
 /** The first resync of the large disk can take minutes. */
-const resyncMs = 900_000;
+const resyncTimeoutMs = 900_000;
+export const manyDisks = 16;
 export const cachedBytes = Math.min(mainBytes, 256 * MiB);
 export const diskBytes = {
   main: mainBytes,
   quiet: Math.min(mainBytes, 64 * MiB),
+  many: Math.min(mainBytes / manyDisks, 64 * MiB),
   layered: mainBytes / 2,
   /** Holdfast serves it on the host that has no replica. */
   remote: cachedBytes,
@@ -43,8 +45,9 @@ export interface Disk {
   readonly fio: string[];
   readonly commit: Commit;
   snapshot?(): Promise<void>;
-  /** Kills the busy writer. Resolves with the milliseconds until another host has made a write durable. */
-  failOver?(): Promise<number>;
+  /** Kills the busy writer. Resolves with the time until another host has made a write durable, and with that from the
+   * return of the killed host until its replica is in sync. */
+  failOver?(): Promise<{ readonly writeMs: number; readonly resyncMs: number }>;
 }
 
 export interface System {
@@ -52,30 +55,44 @@ export interface System {
   /** Those that `--profile` records. */
   readonly processes: Process[];
   readonly kinds: readonly DiskKind[];
-  disk(kind: DiskKind): Promise<Disk>;
+  /** `index` tells several disks of a kind apart. */
+  disk(kind: DiskKind, index?: number): Promise<Disk>;
   dropCaches(): Promise<unknown>;
-  stop?(): Promise<unknown>;
+  stop(): Promise<unknown>;
 }
 
-/** Those that are installed and not excluded. */
-export async function startSystems(): Promise<System[]> {
+const cephKinds: readonly DiskKind[] = ['main', 'quiet', 'many', 'layered', 'remote'];
+const limitKinds: readonly DiskKind[] = ['main', 'quiet', 'many', 'remote'];
+
+/** Those that are installed, not excluded, and have one of these kinds of disks. */
+export async function startSystems(wanted: readonly DiskKind[]): Promise<System[]> {
+  const isWanted = (kinds: readonly DiskKind[]) => kinds.some((kind) => wanted.includes(kind));
+  const hasCeph = isWanted(cephKinds) && has('ceph', 'ceph-osd', 'ceph-mon', 'ceph-mgr', 'rbd');
   return [
     await startHoldfast(ours),
     ...(otherProgram ? [await startHoldfast(other, otherProgram)] : []),
-    ...(has('ceph', 'ceph-osd', 'ceph-mon', 'ceph-mgr', 'rbd') ? [await startCeph()] : []),
-    ...(has('quorum', 'qemu-nbd') ? [startLimit()] : []),
+    ...(hasCeph ? [await startCeph()] : []),
+    ...(isWanted(limitKinds) && has('quorum', 'qemu-nbd') ? [startLimit()] : []),
   ];
 }
 
-function filledOnce(create: (kind: DiskKind) => Promise<Disk>): System['disk'] {
-  const disks = new Map<DiskKind, Disk>();
-  return async (kind) => {
-    const known = disks.get(kind);
+/** The next part needs their addresses and their space. */
+export async function removeSystems(systems: readonly System[]): Promise<void> {
+  for (const system of systems) await system.stop();
+  rmSync(newFolder('table'), { recursive: true, maxRetries: 5 });
+}
+
+function filledOnce(create: (kind: DiskKind, name: string) => Promise<Disk>): System['disk'] {
+  const disks = new Map<string, Disk>();
+  return async (kind, index = 0) => {
+    const name = index === 0 ? kind : `${kind}${index}`;
+    const known = disks.get(name);
     if (known !== undefined) return known;
-    const disk = await create(kind);
-    disks.set(kind, disk);
+    const disk = await create(kind, name);
+    disks.set(name, disk);
     if (kind === 'large') return disk;
     await runFio(disk, fill);
+    if (index > 0) return disk;
     // V8 needs some seconds to compile the data path.
     const mixed = ['--rw=randrw', '--bs=4k', '--iodepth=16', '--fsync=64', '--end_fsync=1'];
     await runFio(disk, mixed, lasting(options.quick ? 100 : 3000));
@@ -96,19 +113,22 @@ async function startHoldfast(name: string, program?: string): Promise<System> {
     name,
     processes: daemons.processes,
     kinds: Object.keys(diskBytes) as DiskKind[],
-    disk: filledOnce((kind) => holdfastDisk(daemons, kind)),
+    disk: filledOnce((kind, vm) => holdfastDisk(daemons, kind, vm)),
     dropCaches: () => dropFiles(folder, '*.data'),
-    stop: () => daemons.assertInSync(),
+    async stop() {
+      await daemons.assertInSync();
+      await Promise.all(daemons.processes.map(end));
+    },
   };
 }
 
-async function holdfastDisk(daemons: ServedDisks, kind: DiskKind): Promise<Disk> {
-  await daemons.create(kind, diskBytes[kind], 2);
-  const object = () => daemons.client.call('GET /v1/objects/:object', { object: `${kind}/disk0` });
+async function holdfastDisk(daemons: ServedDisks, kind: DiskKind, vm: string): Promise<Disk> {
+  await daemons.create(vm, diskBytes[kind], 2);
+  const object = () => daemons.client.call('GET /v1/objects/:object', { object: `${vm}/disk0` });
   const holders: string[] = (await object()).components.map(({ host }) => host).sort();
   const stepBytes = kind === 'large' ? largeStepBytes : undefined;
   const serve = async (host: string) => {
-    const served = await daemons.serve(kind, host);
+    const served = await daemons.serve(vm, host);
     return { ...served, host, commit: await commitsOnSocket(served.socket, stepBytes) };
   };
   const candidates = kind === 'remote' ? hostNames.filter((it) => !holders.includes(it)) : holders;
@@ -122,7 +142,7 @@ async function holdfastDisk(daemons: ServedDisks, kind: DiskKind): Promise<Disk>
     commit: (writes) => served.commit(writes),
     async snapshot() {
       await served.close();
-      await daemons.holdfast('snapshot', 'create', kind, `s${++snapshots}`);
+      await daemons.holdfast('snapshot', 'create', vm, `s${++snapshots}`);
       served = await serve(served.host);
     },
     async failOver() {
@@ -142,17 +162,23 @@ async function holdfastDisk(daemons: ServedDisks, kind: DiskKind): Promise<Disk>
       };
       await waitFor('another host serves the disk', isServed, null, 50);
       await served.commit(1);
-      const ms = performance.now() - killedMs;
+      const writeMs = performance.now() - killedMs;
       await guest;
-      const isWhole = () =>
-        daemons.assertInSync().then(
-          () => true,
-          () => false,
-        );
-      await waitFor('the replicas are in sync', isWhole, daemons.startHost(host), 500, resyncMs);
-      return ms;
+      return { writeMs, resyncMs: await timeReturn(daemons, host, next) };
     },
   };
+}
+
+/** Starts the host again. The time runs from when the writer reaches it until all replicas are in sync. */
+async function timeReturn(daemons: ServedDisks, host: string, writer: string): Promise<number> {
+  const returned = daemons.startHost(host);
+  const isReached = async () =>
+    (await daemons.clientOf(writer).hosts()).every(({ storage }) => storage === 'reachable');
+  await waitFor(`${host} is back`, isReached, returned, 50);
+  const beganMs = performance.now();
+  const isWhole = () => daemons.isInSync(writer);
+  await waitFor('the replicas are in sync', isWhole, returned, 200, resyncTimeoutMs);
+  return performance.now() - beganMs;
 }
 
 /** Makes the disk outgrow its marks and the cache of its checksums. From then on it gets a write each second, until its writer
@@ -177,14 +203,14 @@ async function startCeph(): Promise<System> {
   return {
     name: ceph,
     processes: cluster.pids.map((pid) => ({ pid })),
-    kinds: ['main', 'quiet', 'layered', 'remote'],
-    disk: filledOnce(async (kind) => {
+    kinds: cephKinds,
+    disk: filledOnce(async (kind, name) => {
       const size = `${diskBytes[kind] / MiB}M`;
-      await cluster.rbd('create', '--size', size, '--image-feature', 'layering', kind);
+      await cluster.rbd('create', '--size', size, '--image-feature', 'layering', name);
       return {
-        fio: fioOnImage(cluster, kind),
-        commit: commitsOnImage(cluster.adminConf, diskBytes[kind], kind),
-        snapshot: async () => void (await cluster.rbd('snap', 'create', `${kind}@s${++snapshots}`)),
+        fio: fioOnImage(cluster, name),
+        commit: commitsOnImage(cluster.adminConf, diskBytes[kind], name),
+        snapshot: async () => void (await cluster.rbd('snap', 'create', `${name}@s${++snapshots}`)),
       };
     }),
     dropCaches: () => Promise.all(cluster.osds.map((id) => askOsd(folder, id, 'cache drop'))),
@@ -195,19 +221,19 @@ async function startCeph(): Promise<System> {
 /** QEMU's quorum driver on two files is the least that a mirror must do: no network, no marks and no checksums. */
 function startLimit(): System {
   const folder = newFolder('table', 'limit');
-  const processes: Process[] = [];
+  const processes: Child[] = [];
   return {
     name: limit,
     processes,
-    kinds: ['main', 'quiet', 'remote'],
-    disk: filledOnce(async (kind) => {
+    kinds: limitKinds,
+    disk: filledOnce(async (kind, name) => {
       const children = [0, 1].map((index) => {
-        const file = path.join(folder, `${kind}-${index}.img`);
+        const file = path.join(folder, `${name}-${index}.img`);
         writeFileSync(file, '');
         truncateSync(file, diskBytes[kind]);
         return `children.${index}.driver=raw,children.${index}.file.filename=${file}`;
       });
-      const socket = path.join(folder, `${kind}.sock`);
+      const socket = path.join(folder, `${name}.sock`);
       const image = `driver=quorum,vote-threshold=1,read-pattern=fifo,${children.join(',')}`;
       const args = ['-t', '-e', '4', '--cache=writeback', '-k', socket, '--image-opts', image];
       const server = start(['qemu-nbd', ...args], path.join(folder, 'log'));
@@ -216,5 +242,6 @@ function startLimit(): System {
       return { fio: fioOnSocket(socket), commit: await commitsOnSocket(socket) };
     }),
     dropCaches: () => dropFiles(folder, '*.img'),
+    stop: () => Promise.all(processes.map(end)),
   };
 }

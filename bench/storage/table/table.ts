@@ -4,36 +4,45 @@
 import { heading, row as printRow } from '../../harness/report.ts';
 import { median, round, spread } from '../../harness/statistics.ts';
 import { atLeast, type Goal } from '../goals.ts';
-import { options, otherProgram, repetitions } from '../options.ts';
+import { isChosen, options, otherProgram, repetitions } from '../options.ts';
 import { profiled } from '../profile.ts';
 import { divided } from '../results.ts';
-import { type Row, rows, smallDisk } from './rows.ts';
-import { ceph, diskBytes, limit, other, ours, type System, startSystems } from './systems.ts';
+import { type Line, type Row, rows, type Series, smallDisk } from './rows.ts';
+import {
+  ceph,
+  diskBytes,
+  limit,
+  other,
+  ours,
+  removeSystems,
+  type System,
+  startSystems,
+} from './systems.ts';
 
-interface Result extends Row {
-  /** By system: the figure of each repetition. */
-  readonly figures: ReadonlyMap<string, number[]>;
+interface Result extends Line {
+  readonly figures: Series;
 }
 
+const isCount = ({ unit }: Line): boolean => unit === 'flushes' || unit === 'KiB';
+const linesOf = (row: Row): Line[] => [row, ...(row.also ?? [])];
+const titlesOf = (row: Row): string[] =>
+  linesOf(row).flatMap((line) => (isCount(line) ? [] : line.title));
+
+export const tableTitles = [...new Set(rows.flatMap(titlesOf))];
+
 export async function benchTable(): Promise<void> {
-  const chosen = rows.filter(({ title }) => new RegExp(options.only, 'i').test(title));
-  if (chosen.length === 0) {
-    console.error(
-      `--only matches none of these rows:\n${rows.map(({ title }) => title).join('\n')}`,
-    );
-    process.exit(2);
-  }
-  const systems = await startSystems();
+  const chosen = rows.filter((row) => titlesOf(row).some(isChosen));
+  const systems = await startSystems(chosen.map(({ disk }) => disk));
   const results: Result[] = [];
   try {
-    for (const row of chosen) results.push({ ...row, figures: await measure(row, systems) });
-    for (const system of systems) await system.stop?.();
+    for (const row of chosen) results.push(...(await measure(row, systems)));
   } finally {
     print(results);
   }
+  await removeSystems(systems);
 }
 
-async function measure(row: Row, systems: readonly System[]): Promise<Result['figures']> {
+async function measure(row: Row, systems: readonly System[]): Promise<Result[]> {
   process.stderr.write(`${row.title} `);
   const entrants = systems
     .filter(({ kinds }) => kinds.includes(row.disk))
@@ -44,18 +53,24 @@ async function measure(row: Row, systems: readonly System[]): Promise<Result['fi
     const disk = await system.disk(kind);
     await row.prepare?.(disk, system);
   }
-  const figures = new Map(entrants.map(({ name }) => [name, [] as number[]]));
-  for (let repetition = 0; repetition < repetitions; repetition += 1) {
+  const turns = new Map(entrants.map(({ name }) => [name, [] as number[][]]));
+  const count = Math.max(repetitions, row.minRepetitions ?? 1);
+  for (let repetition = 0; repetition < count; repetition += 1) {
     // The first to run pays for what the last turn has left behind, so the order alternates.
     for (const { name, system, kind } of repetition % 2 === 0 ? entrants : entrants.toReversed()) {
       const turn = async () => row.turn(await system.disk(kind), system, kind);
-      figures.get(name)?.push(await profiled(`${row.title} ${name}`, system, turn));
+      turns.get(name)?.push(await profiled(`${row.title} ${name}`, system, turn));
       process.stderr.write('.');
     }
   }
-  const medians = [...figures].map(([name, all]) => `${name} ${round(median(all))}`);
+  const seriesOf = (figure = 0): Series =>
+    new Map([...turns].map(([name, all]) => [name, all.map((one) => Number(one[figure]))]));
+  const medians = [...seriesOf()].map(([name, all]) => `${name} ${round(median(all))}`);
   process.stderr.write(` ${medians.join(', ')} ${row.unit}\n`);
-  return figures;
+  return linesOf(row).map((line) => {
+    const series = seriesOf(line.figure);
+    return { ...line, figures: line.pick?.(series) ?? series };
+  });
 }
 
 const ratios = ({ figures }: Result, theirs: string): number[] =>
@@ -68,16 +83,19 @@ function verdict([text, isMet]: Goal, value: number): string {
   return isMet(value) ? text : `${text}: **missed**`;
 }
 
-function print(results: readonly Result[]): void {
+function medianOf({ figures }: Result, name: string): string {
+  const value = median(figures.get(name) ?? []);
+  return Number.isNaN(value) ? '-' : round(value);
+}
+
+function print(all: readonly Result[]): void {
+  const results = all.filter((result) => !isCount(result));
   const others = [ceph, limit, ...(otherProgram ? [other] : [])];
   const titles = ['work', 'unit', ours, ...others, ...others.map((name) => `ratio to ${name}`)];
   const cellsOf = (result: Result): string[] => [
     result.title,
     result.unit,
-    ...[ours, ...others].map((name) => {
-      const all = result.figures.get(name);
-      return all === undefined ? '-' : round(median(all));
-    }),
+    ...[ours, ...others].map((name) => medianOf(result, name)),
     ...others.map((name) => shown(ratios(result, name))),
   ];
   const sizes = `The small disk has ${diskBytes.main / 2 ** 20} MiB, and the large one ${diskBytes.large / 2 ** 30} GiB.`;
@@ -92,16 +110,20 @@ function print(results: readonly Result[]): void {
     const values = ratios(result, theirs);
     printRow(...cellsOf(result), theirs, shown(values), verdict(goal, median(values)));
   }
-  printRange('All rows', results, ceph);
-  printRange('The standard rows', standard, other, atLeast(0.95));
+  const counts = all.filter((result) => isCount(result) && medianOf(result, ours) !== '-');
+  const names = [ours, smallDisk, ...others];
+  if (counts.length > 0) heading("the drive's work", 'unit', ...names);
+  for (const one of counts) printRow(one.title, one.unit, ...names.map((it) => medianOf(one, it)));
+  printRange(results, ceph);
+  printRange(results, other, atLeast(0.95));
 }
 
-/** In a row of waits, half the time counts as twice the speed. */
-function printRange(what: string, results: readonly Result[], theirs: string, goal?: Goal): void {
+/** In a row that is no rate, half the figure counts as twice the speed. */
+function printRange(results: readonly Result[], theirs: string, goal?: Goal): void {
   const speeds = results
     .map((result) => {
       const ratio = median(ratios(result, theirs));
-      return { title: result.title, speed: result.unit === 'ms' ? 1 / ratio : ratio };
+      return { title: result.title, speed: result.unit.endsWith('/s') ? ratio : 1 / ratio };
     })
     .filter(({ speed }) => !Number.isNaN(speed))
     .sort((a, b) => a.speed - b.speed);
@@ -109,5 +131,5 @@ function printRange(what: string, results: readonly Result[], theirs: string, go
   if (worst === undefined || best === undefined) return;
   const range = `${round(worst.speed)} to ${round(best.speed)} times the speed of ${theirs}`;
   const outcome = goal === undefined ? '' : ` Goal: ${verdict(goal, worst.speed)}.`;
-  console.log(`\n${what}: ${range}. The worst is "${worst.title}".${outcome}`);
+  console.log(`\nAll rows: ${range}. The worst is "${worst.title}".${outcome}`);
 }
