@@ -41,6 +41,7 @@ it('lists a disk that is plugged in, and warns of it', async () => {
     disk: 'disk1',
     isAttached: true,
   });
+  await cluster.run(5000);
   const { warning } = await addDisk('web', { path: lun });
   expect(warning).toContain(`VM web will not restart by itself after a host failure: ${lun}`);
   expect(writers()).toMatchObject([
@@ -144,10 +145,13 @@ describe('a guest on NFS that is killed with its holder', () => {
     await cluster.run(5000);
   }
 
-  it.each(['/nfs3/web.img', '/nfs4/web.img'])('is no proof until %s can be read', async (path) => {
-    await killWhileCut(path, () => cluster.world.isolate('storage', 'host-1'));
-    await expectWait(() => cluster.world.heal('both'));
-  });
+  it.each(['/mnt/nolock/web.img', '/nfs4/web.img'])(
+    'is no proof until %s can be read',
+    async (path) => {
+      await killWhileCut(path, () => cluster.world.isolate('storage', 'host-1'));
+      await expectWait(() => cluster.world.heal('both'));
+    },
+  );
 
   it('is known to have no lock if its host falls silent later', async () => {
     const { kernel } = await killWhileCut('/nfs4/web.img', ({ kernel }) => {
