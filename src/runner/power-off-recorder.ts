@@ -78,7 +78,9 @@ export class PowerOffRecorder {
       const state = { ...this.#unprotected(entry) };
       await storage
         .setMetadata(vm, haService, protectionKey, state, { heldAtEpoch: epoch })
-        .catch(() => jobs.afterUntilDone('power-off', vm, timings.resyncRetryMs, attempt));
+        .catch(() =>
+          jobs.afterUntilDone('power-off', vm, timings.resyncRetryMs, () => void attempt()),
+        );
     };
     // Otherwise a later daemon would take the guest for one that runs, and have it protected again.
     await Promise.allSettled([entry.guest?.notePowerOff?.(), attempt()]);

@@ -52,21 +52,9 @@ export function serveMasterRequests(options: AgentOptions): void {
     else void runner.prestartedGuests?.discard(vm);
   });
 
-  function viewOf(vm: VmId): VmView {
-    const view = storage.vm(vm);
-    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
-    return view;
-  }
-
-  /** Otherwise this host cannot start the VM, and its directory may lack a writer. */
-  function assertReached(vm: VmId): void {
-    const { accessible } = viewOf(vm);
-    if (!accessible.accessible) throw new HoldfastError('inaccessible', accessible.text);
-  }
-
   forMaster('ha.writers', async ({ vm }) => {
-    const obstacle = (await runner.writerObstacle?.(viewOf(vm))) ?? null;
-    if (obstacle === null) assertReached(vm);
+    const obstacle = (await runner.writerObstacle?.(viewOf(options, vm))) ?? null;
+    if (obstacle === null) assertReached(options, vm);
     return obstacle;
   });
 
@@ -76,8 +64,8 @@ export function serveMasterRequests(options: AgentOptions): void {
   });
 
   forMaster('ha.checkStart', async ({ vm }) => {
-    assertReached(vm);
-    await runner.assertResources(viewOf(vm));
+    assertReached(options, vm);
+    await runner.assertResources(viewOf(options, vm));
     return null;
   });
 
@@ -123,4 +111,16 @@ export function serveMasterRequests(options: AgentOptions): void {
     reply.fail(new HoldfastError('no-master', text));
     return false;
   }
+}
+
+function viewOf({ storage }: AgentOptions, vm: VmId): VmView {
+  const view = storage.vm(vm);
+  if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
+  return view;
+}
+
+/** Otherwise this host cannot start the VM, and its directory may lack a writer. */
+function assertReached(options: AgentOptions, vm: VmId): void {
+  const { accessible } = viewOf(options, vm);
+  if (!accessible.accessible) throw new HoldfastError('inaccessible', accessible.text);
 }
