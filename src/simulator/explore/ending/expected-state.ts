@@ -132,6 +132,7 @@ export function diskChangeProblems(world: World, ledger: Ledger): string[] {
 /** What the work on snapshots has left unfinished. Call it only if no host is permanently lost. */
 export function snapshotProblems(world: World, ledger: Ledger): string[] {
   return ledger.namespaces().flatMap((record) => {
+    if (record.binned !== undefined) return []; // its work goes on when it is restored
     const { disks = [], snapshots = [] } = specOf(record);
     const unsettled = snapshots.filter(({ state }) => state !== 'ready');
     const orphans = objectDisks(disks).filter(

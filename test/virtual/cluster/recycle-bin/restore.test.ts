@@ -1,7 +1,10 @@
 // A removed VM is hidden like one that is gone, and comes back whole or not at all.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
+import { specOf } from '../../../../src/model/vm/vm.ts';
+import { SnapshotSteps } from '../../../../src/runner/snapshots/steps.ts';
 import { Locks } from '../../../../src/storage/lock/locks.ts';
 import { VmRemover } from '../../../../src/storage/objects/remove.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
@@ -50,6 +53,34 @@ it('hides a removed VM, and brings it back with its data and snapshots after a h
   expect(bin.at().vm('web')).toMatchObject({ id, spec, power: 'off' });
   expect(bin.names()).toEqual([]);
   await bin.runs();
+});
+
+it('settles a snapshot that was left unfinished when it has come back', async () => {
+  const cluster = await Cluster.started({ hosts: 3 });
+  const bin = binOf(cluster);
+  await cluster.makeWeb({ disks });
+  const { id } = bin.at().vm('web');
+  const states = () =>
+    specOf(cluster.ledger.namespace(id)).snapshots?.map(({ state }) => state) ?? [];
+  const failure = new HoldfastError('inaccessible', 'its votes are away');
+  const abandon = vi.spyOn(SnapshotSteps.prototype, 'abandonCreations').mockResolvedValueOnce();
+  abandon.mockRejectedValue(failure);
+  onTestFinished(() => abandon.mockRestore());
+  bin
+    .at()
+    .snapshots.create('web', { name: 'one' }, null)
+    .catch(() => undefined);
+  await cluster.until(() => states().includes('creating'), 5000, 0.1);
+  const holder = cluster.machine(cluster.ledger.namespace(id).lock.holder);
+  holder.killDaemon();
+  await holder.boot();
+  await cluster.run(20_000);
+  await bin.remove();
+  abandon.mockRestore();
+  await cluster.run(60_000);
+  expect(states()).toEqual(['creating']);
+  await bin.restore();
+  await cluster.until(() => states().length === 0, 30_000);
 });
 
 it('is restarted by HA after it has come back', async () => {
