@@ -24,7 +24,7 @@ it.each([
   else cluster.world.partition('both', [[gone], [stays]]);
   await cluster.run(10_000);
   await cluster.wait(manager.removeHost(gone, { force: true }));
-  await cluster.wait(manager.removeVm('web'));
+  await cluster.wait(manager.discardVm('web', { purge: true, confirmOff: [gone] }));
   await cluster.wait(manager.createVm({ ...web, hosts: [hostId(stays)] }));
   await cluster.wait(manager.startVm('web', {}));
   const boots = cluster.boots('web');
