@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
-import { HoleSkipper } from './hole-skipper.ts';
+import { DataWalk } from './data-walk.ts';
 import { allRegions, RegionSet } from './region-set.ts';
 
 const MiB = 2 ** 20;
@@ -8,14 +8,14 @@ const MiB = 2 ** 20;
 /** Walks over a disk whose regions below `dataRegions` hold data. */
 function walk(sizeBytes: number, dataRegions: number) {
   const work = { queries: 0, pieces: 0, skippedBytes: 0 };
-  const holes = new HoleSkipper((offset, length, done) => {
+  const holes = DataWalk.overHoles((offset, length, done) => {
     work.queries += 1;
     done(offset < dataRegions * MiB ? 4096 : length);
   });
   const regions = new RegionSet(allRegions(sizeBytes));
   for (let region = 0; regions.has(region);) {
-    holes.skipRegions(regions, region, sizeBytes, (count, bytes) => {
-      work.skippedBytes += bytes;
+    holes.step(regions, region, sizeBytes, (count) => {
+      work.skippedBytes += Math.min(count * MiB, sizeBytes - region * MiB);
       if (count === 0) work.pieces += 1;
       region += Math.max(1, count);
     });

@@ -5,6 +5,7 @@ import type { ComponentId, ObjectId, StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Fence } from '../../model/record.ts';
 import type { Message } from '../../peer/typed-peer.ts';
+import type { Range } from './piece-map.ts';
 import { RegionSet } from './region-set.ts';
 
 export interface ComponentMessages {
@@ -15,7 +16,9 @@ export interface ComponentMessages {
   'component.reserve': Message<ReserveComponent>;
   /** The payload of the response is the data. */
   'component.read': Message<ReadComponent>;
-  /** The response is the number of bytes at the start of the range that are known to be empty. */
+  /** The response is the number of bytes at the start of the range that are known to be empty. The request's payload may
+   * narrow the range down to parts of it. The response then also counts the rest, and the used parts that its own
+   * payload names; see `encodeRanges`. Release 0.8.0 ignores the payload, and its answer is right all the same. */
   'component.empty': Message<QueryEmpty, number>;
   /** The response's payload is the pieces; see `encodePieces`. */
   'component.pieces': Message<QueryPieces>;
@@ -193,6 +196,7 @@ export interface QueryPieces extends OfWriter {
 
 export const maxQueriedRegions = 16_384;
 export const maxQueriedPages = 16_384;
+export const maxSurveyedRanges = 256;
 
 /** The payload is the data. Only a FUA write has versions. */
 export interface WriteComponent extends OfWriter, MayBeRepair, Partial<Stamp> {
@@ -242,6 +246,27 @@ export interface MarkEqual extends OfWriter, Partial<Pick<Versions, 'confirmed'>
 /** The words are little-endian, like the processors that Holdfast runs on. */
 export function decodeWords(encoded: Uint8Array): Uint32Array {
   return new Uint32Array(new Uint8Array(encoded).buffer, 0, encoded.length >>> 2);
+}
+
+/** Each range takes two doubles, in the byte order of `decodeWords`. */
+export function encodeRanges(ranges: readonly Range[]): Uint8Array {
+  const numbers = ranges.flatMap(({ offset, length }) => [offset, length]);
+  return new Uint8Array(Float64Array.from(numbers).buffer);
+}
+
+/** Null unless they are ranges of whole bytes in ascending order. */
+export function decodeRanges(encoded: Uint8Array): Range[] | null {
+  if (encoded.length % 16 !== 0) return null;
+  const numbers = new Float64Array(new Uint8Array(encoded).buffer);
+  const ranges: Range[] = [];
+  for (let [at, end] = [0, 0]; at < numbers.length; at += 2) {
+    const [offset, length] = [numbers[at] as number, numbers[at + 1] as number];
+    if (!(Number.isSafeInteger(offset) && Number.isSafeInteger(length))) return null;
+    if (offset < end || length <= 0) return null;
+    ranges.push({ offset, length });
+    end = offset + length;
+  }
+  return ranges;
 }
 
 /** Each region's mask of pieces takes 16 bits, big-endian. */

@@ -60,6 +60,13 @@ export interface Survey {
   readonly used: readonly Range[];
 }
 
+export const unsurveyed: Survey = { end: 0, used: [] };
+
+/** The parts of the ranges that were asked about and found empty. */
+export function emptyOf({ end, used }: Survey, asked: readonly Range[]): Range[] {
+  return differenceOf(cutAt(asked, end), used);
+}
+
 /** How many bytes at the start of the range the survey has answered for. */
 export function coveredBytes({ end }: Survey, { offset, length }: Range): number {
   return Math.max(0, Math.min(length, end - offset));

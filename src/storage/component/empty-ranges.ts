@@ -109,8 +109,9 @@ export class EmptyRanges {
     const used: Range[] = [];
     let next = -1;
     let seeks = 0;
+    let step = blockBytes / 2;
     for (const range of asked) {
-      for (let at = range.offset, step = blockBytes / 2; at < endOf(range);) {
+      for (let at = range.offset; at < endOf(range);) {
         if (next < at) {
           if (seeks === most.seeks || isLate()) return { end: at, used };
           seeks += 1;

@@ -14,8 +14,10 @@ import { bytesOf } from '../block/entries.ts';
 import { GrainHashes } from '../block/grain-hashes.ts';
 import {
   type ComponentMessages,
+  decodeRanges,
   decodeRegions,
   encodePieces,
+  encodeRanges,
   encodeRegions,
   type FenceComponent,
   type FenceResponse,
@@ -24,6 +26,7 @@ import {
   type MayBeRepair,
   maxQueriedPages,
   maxQueriedRegions,
+  maxSurveyedRanges,
   type QueryEmpty,
   type QueryPieces,
   type ReadComponent,
@@ -31,6 +34,7 @@ import {
   type WriteComponent,
   type ZeroComponent,
 } from '../block/messages.ts';
+import { coveredBytes } from '../block/range-lists.ts';
 import { isLarge } from '../block/stream-window.ts';
 import type { OpenComponent } from './component.ts';
 import { componentError } from './errors.ts';
@@ -72,7 +76,7 @@ export class ComponentServer {
     peer.on('component.reserve', (_from, body, _payload, reply) => this.reserve(body, reply));
     peer.on('component.read', (_from, request, _payload, reply) => this.read(request, reply));
     peer.on('component.hash', (_from, request, bytes, reply) => this.hash(request, bytes, reply));
-    peer.on('component.empty', (_from, request, _payload, reply) => this.empty(request, reply));
+    peer.on('component.empty', (_from, request, bytes, reply) => this.empty(request, bytes, reply));
     peer.on('component.write', (_from, request, bytes, reply) => this.write(request, bytes, reply));
     peer.on('component.zero', (_from, request, _payload, reply) => this.zero(request, reply));
     peer.on('component.flush', (_from, request, _payload, reply) => this.flush(request, reply));
@@ -163,17 +167,28 @@ export class ComponentServer {
     });
   }
 
-  /** Takes no turn on the device: it makes one small call at a time, and a seek that waits would hold the turn. */
-  private empty({ component, token, offset, length }: QueryEmpty, reply: TypedReply<number>): void {
+  /** Takes no turn on the device: it makes few small calls at a time, and a seek that waits would hold the turn. */
+  private empty(request: QueryEmpty, payload: Uint8Array, reply: TypedReply<number>): void {
+    const { component, token, offset, length } = request;
+    const parts = decodeRanges(payload);
+    releaseBuffer(payload);
+    if (parts === null || parts.length > maxSurveyedRanges)
+      return reply.fail(new HoldfastError('bad-request', `invalid ranges of ${component}`));
     const usable = this.usable(component, reply);
     if (usable === null) return;
     const { scheduler, pool } = this.options;
     const ended = scheduler.began(pool.holding(component).disk, reply.working);
-    usable.emptyBytes(token, offset, length, (error, bytes) => {
-      ended(error === null);
-      if (error === null) reply.ok(bytes);
-      else reply.fail(error);
-    });
+    const endsAtData = parts.length === 0;
+    usable.survey(token, endsAtData ? [{ offset, length }] : parts, endsAtData).then(
+      (found) => {
+        ended(true);
+        reply.ok(coveredBytes(found, request), encodeRanges(found.used));
+      },
+      (error: unknown) => {
+        ended(false);
+        reply.fail(componentError(error, `component ${component} on ${this.self}`));
+      },
+    );
   }
 
   private write(

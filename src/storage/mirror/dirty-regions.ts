@@ -102,15 +102,20 @@ export class DirtyRegions {
    * in flight at any time in between; Infinity if none had. */
   watch(from: number): () => number {
     let lowest = Number.POSITIVE_INFINITY;
-    const watcher = (first: number, last: number) => {
+    const endWatch = this.observe((first, last) => {
       if (last >= from) lowest = Math.min(lowest, Math.max(first, from));
-    };
-    for (const [region, { inFlight }] of this.written) if (inFlight > 0) watcher(region, region);
-    this.watchers.add(watcher);
+    });
     return () => {
-      this.watchers.delete(watcher);
+      endWatch();
       return lowest;
     };
+  }
+
+  /** Calls `watcher` with the regions of each write that is in flight now, or begins before the returned function is called. */
+  observe(watcher: (first: number, last: number) => void): () => void {
+    for (const [region, { inFlight }] of this.written) if (inFlight > 0) watcher(region, region);
+    this.watchers.add(watcher);
+    return () => void this.watchers.delete(watcher);
   }
 
   /** Makes regions quiet that nobody has written to for `ms`. Returns true if there are quiet regions and none was

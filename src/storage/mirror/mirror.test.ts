@@ -5,6 +5,7 @@ import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { LinkedList } from '../../model/primitives/linked-list.ts';
+import { unsurveyed } from '../block/range-lists.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { RepairBudget } from './copy/repair-budget.ts';
 import { Mirror } from './mirror.ts';
@@ -79,6 +80,7 @@ it('makes copies equal though the source fails while it is read block by block',
       flush: (landed: () => void) => landed(),
       upkeep: {
         pieces: (_first, _count, done) => done(null),
+        survey: (_ranges, done) => done(unsurveyed),
         hashes: (_query, _accepted, done) => done(null),
       },
       copy(at: number, written: Uint8Array, _isRepair: boolean, landed: () => void) {

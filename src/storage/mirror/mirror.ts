@@ -6,9 +6,11 @@ import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
+import { DataWalk } from '../block/data-walk.ts';
 import type { Remains } from '../block/entries.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';
-import { type Range, regionRange } from '../block/piece-map.ts';
+import type { Range } from '../block/piece-map.ts';
+import { cutAt, type Survey, spanOf } from '../block/range-lists.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { type AcceptSource, acceptRange, healRange } from './accept.ts';
 import { BadBlockQuery, healBlock, type PartialSources } from './bad-blocks.ts';
@@ -19,7 +21,7 @@ import { type Uses, usesOf } from './copy/resources.ts';
 import type { Stripe } from './copy/stripe.ts';
 import { DirtyRegions } from './dirty-regions.ts';
 import { type DivergenceOptions, findDivergence } from './divergence.ts';
-import { emptyOnAll } from './empty-query.ts';
+import { emptyOnAll, surveyAll } from './empty-query.ts';
 import { GroupFlush } from './group-flush.ts';
 import { HoleAhead } from './hole-ahead.ts';
 import { IntentClearing } from './intent-clearing.ts';
@@ -132,6 +134,8 @@ export class Mirror {
       lock: ({ offset, length }, locked) => this.lockBlocks(offset, length, true, locked),
       emptyOnBoth: (replica, { offset, length }, done) =>
         this.emptyOn(this.withSource(null, [replica]), offset, length, done),
+      surveyBoth: (replica, ranges, done) =>
+        this.surveyOn(this.withSource(null, [replica]), ranges, done),
     };
     this.clearing = new IntentClearing(this.stripe, options.keepsMarks, () => this.partial);
     this.holeAhead = new HoleAhead(this.stripe, (offset, length, done) =>
@@ -209,24 +213,23 @@ export class Mirror {
   /** Reads the regions, from `replica` if possible: a crash of its host may have left blocks that do not match their
    * checksums. The read finds out what these blocks should hold before anything clears the write-intent bits. */
   settle(regions: RegionSet, replica: Replica | null): void {
-    const holes = this.holesOn(() => this.withSource(replica, []));
+    const walk = new DataWalk((ranges, done) =>
+      this.surveyOn(this.withSource(replica, []), ranges, done),
+    );
     const step = (from: number) => {
-      const region = regions.next(from);
+      const region = regions.next(from, Math.ceil(this.sizeBytes / limits.regionBytes));
       if (region === null) return;
-      holes.skipRegions(regions, region, this.sizeBytes, (count) =>
-        count > 0 ? step(region + count) : read(region),
+      walk.step(regions, region, this.sizeBytes, (count, used) =>
+        count > 0 ? step(region + count) : toAll(used, read, () => step(region + 1)),
       );
     };
-    const read = (region: number) => {
-      const { offset, length } = regionRange(region, this.sizeBytes);
-      if (length === 0) return;
+    const read = ({ offset, length }: Range, done: () => void) =>
       this.lockBlocks(offset, length, false, (release) => {
         this.readLocked(offset, length, { also: [], first: replica }, () => {
           release();
-          step(region + 1);
+          done();
         });
       });
-    };
     step(0);
   }
 
@@ -244,7 +247,7 @@ export class Mirror {
   zero(offset: number, length: number, options: ZeroOptions, done: Written): void {
     const unmap = options.unmap && this.canUnmap;
     const most = unmap ? zeroPieceBytes.unmapped : zeroPieceBytes.written;
-    const holes = this.holesOn(() => this.targets());
+    const holes = new HoleSkipper((...query) => this.emptyOn(this.targets(), ...query));
     const end = offset + length;
     // Unless one piece is all of the range, a flush at the end makes it durable. A hole may not be durable either.
     let needsFlush = options.fua;
@@ -471,22 +474,27 @@ export class Mirror {
     return source === undefined ? [] : [source, ...others];
   }
 
-  private holesOn(replicas: () => readonly Replica[]): HoleSkipper {
-    return new HoleSkipper((offset, length, done) =>
-      this.emptyOn(replicas(), offset, length, done),
-    );
-  }
-
-  /** Closed regions are not known to be empty: their content is not decided yet. */
   private emptyOn(
     replicas: readonly Replica[],
     offset: number,
     length: number,
     done: (bytes: number) => void,
   ): void {
-    const caughtUp = this.partial?.behind.openBytes(offset, length) ?? length;
-    const range = { offset, length: this.closed.openBytes(offset, caughtUp) };
-    emptyOnAll({ gate: this.gate, dirty: this.dirty }, replicas, range, done);
+    emptyOnAll(this.stripe, replicas, { offset, length: this.openBytes(offset, length) }, done);
+  }
+
+  private surveyOn(
+    replicas: readonly Replica[],
+    ranges: readonly Range[],
+    done: (survey: Survey) => void,
+  ): void {
+    const { offset, length } = spanOf(ranges);
+    surveyAll(this.stripe, replicas, cutAt(ranges, offset + this.openBytes(offset, length)), done);
+  }
+
+  /** Closed regions are not known to be empty: their content is not decided yet. */
+  private openBytes(offset: number, length: number): number {
+    return this.closed.openBytes(offset, this.partial?.behind.openBytes(offset, length) ?? length);
   }
 
   private get sizeBytes(): number {

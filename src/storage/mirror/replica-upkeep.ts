@@ -9,10 +9,14 @@ import { GrainHashes } from '../block/grain-hashes.ts';
 import {
   type ComponentState,
   decodePieces,
+  decodeRanges,
   decodeWords,
+  encodeRanges,
   type HashQuery,
   type MayBeRepair,
 } from '../block/messages.ts';
+import type { Range } from '../block/piece-map.ts';
+import { type Survey, spanOf, unsurveyed } from '../block/range-lists.ts';
 import type { ReplicaLink } from './operation-queue.ts';
 import { isBlockError } from './replica-errors.ts';
 
@@ -22,12 +26,13 @@ const longTimeoutMs = 60_000;
 export class ReplicaUpkeep {
   private readonly link: ReplicaLink;
   private readonly isThick: boolean;
-  private readonly onHashed: () => void;
+  /** The replica has answered for the content of a range. */
+  private readonly onAnswered: () => void;
 
-  constructor(link: ReplicaLink, isThick: boolean, onHashed: () => void) {
+  constructor(link: ReplicaLink, isThick: boolean, onAnswered: () => void) {
     this.link = link;
     this.isThick = isThick;
-    this.onHashed = onHashed;
+    this.onAnswered = onAnswered;
   }
 
   /** Changes whenever the component is opened. */
@@ -52,8 +57,31 @@ export class ReplicaUpkeep {
         if (error !== null) return done(null);
         const hashes = new GrainHashes(new Uint8Array(payload));
         releaseBuffer(payload);
-        this.onHashed();
+        this.onAnswered();
         done(hashes.count === Math.ceil(query.length / query.grainBytes) ? hashes : null);
+      },
+    );
+  }
+
+  /** Asks which parts of the ranges are not empty. Always calls back, as `pieces` does. */
+  survey(ranges: readonly Range[], done: (survey: Survey) => void): void {
+    const { offset, length } = spanOf(ranges);
+    const token = this.link.token();
+    this.link.peer.request(
+      this.link.component().host,
+      'component.empty',
+      { component: this.link.component().id, token, offset, length },
+      encodeRanges(ranges),
+      this.link.timings.componentTimeoutMs,
+      (error, bytes, payload) => {
+        if (error !== null) return done(unsurveyed);
+        const used = decodeRanges(payload);
+        releaseBuffer(payload);
+        const isCurrent = this.link.isReady() && token === this.link.token();
+        if (!isCurrent || used === null || !Number.isSafeInteger(bytes) || bytes <= 0)
+          return done(unsurveyed);
+        this.onAnswered();
+        done({ end: offset + Math.min(bytes, length), used });
       },
     );
   }

@@ -4,10 +4,11 @@
 // the device. Those that no request waits for are handled within the host's budget for repair.
 
 import { limits } from '../../../model/limits.ts';
-import { HoleSkipper } from '../../block/hole-skipper.ts';
-import { lengthOf, PieceMap } from '../../block/piece-map.ts';
+import { DataWalk } from '../../block/data-walk.ts';
+import { lengthOf, PieceMap, type Range, regionRange } from '../../block/piece-map.ts';
+import { cutAt, differenceOf, emptyOf, intersectionOf } from '../../block/range-lists.ts';
 import type { RegionSet } from '../../block/region-set.ts';
-import { emptyOnAll } from '../empty-query.ts';
+import { surveyAll } from '../empty-query.ts';
 import type { Replica } from '../replica.ts';
 import { isBehind } from '../replica-states.ts';
 import { flushAll } from '../to-all.ts';
@@ -20,7 +21,8 @@ import { askForPieces } from './written-pieces.ts';
 
 /** Regions in flight. */
 const maxCopies = 64;
-const maxOpenedForRequest = 1024;
+/** A request waits while their checksums are read. */
+const maxOpenedForRequest = 16;
 
 export interface ReconciliationOptions {
   readonly budget: RepairBudget;
@@ -37,7 +39,7 @@ export class Reconciliation {
   /** The closed regions whose copy has not begun. */
   readonly #left: RegionSet;
   readonly #pieces = new PieceMap();
-  readonly #holes: HoleSkipper;
+  readonly #walk: DataWalk;
   readonly #comparison: DataComparison;
   readonly #turn: Turn;
   #position = 0;
@@ -68,9 +70,7 @@ export class Reconciliation {
     this.#left = regions.copy();
     this.#comparison = new DataComparison(stripe);
     // The regions are closed, and all replicas are flushed first. So what is empty on all of them is equal and durable.
-    this.#holes = new HoleSkipper((offset, length, found) =>
-      emptyOnAll(stripe, this.#present(), { offset, length }, found),
-    );
+    this.#walk = new DataWalk((ranges, found) => surveyAll(stripe, this.#present(), ranges, found));
   }
 
   begin(): void {
@@ -88,6 +88,11 @@ export class Reconciliation {
       closed.onWait = () => this.#advance();
       this.#advance();
     });
+  }
+
+  /** The parts of a region in which the replicas may differ. */
+  #marked(region: number, used: readonly Range[]): Range[] {
+    return intersectionOf(this.#pieces.ranges(region, this.#stripe.sizeBytes()), used);
   }
 
   #present(): Replica[] {
@@ -134,7 +139,7 @@ export class Reconciliation {
     const region = this.#left.next(this.#position);
     if (region === null) return false;
     this.#isAsking = true;
-    this.#holes.skipRegions(this.#left, region, this.#stripe.sizeBytes(), (count) => {
+    this.#walk.step(this.#left, region, this.#stripe.sizeBytes(), (count, used) => {
       if (this.#isOver) return;
       const next = () => {
         this.#isAsking = false;
@@ -145,8 +150,9 @@ export class Reconciliation {
         this.#openEmpty(region, region + count);
         return next();
       }
-      this.#turn(lengthOf(this.#pieces.ranges(region, this.#stripe.sizeBytes())), (ended) => {
-        if (this.#left.has(region)) this.#copy(region, ended);
+      const ranges = this.#marked(region, used);
+      this.#turn(lengthOf(ranges), (ended) => {
+        if (this.#left.has(region)) this.#copy(region, ranges, ended);
         else ended();
         next();
       });
@@ -159,15 +165,17 @@ export class Reconciliation {
   #serve(region: number): void {
     const stripe = this.#stripe;
     const { regionBytes } = limits;
-    const offset = region * regionBytes;
-    const run = this.#left.runLength(region, maxOpenedForRequest);
-    const length = Math.min(run * regionBytes, stripe.sizeBytes() - offset);
+    const wanted = regionRange(region, stripe.sizeBytes());
+    const length = this.#left.runLength(region, maxOpenedForRequest) * regionBytes;
+    const asked = cutAt([{ offset: wanted.offset, length }], stripe.sizeBytes());
     this.#left.delete(region);
     this.#copies += 1;
-    emptyOnAll(stripe, this.#present(), { offset, length }, (bytes) => {
-      const count = Math.floor(bytes / regionBytes);
+    surveyAll(stripe, this.#present(), asked, (survey) => {
+      const empty = emptyOf(survey, asked);
+      const used = differenceOf([wanted], empty);
       this.#copies -= 1;
-      if (count === 0) return this.#copy(region);
+      if (used.length > 0) return this.#copy(region, this.#marked(region, used));
+      const count = Math.floor((empty[0]?.length ?? 0) / regionBytes);
       this.#openEmpty(region + 1, region + count);
       stripe.closed.open(region);
       this.#advance();
@@ -184,9 +192,8 @@ export class Reconciliation {
     }
   }
 
-  #copy(region: number, ended: () => void = () => {}): void {
+  #copy(region: number, ranges: readonly Range[], ended: () => void = () => {}): void {
     const stripe = this.#stripe;
-    const ranges = this.#pieces.ranges(region, stripe.sizeBytes());
     this.#left.delete(region);
     this.#copies += 1;
     const copied = (): void => {

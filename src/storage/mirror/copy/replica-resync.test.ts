@@ -4,6 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../../../test/support/virtual-ports.ts';
 import { ProgressMeter } from '../../api/progress.ts';
 import { piecesOf } from '../../block/piece-map.ts';
+import { type Survey, unsurveyed } from '../../block/range-lists.ts';
 import { RegionSet } from '../../block/region-set.ts';
 import { Mirror } from '../mirror.ts';
 import type { Replica } from '../replica.ts';
@@ -39,6 +40,7 @@ function replica(state: Replica['state']) {
       done(null, self.content.slice(at, at + length)),
     upkeep: {
       hashes: (_query: object, _accepted: null, done: (hashes: null) => void) => done(null),
+      survey: (_ranges: unknown, done: (survey: Survey) => void) => done(unsurveyed),
       pieces: (_first: number, count: number, done: (masks: Uint16Array) => void) =>
         done(new Uint16Array(count).fill(self.marked, 0, 1)),
     },

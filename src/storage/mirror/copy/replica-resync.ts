@@ -4,7 +4,8 @@
 import { limits } from '../../../model/limits.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { ProgressMeter } from '../../api/progress.ts';
-import { lengthOf, PieceMap, type Range, regionRange } from '../../block/piece-map.ts';
+import { lengthOf, PieceMap, type Range } from '../../block/piece-map.ts';
+import { intersectionOf, spanOf, unionOf } from '../../block/range-lists.ts';
 import { allRegions, RegionSet } from '../../block/region-set.ts';
 import type { Replica } from '../replica.ts';
 import { mayBeInSet } from '../replica-states.ts';
@@ -89,16 +90,15 @@ function copyMissed(
     ranges: readonly Range[],
     locked: (wanted: readonly Range[], release: () => void) => void,
   ): void => {
-    const span = spanOf(ranges);
-    if (!isSuspect) return stripe.lock(span, (release) => locked(ranges, release));
-    const region = Math.floor(span.offset / limits.regionBytes);
-    const whole = regionRange(region, sizeBytes);
-    stripe.lock(whole, (release) => {
-      if (!target.isReady) return locked(ranges, release);
-      target.read(whole.offset, whole.length, budget.flagsOf(job), (error, bytes) => {
+    const span = spanOf(unionOf(ranges));
+    stripe.lock(span, (release) => {
+      if (!isSuspect || !target.isReady || span.length === 0) return locked(ranges, release);
+      target.read(span.offset, span.length, budget.flagsOf(job), (error, bytes) => {
         if (error !== null) return locked(ranges, release);
         releaseBuffer(bytes);
-        locked(regions.has(region) ? pieces.ranges(region, sizeBytes) : [], release);
+        const region = regionOf(span);
+        const marked = regions.has(region) ? pieces.ranges(region, sizeBytes) : [];
+        locked(intersectionOf(unionOf(ranges), marked), release);
       });
     });
   };
@@ -106,7 +106,8 @@ function copyMissed(
   /** Single pieces are marked because they were written. A whole region may be marked only because a host has crashed. */
   const narrow = (ranges: readonly Range[], then: (missed: readonly Range[]) => void): void => {
     const source = stripe.source();
-    const isWhole = lengthOf(ranges) === limits.regionBytes;
+    const marked = pieces.ranges(regionOf(spanOf(ranges)), sizeBytes);
+    const isWhole = lengthOf(marked) === limits.regionBytes;
     const isNew = target.opening.version === 0;
     if (!isWhole || isNew || source === undefined || !isWanted()) return then(ranges);
     comparison.narrow(ranges, [source, target], budget.flagsOf(job), then);
@@ -118,8 +119,8 @@ function copyMissed(
     meter: onPlanned(visited.pieces.bytesOf(visited.regions, sizeBytes)),
     sizeBytes,
     ...visited,
-    emptyBytes: (offset, length, found) =>
-      keepIfDue(() => stripe.emptyOnBoth(target, { offset, length }, found)),
+    emptyBytes: (offset, length, found) => stripe.emptyOnBoth(target, { offset, length }, found),
+    survey: (ranges, found) => keepIfDue(() => stripe.surveyBoth(target, ranges, found)),
     copy: (ranges, copied) =>
       lock(ranges, (wanted, release) =>
         narrow(wanted, (missed) =>
@@ -144,8 +145,6 @@ function copyMissed(
   );
 }
 
-function spanOf(ranges: readonly Range[]): Range {
-  if (ranges.length === 0) return { offset: 0, length: 0 };
-  const offset = Math.min(...ranges.map((range) => range.offset));
-  return { offset, length: Math.max(...ranges.map((one) => one.offset + one.length)) - offset };
+function regionOf({ offset }: Range): number {
+  return Math.floor(offset / limits.regionBytes);
 }

@@ -7,8 +7,10 @@ import { InFlight } from '../../../model/primitives/in-flight.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { ProgressMeter } from '../../api/progress.ts';
 import { estimateDataBytes } from '../../block/data-estimate.ts';
-import { type EmptyQuery, HoleSkipper } from '../../block/hole-skipper.ts';
-import { lengthOf, type PieceMap, type Range } from '../../block/piece-map.ts';
+import { DataWalk, type SurveyQuery } from '../../block/data-walk.ts';
+import type { EmptyQuery } from '../../block/hole-skipper.ts';
+import { lengthOf, type PieceMap, pieceBytes, type Range } from '../../block/piece-map.ts';
+import { intersectionOf } from '../../block/range-lists.ts';
 import { RegionSet } from '../../block/region-set.ts';
 import type { JobOptions, RepairBudget, Turn } from './repair-budget.ts';
 
@@ -34,6 +36,8 @@ export interface PassesOptions extends JobOptions {
   readonly pieces: PieceMap;
   /** What is empty on both the source and the target needs no copy. */
   readonly emptyBytes: EmptyQuery;
+  /** With this, the empty parts of a region with data need none either. */
+  readonly survey?: SurveyQuery;
   /** Copies ranges of one region, and calls back with the blocks that could not be read. */
   readonly copy: (ranges: readonly Range[], done: (unread: readonly Range[]) => void) => void;
   readonly flush: (done: () => void) => void;
@@ -42,7 +46,7 @@ export interface PassesOptions extends JobOptions {
 export class ResyncPasses {
   readonly #options: PassesOptions;
   readonly #turn: Turn;
-  readonly #holes: HoleSkipper;
+  readonly #walk: DataWalk;
   readonly #copying = new Set<number>();
   readonly #inFlight = new InFlight();
   #left: RegionSet;
@@ -55,14 +59,14 @@ export class ResyncPasses {
   #isOver = false;
 
   constructor(options: PassesOptions) {
-    const { budget, isWanted } = options;
+    const { budget, isWanted, survey, emptyBytes } = options;
     this.#options = options;
     this.#left = options.regions;
     this.#turn = budget.addJob({
       ...options,
       isWanted: () => !this.#isOver && isWanted(),
     });
-    this.#holes = new HoleSkipper(options.emptyBytes);
+    this.#walk = survey === undefined ? DataWalk.overHoles(emptyBytes) : new DataWalk(survey);
     void this.#estimate();
   }
 
@@ -114,25 +118,26 @@ export class ResyncPasses {
     if (!isWanted()) return;
     const region = this.#left.next(from);
     if (region === null) return this.#inFlight.idle(done);
-    const copy = () => {
-      const ranges = this.#parts.get(region) ?? pieces.ranges(region, sizeBytes);
+    const copy = (ranges: readonly Range[], meteredBytes: number) =>
       this.#turn(lengthOf(ranges), (ended) => {
-        this.#copy(region, ranges, ended);
+        this.#copy(region, ranges, meteredBytes, ended);
         this.#step(region + 1, done);
       });
-    };
-    if (this.#pass > 1) return copy();
-    this.#holes.skipRegions(this.#left, region, sizeBytes, (count) => {
-      if (count === 0) return copy();
+    if (this.#pass > 1) return copy(this.#parts.get(region) ?? [], 0);
+    this.#walk.step(this.#left, region, sizeBytes, (count, used) => {
+      if (count === 0) {
+        const marked = pieces.ranges(region, sizeBytes);
+        // The estimate counts a region with any data as a whole.
+        return copy(intersectionOf(marked, used), lengthOf(marked));
+      }
       meter.skip(pieces.bytesOfRun(region, region + count, sizeBytes));
       this.#finished.addRange(region, region + count);
       this.#step(region + count, done);
     });
   }
 
-  #copy(region: number, ranges: readonly Range[], ended: () => void): void {
+  #copy(region: number, ranges: readonly Range[], meteredBytes: number, ended: () => void): void {
     const { copy, meter, budget, flush, isWanted, isRestoring } = this.#options;
-    const bytes = lengthOf(ranges);
     const end = () => {
       ended();
       this.#inFlight.ended();
@@ -141,7 +146,7 @@ export class ResyncPasses {
     this.#inFlight.began();
     copy(ranges, (blocks) => {
       this.#copying.delete(region);
-      meter.add(this.#pass === 1 ? bytes : 0);
+      meter.add(meteredBytes);
       if (blocks.length === 0 || this.#pass === maxPasses) this.#finished.add(region);
       // Without the errors: a device may have millions of such blocks.
       else
@@ -149,7 +154,8 @@ export class ResyncPasses {
           region,
           blocks.map(({ offset, length }) => ({ offset, length })),
         );
-      this.#unflushedBytes += bytes;
+      // A scattered block costs a sync about as much as a piece.
+      this.#unflushedBytes += Math.max(lengthOf(ranges), pieceBytes());
       const besideGuests = isRestoring() ? 'reserved' : 'yielding';
       const neighbours = budget.neighboursOf(this.#options);
       const most = flushAfterBytes[neighbours === 'busy' ? besideGuests : neighbours];

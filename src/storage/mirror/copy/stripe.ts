@@ -1,6 +1,7 @@
 // The parts of a mirror that its background copies work with.
 
 import type { Clock } from '../../../ports/clock.ts';
+import type { SurveyQuery } from '../../block/data-walk.ts';
 import type { Remains } from '../../block/entries.ts';
 import type { Range } from '../../block/piece-map.ts';
 import type { ClosedRegions } from '../closed-regions.ts';
@@ -36,4 +37,6 @@ export interface Stripe {
   readonly lock: (range: Range, locked: (release: () => void) => void) => void;
   /** Calls back with the number of bytes at the start of the range that are empty on the source and on this replica. */
   readonly emptyOnBoth: (replica: Replica, range: Range, done: (bytes: number) => void) => void;
+  /** Calls back with the parts of the ranges that may have data on the source or on this replica. */
+  readonly surveyBoth: (replica: Replica, ...query: Parameters<SurveyQuery>) => void;
 }

@@ -6,8 +6,8 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { limits } from '../../../model/limits.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
+import { DataWalk } from '../../block/data-walk.ts';
 import { digestOf, pageSpanBytes, updated } from '../../block/entries.ts';
-import { HoleSkipper } from '../../block/hole-skipper.ts';
 import { maxQueriedPages } from '../../block/messages.ts';
 import { PieceMap, type Range, regionRange } from '../../block/piece-map.ts';
 import { RegionSet } from '../../block/region-set.ts';
@@ -107,12 +107,12 @@ export async function* regionsWithData(
   regions: RegionSet,
   dataBytes: number,
 ): AsyncGenerator<number> {
-  const holes = new HoleSkipper((...query) => replica.emptyBytes(...query));
+  const holes = DataWalk.overHoles((...query) => replica.emptyBytes(...query));
   const end = Math.ceil(dataBytes / limits.regionBytes);
   for (let region = regions.next(0, end); region !== null;) {
     const first: number = region;
     const skipped = await new Promise<number>((done) =>
-      holes.skipRegions(regions, first, dataBytes, done),
+      holes.step(regions, first, dataBytes, done),
     );
     if (skipped === 0) yield first;
     region = regions.next(first + Math.max(1, skipped), end);

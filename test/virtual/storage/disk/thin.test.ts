@@ -82,7 +82,9 @@ describe('thin space', () => {
     // The first region is stale, and one block of the last holds data. Those between are empty on both replicas.
     expect(ranges(two, 'write')).toEqual([[3 * MiB, 4 * KiB]]);
     const discarded = ranges(two, 'discard').reduce((sum, [, bytes]) => sum + (bytes as number), 0);
-    expect(discarded).toBe(2 * MiB - 4 * KiB);
+    // The end of data that has no checksums is found in steps that double.
+    expect(discarded).toBeGreaterThanOrEqual(256 * KiB);
+    expect(discarded).toBeLessThan(512 * KiB);
     expect(world.difference()).toBeNull();
   });
 
