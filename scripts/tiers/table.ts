@@ -251,7 +251,7 @@ export const suites: readonly Suite[] = [
     name: 'models',
     needs: ['packages-models'],
     limitMinutes: { test: 20 },
-    paths: ['docs/internals/protocols/partial-replicas.md'],
+    paths: ['docs/internals/protocols/partial-replicas.md', 'docs/internals/protocols/ring.md'],
     rotation: [{ minutes: 7 }],
   },
   {

@@ -1,37 +1,20 @@
 // Searches every state of the model of partial replicas with Spin. Each rule that the model can leave out is a control.
 
-import { execFile } from 'node:child_process';
-import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
+import { search } from './spin.ts';
 
 const model = join(import.meta.dirname, 'partial-replica.pml');
 /** Rot multiplies the states, so that search has one write less. */
 const crashes = ['WRITES=3'];
 const rot = ['WRITES=2', 'ROT'];
 
-/** Returns the verifier's report. */
-async function search(flags: readonly string[], signal: AbortSignal): Promise<string> {
-  const cwd = mkdtempSync(join(tmpdir(), 'spin-'));
-  const run = (program: string, ...args: string[]) =>
-    promisify(execFile)(program, args, { cwd, signal });
-  try {
-    copyFileSync(model, join(cwd, 'model.pml'));
-    await run('spin', ...flags.map((flag) => `-D${flag}`), '-a', 'model.pml');
-    await run('gcc', '-O1', '-w', '-DSAFETY', '-DCOLLAPSE', '-DMEMLIM=3000', '-o', 'pan', 'pan.c');
-    return (await run('./pan', '-E', '-m1000000', '-w24')).stdout;
-  } finally {
-    rmSync(cwd, { recursive: true, force: true });
-  }
-}
-
 it.for([
   ['crashes', crashes],
   ['crashes and rot', rot],
 ] as const)('keeps its guarantees under %s', async ([, flags], { signal }) => {
-  const report = await search(flags, signal);
+  const report = await search(model, flags, signal);
   expect(report).toContain('errors: 0');
   expect(report).not.toMatch(/Search not completed|too small|MEMLIM/);
 });
@@ -49,7 +32,7 @@ const controls = [
 ] as const;
 
 it.for(controls)('fails with %s', async ([rule, flags], { signal }) => {
-  expect(await search([...flags, rule], signal)).toMatch(/pan:1: assertion violated/);
+  expect(await search(model, [...flags, rule], signal)).toMatch(/pan:1: assertion violated/);
 });
 
 it('has a control for each rule that it can leave out', () => {
