@@ -13,6 +13,8 @@ import type { ObjectRecord, Voter } from '../model/record.ts';
 
 export interface Probe {
   reached(point: Point): void;
+  /** Small writes go through the smallest ring whether or not they gain from it. A simulated guest is too slow to gain. */
+  readonly forcesRings?: boolean;
 }
 
 /** How a change of a record ended. `changed`: it is committed, and `record` is what it wrote, made from `read`. If the

@@ -56,6 +56,8 @@ export interface ScenarioWorkload {
   readonly hotBlocks?: number;
   /** The guest goes on after a read has failed. */
   readonly ignoresReadErrors?: boolean;
+  /** See `Probe.forcesRings`. */
+  readonly forcesRings?: boolean;
 }
 
 export interface ScenarioCluster {

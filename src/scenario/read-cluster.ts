@@ -178,9 +178,10 @@ const workloadEntry: Field<ScenarioWorkload> = (place) => {
     blocks: optional(integer(0, 256), defaultWorkload.blocks),
     hotBlocks: orNull(integer(1, 256)),
     ignoresReadErrors: optional(boolean, false),
+    forcesRings: optional(boolean, false),
   })(place);
   if (read === undefined) return undefined;
-  const { interval: intervalMs, blocks, hotBlocks, ignoresReadErrors } = read;
+  const { interval: intervalMs, blocks, hotBlocks, ignoresReadErrors, forcesRings } = read;
   if (hotBlocks !== null && hotBlocks > blocks)
     return place.child('hotBlocks').report(`expected at most the ${blocks} blocks of the workload`);
   return {
@@ -188,6 +189,7 @@ const workloadEntry: Field<ScenarioWorkload> = (place) => {
     blocks,
     ...present({ hotBlocks }),
     ...(ignoresReadErrors && { ignoresReadErrors }),
+    ...(forcesRings && { forcesRings }),
   };
 };
 

@@ -107,8 +107,14 @@ function writeCluster(cluster: ScenarioCluster): Plain {
 }
 
 function writeWorkload(workload: ScenarioWorkload): Plain {
-  const { intervalMs, blocks, hotBlocks, ignoresReadErrors } = workload;
-  return present({ interval: timeText(intervalMs), blocks, hotBlocks, ignoresReadErrors });
+  const { intervalMs, blocks, hotBlocks, ignoresReadErrors, forcesRings } = workload;
+  return present({
+    interval: timeText(intervalMs),
+    blocks,
+    hotBlocks,
+    ignoresReadErrors,
+    forcesRings,
+  });
 }
 
 function writeHost(host: ScenarioHost): Plain {

@@ -24,7 +24,7 @@ import { listedVm, listedVms, requireListedVm, requireVm } from './directory/dir
 import { decodeEntries, encodeEntries } from './directory/messages.ts';
 import { assertSupported } from './directory/needs.ts';
 import type { Claims } from './found/claims.ts';
-import { type Floor, floorOf } from './journal/floor.ts';
+import type { Floor } from './journal/floor.ts';
 import { leaseForRestart } from './lock/restart-lease.ts';
 import { LockTransfer } from './lock/transfer.ts';
 import { createDiskSizes } from './objects/disk-sizes.ts';
@@ -73,7 +73,8 @@ export async function createStore(options: StoreOptions): Promise<Store> {
   const { claims, found } = wireFound(parts);
   serveSalvage(parts.peer, parts.devices, (id) => parts.formerStores.holding(id));
   return {
-    ...floorOf(parts.journal),
+    floor: parts.floor,
+    raiseFloor: parts.raiseFloor,
     ...catalogApi(parts),
     ...metadataApi(parts),
     ...locksApi(parts),

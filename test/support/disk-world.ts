@@ -3,6 +3,7 @@
 // controls the lease.
 
 import { HoldfastError } from '../../src/model/errors.ts';
+import { supportedLevel } from '../../src/model/feature-level.ts';
 import {
   componentId,
   epoch,
@@ -25,7 +26,9 @@ import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 import { DiskError } from '../../src/ports/disk.ts';
 import { noProbe } from '../../src/ports/probe.ts';
+import { liveBlocks } from '../../src/simulator/checkers/storage/live-blocks.ts';
 import type { BadBlock } from '../../src/storage/block/messages.ts';
+import { layOver } from '../../src/storage/component/ring/ring-format.ts';
 import { Scrubs } from '../../src/storage/component/scrub/scrubs.ts';
 import { type ComponentStore, createComponentStore } from '../../src/storage/component/store.ts';
 import { type Device, type DevicePool, soleDevice } from '../../src/storage/devices/pool.ts';
@@ -52,6 +55,8 @@ export interface DiskWorldOptions {
   readonly sizeBytes?: number;
   /** Of the components. Default: 2. */
   readonly format?: 1 | 2;
+  /** See `Probe.forcesRings`. Most random requests then cover whole blocks. */
+  readonly forcesRings?: boolean;
 }
 
 /** Clears bits and brings copies back soon, so that this happens amid the faults. */
@@ -129,6 +134,7 @@ export class DiskWorld {
   readonly corrupted = new Set<string>();
   /** The test has damaged a component's files. */
   isDamaged = false;
+  readonly #forcesRings: boolean;
   #isCorrupted = false;
   #epoch = 0;
   #runs = 0;
@@ -136,6 +142,7 @@ export class DiskWorld {
 
   constructor(options: DiskWorldOptions) {
     this.random = new SeededRandom(options.seed);
+    this.#forcesRings = options.forcesRings === true;
     this.hosts = Array.from({ length: options.hosts ?? 3 }, (_, index) =>
       hostId(`host-${index + 1}`),
     );
@@ -192,6 +199,9 @@ export class DiskWorld {
     }
   }
 
+  /** Of all hosts' stores. */
+  floor = supportedLevel;
+
   note(text: string): void {
     this.trace.push(`${this.clock.now().toFixed(1)} ${text}`);
   }
@@ -217,6 +227,8 @@ export class DiskWorld {
       isDeleted: () => false,
       diskOf: () => null,
       freeBytesForReplicas: () => Infinity,
+      floor: () => this.floor,
+      probe: { ...noProbe, forcesRings: this.#forcesRings },
     });
     serveSalvage(peer, pool, () => null);
     peer.on('component.bad', (_from, body, _payload, reply) => {
@@ -354,7 +366,8 @@ export class DiskWorld {
   zero(): void {
     const session = this.session;
     if (session?.disk == null || session.pending > 20) return;
-    const { offset, length } = this.#range();
+    // The oracle expects requests in their order, which a TRIM of several regions does not keep.
+    const { offset, length } = this.#range(false);
     const options = { unmap: this.random.chance(0.7), fua: this.random.chance(0.1) };
     const what = `zeros to ${offset / blockBytes}+${length / blockBytes}`;
     this.note(`${options.unmap ? 'unmaps ' : ''}${what}`);
@@ -562,7 +575,10 @@ export class DiskWorld {
 
   /** The data of a copy, without its checksums. */
   dataOf({ id, host, sizeBytes }: Component): Uint8Array {
-    return this.disk(host).bytesOf(`components/${id}.data`).subarray(0, sizeBytes);
+    const file = `components/${id}.data`;
+    const bytes = this.disk(host).bytesOf(file).subarray(0, sizeBytes);
+    layOver(liveBlocks(this.disk(host), file, 'content'), 0, bytes);
+    return bytes;
   }
 
   /** Changes the record as the register does: the change is applied, refused, or of unknown outcome. A change of
@@ -611,11 +627,12 @@ export class DiskWorld {
     throw new HoldfastError('outcome-unknown', 'no answer');
   }
 
-  #range(): { offset: number; length: number } {
-    const blocks = this.record.sizeBytes / blockBytes;
+  #range(mayBeWhole = this.#forcesRings): { offset: number; length: number } {
+    const unit = mayBeWhole && this.random.chance(0.7) ? 4096 : blockBytes;
+    const blocks = this.record.sizeBytes / unit;
     const first = this.random.below(blocks);
     const count = Math.min(blocks - first, 1 + this.random.below(this.random.pick([1, 4, 12])));
-    return { offset: first * blockBytes, length: count * blockBytes };
+    return { offset: first * unit, length: count * unit };
   }
 }
 

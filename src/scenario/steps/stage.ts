@@ -143,7 +143,7 @@ export interface VoteDamage {
   readonly how: (typeof voteDamages)[number];
 }
 
-export const replicaFiles = ['head', 'data', 'both', 'log'] as const;
+export const replicaFiles = ['head', 'data', 'both', 'log', 'ring'] as const;
 
 /** Damage to the files of one replica. */
 export interface ReplicaDamage {

@@ -116,6 +116,7 @@ function threadPorts({ world, machine }: DaemonSite, thread: Process) {
     // What a dead daemon still does has no effect, so observers are not notified.
     probe: {
       reached: (point: Point) => void (thread.isAlive && world.notify('reached', machine, point)),
+      forcesRings: world.options.workload.forcesRings === true,
     },
     streams: machine.streams.attach(thread),
   };

@@ -19,7 +19,8 @@ const drift = 1 / 16;
 export class StreamWindow {
   bytes = sliceBytes();
   readonly #maxBytes: number;
-  #leastMs = Number.POSITIVE_INFINITY;
+  /** It rises from 0, because the first bytes may have been sent before the window became narrow. */
+  #leastMs = 0;
 
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;

@@ -3,6 +3,7 @@
 import { limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
+import { syncFile } from '../../ports/disk-calls.ts';
 import { EntryMaker } from '../block/entries.ts';
 import { BadBlockList } from './bad-block-list.ts';
 import { BlockChecksums } from './block-checksums.ts';
@@ -13,6 +14,8 @@ import { type ComponentFiles, closeFiles, loadIntent, openFiles, settleHeader } 
 import { ComponentHeader } from './header.ts';
 import type { WriteIntent } from './intent/write-intent.ts';
 import { examine } from './proof/examine.ts';
+import { RingFile } from './ring/ring-file.ts';
+import { noStamp, openRing, readRing, versionsWith } from './ring/ring-format.ts';
 import { ComponentSyncs } from './syncs.ts';
 import { LoggedTable } from './table/logged-table.ts';
 import { PlainTable } from './table/plain-table.ts';
@@ -42,6 +45,8 @@ export interface Assembly {
   readonly badList: BadBlockList;
   readonly syncs: ComponentSyncs;
   readonly blocks: CheckedBlocks;
+  /** The ring that an earlier opening has left. */
+  readonly ringFile: RingFile | null;
   /** Writes and syncs. */
   readonly inFlight: InFlight;
 }
@@ -49,24 +54,35 @@ export interface Assembly {
 /** Rejects with a DiskError, or with `damaged`. */
 export async function assemble(options: AssemblyOptions): Promise<Assembly> {
   const files = await openFiles(options.disk, options.name);
+  let ring: DiskFile | null = null;
   try {
-    return await assembleFrom(files, options);
+    ring = await openRing(options.disk, options.name);
+    return await assembleFrom(files, ring, options);
   } catch (error) {
-    await closeFiles(files);
+    await Promise.all([closeFiles(files), ring?.close()]);
     throw error;
   }
 }
 
-async function assembleFrom(files: ComponentFiles, options: AssemblyOptions): Promise<Assembly> {
+async function assembleFrom(
+  files: ComponentFiles,
+  ring: DiskFile | null,
+  options: AssemblyOptions,
+): Promise<Assembly> {
   const { disk, name, timeout } = options;
   const { data, meta } = files;
   const hasLost = options.hasLost || disk.suspects.has(name);
   await settleHeader(files);
   // After a failed sync, cached data would still be read, and be gone with the next loss of power. A device that failed and
   // came back could not even record that a sync had failed.
-  if (hasLost || meta.incarnation !== disk.incarnation) await data.dropCached();
+  if (hasLost || meta.incarnation !== disk.incarnation)
+    await Promise.all([data.dropCached(), ring?.dropCached()]);
   const { bitmap, log, damage } = await examine(disk, files);
   if (damage !== null) throw damage;
+  // The start in the anchor counts only when it is durable.
+  if (ring !== null) await syncFile(ring);
+  const stored = await readRing(disk, ring, meta);
+  if (stored.damage !== null) throw stored.damage;
   const defer = timeout?.clock.defer.bind(timeout.clock);
   const intent = await loadIntent(files, bitmap, defer, disk.crc32);
   const header = new ComponentHeader(disk, files.header, meta, files.sequence);
@@ -101,5 +117,22 @@ async function assembleFrom(files: ComponentFiles, options: AssemblyOptions): Pr
   const failed = options.onFailedSync;
   const syncs = new ComponentSyncs({ disk, header, data, intent, sums, inFlight, timeout, failed });
   const blocks = new CheckedBlocks(meta, data, reads, sums, syncs);
-  return { header, data, intent, reads, table, logged, sums, badList, syncs, blocks, inFlight };
+  for (const block of stored.blocks.keys())
+    intent.note(block * limits.blockBytes, limits.blockBytes);
+  const stamp = { ...noStamp, ...(log && versionsWith(stored.stamps, log)) };
+  const ringFile = ring && RingFile.found({ disk, header, syncs }, ring, stored, stamp);
+  return {
+    header,
+    data,
+    intent,
+    reads,
+    table,
+    logged,
+    sums,
+    badList,
+    syncs,
+    blocks,
+    ringFile,
+    inFlight,
+  };
 }

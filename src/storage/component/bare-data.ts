@@ -7,7 +7,7 @@ import { type ComponentShape, isDamage } from '../block/messages.ts';
 import { BlockReads } from './block-reads.ts';
 import { withFiles } from './files.ts';
 import { inUsualLayout } from './growth/extents.ts';
-import { contentBytes, dataFileBytes, dataPath, logAreaFor } from './layout.ts';
+import { contentBytes, dataFileBytes, dataPath, logAreaFor, shortSegmentBytes } from './layout.ts';
 import type { ComponentMeta, ProvenMeta } from './meta.ts';
 import { LogReader, readSegments } from './table/replay.ts';
 
@@ -37,18 +37,22 @@ export async function withBareData<Result>(
   // Only the header says where the blocks of a grown component lie.
   if (header === null && shape.isGrown) return null;
   const { sizeBytes } = header ?? shape;
+  const file = await disk.open(dataPath(id), { create: false });
+  const short = logAreaFor(sizeBytes, shortSegmentBytes);
+  const isShort = file.sizeBytes <= dataFileBytes({ log: short }, sizeBytes);
   const layout = {
     sizeBytes,
-    log: header?.log ?? logAreaFor(sizeBytes),
+    log: header?.log ?? (isShort ? short : logAreaFor(sizeBytes)),
     ...(header?.formerSizes && { formerSizes: header.formerSizes }),
   };
-  const data = inUsualLayout(await disk.open(dataPath(id), { create: false }), layout);
+  const data = inUsualLayout(file, layout);
   try {
     const reads = new BlockReads(disk, data, limits.blockBytes, null);
     const leastBytes = header === null ? contentBytes(sizeBytes) : 1;
     if (data.sizeBytes < leastBytes || data.sizeBytes > dataFileBytes(layout, sizeBytes))
       return null;
-    if (new LogReader(await readSegments(reads, layout), id, disk.crc32).isForeign) return null;
+    const beginnings = await readSegments(reads, layout, shortSegmentBytes);
+    if (new LogReader(beginnings, id, disk.crc32).isForeign) return null;
     return await use({ header, layout, data, reads });
   } finally {
     await data.close();

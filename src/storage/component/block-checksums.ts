@@ -136,6 +136,10 @@ export class BlockChecksums {
     return true;
   }
 
+  entryOf(block: Uint8Array): number {
+    return this.maker.of(block)[0] as number;
+  }
+
   /** Accepts the current content of an unsettled block as valid. */
   adopt(block: number, bytes: Uint8Array): void {
     this.adoptions += 1;
@@ -220,10 +224,10 @@ export class BlockChecksums {
     return digests;
   }
 
-  /** A copy of the page that begins with this block, and must be loaded. Unsettled blocks count as bad in it. */
-  pageOf(first: number): Uint32Array {
+  /** A copy of the page that begins with this block, and must be loaded. Unsettled blocks count as bad in it, unless `isRaw`. */
+  pageOf(first: number, isRaw = false): Uint32Array {
     const { entries } = this.loadedPage(first);
-    if (!this.isUnsettled) return entries.slice();
+    if (isRaw || !this.isUnsettled) return entries.slice();
     const blocks = this.dataBytes / blockBytes - first;
     return entries.map((one, at) =>
       at < blocks && this.isUnsettledBlock(first + at) && !this.listed.has(first + at)
@@ -300,6 +304,17 @@ export class BlockChecksums {
   get isCrowding(): boolean {
     const most = this.cache.isCrowded ? maxDirtyPages.whenCrowded : maxDirtyPages.usually;
     return this.dirty.size >= most && this.refused.size === 0;
+  }
+
+  /** Whether the block's entry is in memory, and is not that of zeros. */
+  hasData(block: number): boolean {
+    const page = this.pages.get(Math.floor(block / entriesPerPage));
+    return page?.isRead === true && page.entries[block % entriesPerPage] !== 0;
+  }
+
+  /** Whether a block was adopted since the last flush. */
+  get hasAdopted(): boolean {
+    return this.adopted.size > 0;
   }
 
   /** Whether any block is unsettled. */

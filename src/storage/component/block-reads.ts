@@ -2,9 +2,10 @@
 // sector error). Another replica may have the content of such a block, and rewriting it heals it, so it does not
 // condemn the whole component.
 
+import { inBlocks, limits } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
-import { readFrom } from '../../ports/disk-calls.ts';
+import { promised, readFrom } from '../../ports/disk-calls.ts';
 import { probeDevice } from '../devices/pooled-device.ts';
 
 /** Some block in the range cannot be read, though its device works. */
@@ -158,5 +159,22 @@ export class BlockReads {
     } catch {
       return false;
     }
+  }
+}
+
+/** A block that a working device cannot read counts as zeros. */
+export async function readOrZeros(
+  reads: Pick<BlockReads, 'read'>,
+  offset: number,
+  bytes: Uint8Array,
+): Promise<void> {
+  try {
+    await promised((done) => reads.read(offset, bytes, done, true));
+  } catch (error) {
+    if (!(error instanceof UnreadableError)) throw error;
+    if (bytes.length <= limits.blockBytes) return void bytes.fill(0);
+    const half = inBlocks(bytes.length / 2);
+    await readOrZeros(reads, offset, bytes.subarray(0, half));
+    await readOrZeros(reads, offset + half, bytes.subarray(half));
   }
 }

@@ -55,6 +55,8 @@ export class CheckedBlocks {
       this.sums.load(firstBlock, lastBlock, (failure) => done(failure, bytes));
     };
     this.reads.read(firstBlock * blockBytes, bytes, landed, isDefinitive);
+    // The checksums are read beside the data. An error shows again when they are needed.
+    this.sums.load(firstBlock, lastBlock, () => {});
   }
 
   /**

@@ -6,14 +6,21 @@ import { HoldfastError } from '../../model/errors.ts';
 import { inBlocks, limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { mapInPool } from '../../model/primitives/pool.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { DiskError, LocalDisk } from '../../ports/disk.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
-import { entriesPerPage, pageSpanBytes, type Remains } from '../block/entries.ts';
+import { digestOf, entriesPerPage, pageSpanBytes, type Remains } from '../block/entries.ts';
 import type { GrainHashes } from '../block/grain-hashes.ts';
-import type { ComponentState, FenceResponse, HashQuery, Stamp } from '../block/messages.ts';
+import type {
+  ComponentState,
+  FenceResponse,
+  HashQuery,
+  Stamp,
+  Versions,
+} from '../block/messages.ts';
 import type { Range } from '../block/piece-map.ts';
 import { coveredBytes, type Survey, spanOf } from '../block/range-lists.ts';
 import type { RegionSet } from '../block/region-set.ts';
@@ -24,12 +31,14 @@ import type { CheckedBlocks } from './checked-blocks.ts';
 import { PageCache } from './checksum-cache.ts';
 import { hashData } from './data-hashes.ts';
 import { EmptyRanges } from './empty-ranges.ts';
-import { componentError, syncFailed } from './errors.ts';
+import { componentError } from './errors.ts';
 import { Reservation } from './growth/reservation.ts';
 import { dataPath } from './layout.ts';
 import type { ComponentMeta } from './meta.ts';
 import { readAllPages } from './proof/convert.ts';
 import { recheck } from './proof/recheck.ts';
+import { Ring, type RingUse } from './ring/ring.ts';
+import { RingedIo } from './ring/ringed-io.ts';
 import { CacheWindow } from './scrub/cache-window.ts';
 import type { ComponentSyncs } from './syncs.ts';
 import type { Summary } from './table/summary.ts';
@@ -83,6 +92,7 @@ interface ComponentParts extends Assembly {
 const vouchEveryMs = 5000;
 /** Longer than a guest's file system waits between two commits of its journal. */
 const holdWhileIdleMs = 10_000;
+const pagesAtOnce = 8;
 
 export class OpenComponent {
   readonly reservation: Reservation;
@@ -99,6 +109,8 @@ export class OpenComponent {
   private readonly syncs: ComponentSyncs;
   private readonly blocks: CheckedBlocks;
   private readonly writePath: WritePath;
+  private readonly ring: Ring;
+  private readonly io: RingedIo;
   private readonly emptyRanges: EmptyRanges;
   private readonly cacheWindow: CacheWindow;
   /** The token of the current writer. Null: there is none. */
@@ -126,7 +138,15 @@ export class OpenComponent {
     this.blocks = parts.blocks;
     this.emptyRanges = new EmptyRanges((offset) => this.nextData(offset), sums, timeout);
     this.cacheWindow = new CacheWindow(data);
-    this.writePath = new WritePath(parts);
+    const writePath = (this.writePath = new WritePath(parts));
+    const onDrained = (): void => this.whenIdle();
+    this.ring = new Ring({ ...parts, writePath, writes: this.writes, onDrained });
+    this.io = new RingedIo({ ...parts, writePath, ring: this.ring });
+  }
+
+  /** See `Ring.onStep`. */
+  watchDrains(onStep: Ring['onStep']): void {
+    this.ring.onStep = onStep;
   }
 
   revokeToken(): void {
@@ -154,19 +174,34 @@ export class OpenComponent {
   /** One of the component's files accepts no more writes. The component has to be reopened, and then reports
    * `mayHaveLost`. */
   get isSpent(): boolean {
-    return this.parts.data.hasSyncFailed || this.parts.header.isSpent;
+    const { data, header } = this.parts;
+    return data.hasSyncFailed || header.isSpent || this.ring.file?.hasSyncFailed === true;
   }
 
   /** The version that is durable. Null: format 1. */
   get durableVersion(): number | null {
-    return this.parts.logged?.durable.version ?? null;
+    return this.io.durableVersion;
   }
 
-  /** The next flush or FUA write stores these. Format 1 ignores them. */
-  noteVersions(token: string, stamp: Partial<Stamp>): void {
-    if (token !== this.token) return;
-    this.parts.logged?.note(stamp);
-    if (stamp.version !== undefined) this.parts.intent.allowHoles(stamp.isMirrored === true);
+  /** Those that an opening would find now. Null: format 1. */
+  private get versions(): Versions | null {
+    const { logged } = this.parts;
+    const { version = 0, confirmed = 0 } = this.ring.file?.stamp ?? {};
+    return (
+      logged && {
+        version: Math.max(version, logged.versions.version),
+        confirmed: Math.max(Math.min(confirmed, version), logged.versions.confirmed),
+      }
+    );
+  }
+
+  /** The next flush or FUA write stores these. Format 1 ignores them. `ringUse`: as far as this host is concerned. */
+  noteVersions(token: string, stamp: Partial<Stamp>, ringUse: RingUse = 'never'): void {
+    if (token !== this.token || this.parts.logged === null) return;
+    this.io.note(stamp);
+    if (stamp.version === undefined) return;
+    this.parts.intent.isMirrored = stamp.isMirrored === true;
+    this.ring.use = stamp.isMirrored === true ? ringUse : 'never';
   }
 
   fence(fence: Fence): Promise<FenceResult> {
@@ -183,10 +218,25 @@ export class OpenComponent {
     adopt: boolean | 'unchecked' | 'last',
     done: ReadDone,
   ): void {
-    const { blocks } = this;
     const invalid = this.validate(token, offset, length);
     if (invalid !== null) return done(invalid, new Uint8Array(0));
     if (length === 0) return done(null, new Uint8Array(0));
+    if (this.ring.isEmpty) return this.readHome(token, offset, length, adopt, done);
+    this.io.read(
+      { offset, length },
+      (part, landed) => this.readHome(token, part.offset, part.length, adopt, landed),
+      done,
+    );
+  }
+
+  private readHome(
+    token: string,
+    offset: number,
+    length: number,
+    adopt: boolean | 'unchecked' | 'last',
+    done: ReadDone,
+  ): void {
+    const { blocks } = this;
     this.reading.began();
     const first = Math.floor(offset / blockBytes);
     const last = Math.floor((offset + length - 1) / blockBytes);
@@ -210,7 +260,7 @@ export class OpenComponent {
     const { badList, intent, logged } = this.parts;
     if (logged === null || this.sums.knownBad(block, block).length > 0) return;
     badList.noteFound(block);
-    if (!intent.isIdle || intent.isHolding) this.listBadBlocks(0, 0);
+    if (!intent.isIdle || intent.isHolding || !this.ring.isEmpty) this.listBadBlocks(0, 0);
   }
 
   private listBadBlocks(writtenFrom: number, writtenTo: number): void {
@@ -252,7 +302,13 @@ export class OpenComponent {
 
   /** All that a survey knows of where blocks are stored. See `NextData`. */
   private nextData(offset: number): Promise<number> {
-    return new Promise((resolve) => this.parts.data.nextData(offset, resolve));
+    // Before the seek, because the block may go home meanwhile.
+    const live = (this.ring.file?.next(Math.floor(offset / blockBytes)) ?? Infinity) * blockBytes;
+    return new Promise((resolve) =>
+      this.parts.data.nextData(offset, (stored) =>
+        resolve(Math.max(offset, Math.min(live, stored))),
+      ),
+    );
   }
 
   /** Says when so little is unsynced that a write may begin. */
@@ -264,20 +320,21 @@ export class OpenComponent {
   write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
     const { length } = bytes;
     const finish = this.beginWrite(token, offset, length, done);
-    if (finish !== null) this.writePath.write({ offset, length, bytes, unmap: false, fua }, finish);
+    if (finish !== null) this.io.write({ offset, length, bytes, unmap: false, fua }, finish);
   }
 
   /** Marks whole blocks as bad, because no replica knows what they should hold. Reads then fail with `bad-block`.
    * `remains` are for a single block. */
   writeBad(token: string, offset: number, length: number, done: Done, remains: Remains = {}): void {
     const finish = this.beginWrite(token, offset, length, done);
-    if (finish !== null) this.writePath.writeBad(offset, length, remains, finish);
+    const mark = (marked: WriteDone) => this.writePath.writeBad(offset, length, remains, marked);
+    if (finish !== null) this.io.changeHome({ offset, length }, mark, finish);
   }
 
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void {
     const { unmap, fua } = options;
     const finish = this.beginWrite(token, offset, length, done, unmap ? 0 : length);
-    if (finish !== null) this.writePath.write({ offset, length, bytes: null, unmap, fua }, finish);
+    if (finish !== null) this.io.write({ offset, length, bytes: null, unmap, fua }, finish);
   }
 
   /** Marks the range durably as being written, and changes no data. */
@@ -298,16 +355,12 @@ export class OpenComponent {
       done(error === null ? null : componentError(error, name));
     };
     const flushed = this.sums.flushing();
-    const synced = (error: DiskError | null) => {
-      if (error !== null) return finish(syncFailed(error, name));
+    this.io.flush(isLast, (error, translate = componentError) => {
+      if (error !== null) return finish(translate(error, name));
       flushed();
       this.vouchIfDue();
       syncs.settleLosses(finish);
-    };
-    // Acknowledged data has its space, but a page of the checksum table may have none, or may lie on a bad sector. The
-    // regions of such a page keep their intent bits.
-    const mayLackSums = ({ kind }: DiskError) => kind === 'full' || isLast;
-    syncs.syncAll((error) => (mayLackSums(error) ? syncs.syncData(synced) : finish(error)), synced);
+    });
   }
 
   /** Every component of the layout has these regions durably. */
@@ -324,8 +377,12 @@ export class OpenComponent {
 
   private afterSettling(): void {
     this.unvouchedSinceMs = null;
+    this.whenIdle();
+  }
+
+  private whenIdle(): void {
     const { intent, logged, timeout } = this.parts;
-    if (!intent.isIdle) return;
+    if (!intent.isIdle || !this.ring.isEmpty) return;
     logged?.onIdle();
     this.idleTimer?.cancel();
     if (timeout === null || !intent.isHolding) return;
@@ -345,39 +402,53 @@ export class OpenComponent {
     logged.vouch().catch(() => undefined);
   }
 
-  /** The digests of so many pages of the checksum table. Throws `fenced`. */
-  digests(token: string, first: number, count: number): Uint32Array {
+  /** The digests of so many pages of the checksum table, as they are when the ring is drained. */
+  async digests(token: string, first: number, count: number): Promise<Uint32Array> {
     this.assertValid(token, 0);
-    return this.sums.digests(first, count);
+    const digests = this.sums.digests(first, count);
+    const live = this.ring.liveIn(first * pageSpanBytes, count * pageSpanBytes);
+    const pages = new Set(live.map((block) => Math.floor(block / entriesPerPage)));
+    await mapInPool([...pages], pagesAtOnce, async (page) => {
+      digests[page - first] = digestOf(await this.entries(token, page, true));
+    });
+    return digests;
   }
 
-  /** The entries of one page of the checksum table. */
-  entries(token: string, page: number): Promise<Uint32Array> {
-    const block = page * entriesPerPage;
+  /** The entries of one page of the checksum table, likewise. `isRaw`: see `BlockChecksums.pageOf`. */
+  entries(token: string, page: number, isRaw = false): Promise<Uint32Array> {
+    const { ring, sums, parts } = this;
+    const first = page * entriesPerPage;
     return new Promise((resolve, reject) => {
-      this.assertValid(token, block * blockBytes, 1);
-      this.sums.load(block, block, (error) => {
-        if (error === null) resolve(this.sums.pageOf(block));
-        else reject(componentError(error, this.parts.name));
+      this.assertValid(token, first * blockBytes, 1);
+      sums.load(first, first, (error) => {
+        if (error !== null) return reject(componentError(error, parts.name));
+        const entries = sums.pageOf(first, isRaw);
+        for (const block of ring.liveIn(first * blockBytes, pageSpanBytes))
+          entries[block - first] = sums.entryOf(ring.file?.get(block) as Uint8Array);
+        resolve(entries);
       });
     });
   }
 
   /** See `hashData`. */
-  hashes(token: string, query: HashQuery, accepted: GrainHashes): Promise<GrainHashes> {
+  async hashes(token: string, query: HashQuery, accepted: GrainHashes): Promise<GrainHashes> {
     const assertValid = () => this.assertValid(token, query.offset, query.length);
+    assertValid();
+    await promised((done) => this.ring.whenRetired(query.offset, query.length, done));
     return hashData(this.parts, query, accepted, assertValid);
   }
 
   /** Checks the files. Rejects with `damaged`, or with the error of the device. */
   async inspect(): Promise<ComponentState> {
     const { disk, header, logged } = this.parts;
+    // The checks then need not know of the ring, and an idle component gets its space back.
+    if (this.damage === null) await this.ring.remove();
     const found = this.damage ?? (await recheck(disk, header, logged));
     // A failed sync takes writes too, and is reported in its own way.
     if (this.blocks.isClosed || this.isSpent) throw this.closedMeanwhile();
     this.damage = found;
     if (found !== null) throw found;
-    const proof = logged && { ...logged.versions, root: logged.summary.root };
+    const proof = logged && { ...(this.versions as Versions), root: logged.summary.root };
     const { mended } = this;
     this.mended = null;
     return { proof, mended };
@@ -432,8 +503,9 @@ export class OpenComponent {
     this.token = null;
     this.reservation.close();
     syncs.writeBack.close();
-    this.idleTimer?.cancel();
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
+    await this.ring.close(isKept && !this.isSpent);
+    this.idleTimer?.cancel();
     this.blocks.isClosed = true;
     if (isKept && !this.isSpent) await syncs.saveIntent();
     await this.blocks.close();
@@ -446,7 +518,7 @@ export class OpenComponent {
 
   private async applyFence(fence: Fence): Promise<FenceResult> {
     const { inFlight, reading } = this;
-    const { disk, name, header, intent, logged, newToken } = this.parts;
+    const { disk, name, header, intent, newToken } = this.parts;
     if (compareFences(fence, header.meta.fence) < 0) {
       throw new HoldfastError(
         'fenced',
@@ -461,7 +533,7 @@ export class OpenComponent {
     if (this.blocks.isClosed) throw this.closedMeanwhile();
     // A new writer did not issue the writes that failed.
     if (compareFences(fence, header.meta.fence) > 0) this.unreportedErrors.clear();
-    intent.allowHoles(false);
+    this.ring.use = 'never';
     await header.change({ fence });
     this.token = newToken();
     const { formerDamage } = this;
@@ -472,7 +544,7 @@ export class OpenComponent {
         incarnation: disk.incarnation,
         mayHaveLost: header.mayHaveLost,
         isUnsettled: this.sums.isUnsettled,
-        ...logged?.versions,
+        ...this.versions,
         ...(formerDamage !== null && { mended: formerDamage }),
       },
       regions: intent.marked(),

@@ -1,4 +1,4 @@
-// Creates, opens and removes the two files of a component. `layout.ts` says what they hold.
+// Creates, opens and removes the files of a component. `layout.ts` says what they hold.
 
 import { succeeds } from '../../model/primitives/succeeds.ts';
 import { withFile } from '../../model/primitives/with-file.ts';
@@ -11,9 +11,9 @@ import { fillHead } from './head-file.ts';
 import { BitmapFormat, type StoredBitmap } from './intent/bitmap-format.ts';
 import { WriteIntent } from './intent/write-intent.ts';
 import {
+  componentPaths,
   dataFileBytes,
   dataPath,
-  draftPath,
   headerPath,
   logAreaFor,
   pieceLogOffset,
@@ -86,7 +86,7 @@ export function commitGrowth(disk: LocalDisk, component: string, sizeBytes: numb
 }
 
 export async function removeComponentFiles(disk: LocalDisk, component: string): Promise<void> {
-  for (const path of [headerPath, dataPath, draftPath]) await disk.remove(path(component));
+  for (const path of componentPaths(component).reverse()) await disk.remove(path);
   disk.suspects.delete(component);
 }
 

@@ -1,4 +1,4 @@
-// Where the parts of a component lie in its two files. docs/internals/protocols/checksums.md, "The files of a replica".
+// Where the parts of a component lie in its files. docs/internals/protocols/checksums.md, "The files of a replica".
 
 import { inBlocks, limits } from '../../model/limits.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
@@ -10,8 +10,13 @@ const mebibyte = 1024 * 1024;
 
 export const headerPath = (component: string): string => `components/${component}.head`;
 export const dataPath = (component: string): string => `components/${component}.data`;
+export const ringPath = (component: string): string => `components/${component}.ring`;
 /** A new `.head` file, until it is complete. */
 export const draftPath = (component: string): string => `components/${component}.draft`;
+
+/** All files that a component can have. It exists while its header does, so that is the last to arrive and the first to go. */
+export const componentPaths = (component: string): string[] =>
+  [dataPath, ringPath, draftPath, headerPath].map((path) => path(component));
 
 /** Each part of the `.head` file begins beyond the end of the one before in the largest disk. The file is sparse. */
 export const bitmapOffset = 2 * slotBytes;
@@ -36,11 +41,19 @@ export function dataFileBytes({ log }: Pick<ComponentMeta, 'log'>, sizeBytes: nu
   return contentBytes(sizeBytes) + 2 * (log?.segmentBytes ?? 0);
 }
 
-/** A segment takes several changes for each page of the table, so that a checkpoint writes much less than the guest did. */
-export function logAreaFor(sizeBytes: number): LogArea {
-  const segmentBytes = Math.min(2 * mebibyte, Math.max(4 * blockBytes, inBlocks(sizeBytes / 4096)));
+/** No segment of a release before 0.9.0 is longer. */
+export const shortSegmentBytes = 2 * mebibyte;
+
+/** Up to 1 TiB, a segment takes several changes for each page of the table, so that a checkpoint writes much less than the guest did. */
+export function logAreaFor(sizeBytes: number, maxBytes = 16 * mebibyte): LogArea {
+  const wanted = Math.max(Math.min(shortSegmentBytes, sizeBytes / 4096), sizeBytes / 65_536);
+  const segmentBytes = Math.min(maxBytes, Math.max(4 * blockBytes, inBlocks(wanted)));
   return { afterSizeBytes: sizeBytes, segmentBytes };
 }
+
+export const maxRingBytes = 16 * mebibyte;
+export const ringBytesFor = (sizeBytes: number): number =>
+  Math.min(maxRingBytes, Math.max(64 * blockBytes, inBlocks(sizeBytes / 256)));
 
 /** What binds a page or a record to its component. */
 export const ownerOf = (component: string): number => crc32(new TextEncoder().encode(component));

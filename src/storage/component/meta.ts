@@ -27,6 +27,8 @@ export interface ComponentMeta {
   readonly isMending?: true;
   /** See `BadBlockList`. */
   readonly badBlocks?: readonly number[];
+  /** The ring's records before `start` are retired. With `bytes`, it is in use, and its file must be whole. */
+  readonly ring?: { readonly start: number; readonly bytes?: number };
 }
 
 /** The checksum log has two segments. They follow the table that the data file had at `afterSizeBytes`. */

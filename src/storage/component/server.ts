@@ -2,6 +2,7 @@
 // without a promise. Creation and removal are in `requests/inventory-server.ts`.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { features } from '../../model/features.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { compareFences } from '../../model/record.ts';
 import type { Environment } from '../../peer/environment.ts';
@@ -40,6 +41,7 @@ import type { OpenComponent } from './component.ts';
 import { componentError } from './errors.ts';
 import type { OpenComponents } from './open-components.ts';
 import { Responder, type ResponderOptions } from './requests/responder.ts';
+import type { RingUse } from './ring/ring.ts';
 import type { RequestKind } from './scheduling/device-queues.ts';
 import type { DeviceScheduler, Ended } from './scheduling/device-scheduler.ts';
 
@@ -48,10 +50,12 @@ type Reply = TypedReply<null>;
 /** All resyncs in a queue share the turns of one component, however many hosts send them. */
 const repairFlow = {};
 
-interface ServerOptions extends Pick<Environment, 'self' | 'log'> {
+interface ServerOptions extends Pick<Environment, 'self' | 'log' | 'probe'> {
   readonly pool: ResponderOptions['pool'];
   readonly open: OpenComponents;
   readonly scheduler: DeviceScheduler;
+  /** The feature level that a build must support to open this host's store. */
+  readonly floor: () => number;
 }
 
 export class ComponentServer {
@@ -92,7 +96,7 @@ export class ComponentServer {
     peer.on('component.digests', (_from, { component, token, first, count }, _payload, reply) =>
       this.whileOpen(component, reply, async (one) => [
         null,
-        bytesOf(one.digests(token, first, Math.min(count, maxQueriedPages))),
+        bytesOf(await one.digests(token, first, Math.min(count, maxQueriedPages))),
       ]),
     );
     peer.on('component.entries', (_from, { component, token, page }, _payload, reply) =>
@@ -112,6 +116,12 @@ export class ComponentServer {
         await open.inspect(component),
       ]),
     );
+  }
+
+  private get ringUse(): RingUse {
+    const { floor, probe } = this.options;
+    if (floor() < features.ring.level) return 'never';
+    return probe.forcesRings === true ? 'always' : 'onDemand';
   }
 
   private whileOpen(
@@ -209,7 +219,7 @@ export class ComponentServer {
         releaseBuffer(bytes);
         reply.ok(scheduler.windowBytes(disk, bytes.length));
       };
-      if (fua) component.noteVersions(token, request);
+      if (fua) component.noteVersions(token, request, this.ringUse);
       if (badBytes === undefined) return component.write(token, offset, bytes, fua, done);
       const remains = {
         ...(bytes.length === badBytes && { bytes }),
@@ -229,7 +239,7 @@ export class ComponentServer {
       (component, ended) => {
         if (request.isOnlyMark === true)
           return component.mark(token, offset, length, completion(ended, reply));
-        if (request.fua) component.noteVersions(token, request);
+        if (request.fua) component.noteVersions(token, request, this.ringUse);
         component.zero(token, offset, length, request, completion(ended, reply));
       },
     );
@@ -248,7 +258,7 @@ export class ComponentServer {
       open.failedSyncs.delete(request.component);
       reply.ok(component.durableVersion);
     };
-    component.noteVersions(request.token, request);
+    component.noteVersions(request.token, request, this.ringUse);
     component.flush(request.token, flushed, request.isLast);
   }
 
@@ -320,6 +330,7 @@ export class ComponentServer {
         .openAndFence(id, fence, growth, () => reply.working(), request)
         .finally(() => ended(false));
       open.writers.set(id, from);
+      open.get(id)?.watchDrains(() => scheduler.keepalives.working(device.disk));
       log.debug(`${from} opened and fenced component ${id}`, { mayHaveLost: response.mayHaveLost });
       const answer = open.failedSyncs.has(id) ? { ...response, hasFailedSync: true } : response;
       const marked = encodeRegions(regions);

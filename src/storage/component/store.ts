@@ -37,7 +37,7 @@ export interface ComponentStore {
   close(device: Device): Promise<void>;
 }
 
-interface ComponentStoreOptions extends Pick<Environment, 'peer' | 'clock' | 'log'> {
+interface ComponentStoreOptions extends Pick<Environment, 'peer' | 'clock' | 'log' | 'probe'> {
   /** The store starts and stops them. */
   readonly scrubs: Scrubs;
   readonly scrubIntervalMs: number;
@@ -54,6 +54,8 @@ interface ComponentStoreOptions extends Pick<Environment, 'peer' | 'clock' | 'lo
   readonly diskOf: (object: ObjectId) => DiskRecord | null;
   readonly freeBytesForReplicas: SpaceReservationsOptions['freeBytesOn'];
   readonly makeRoom?: MakeRoom;
+  /** See `Floor`. */
+  readonly floor: () => number;
   /** Opens the components and serves their writers. Absent: this thread does. */
   readonly owner?: ComponentOwner | undefined;
 }
@@ -118,11 +120,11 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
 }
 
 function serveInThisThread(options: ComponentStoreOptions): ComponentOwner {
-  const { peer, clock, pool, log, timeoutMs, incarnation } = options;
+  const { peer, clock, pool, log, timeoutMs, incarnation, floor, probe } = options;
   const { self } = peer;
   const open = new OpenComponents({ self, clock, pool, log, timeoutMs, incarnation });
   const scheduler = new DeviceScheduler(clock, timeoutMs);
-  new ComponentServer({ self, log, pool, open, scheduler }).listen(peer);
+  new ComponentServer({ self, log, pool, open, scheduler, floor, probe }).listen(peer);
   return open;
 }
 

@@ -25,16 +25,21 @@ interface Parts {
   readonly failed: () => void;
 }
 
+interface FileWrites {
+  count: number;
+  synced: number;
+  isInDoubt: boolean;
+}
+
 export class ComponentSyncs {
   /** A sync has failed, and the header does not say so yet. */
   isLossUnrecorded = false;
   readonly writeBack: WriteBack;
   private readonly parts: Parts;
   private failedSyncs = 0;
-  private isInDoubt = false;
-  /** Counts writes. Whatever an earlier run may have left unsynced counts as one. */
-  private writes: number;
-  private syncedWrites = 0;
+  /** For the data file and the ring. Whatever an earlier run may have left unsynced counts as one write. */
+  private readonly ofData: FileWrites;
+  private readonly ofRing: FileWrites = { count: 0, synced: 0, isInDoubt: false };
   /** Checksums are being written out to make room in their cache. */
   private isWritingOut = false;
   /** The FUA writes that share the next record of the log. */
@@ -42,7 +47,7 @@ export class ComponentSyncs {
 
   constructor(parts: Parts) {
     this.parts = parts;
-    this.writes = parts.intent.unsynced().size > 0 ? 1 : 0;
+    this.ofData = { count: parts.intent.unsynced().size > 0 ? 1 : 0, synced: 0, isInDoubt: false };
     this.writeBack = new WriteBack(parts.timeout, {
       sync: (ended) => this.syncInBackground(ended),
       writeBack: (ended) => this.writeBackData(ended),
@@ -51,13 +56,21 @@ export class ComponentSyncs {
 
   /** Call this for each write that has landed. */
   wrote(offset: number, bytes: number): void {
-    this.writes += 1;
+    this.ofData.count += 1;
     this.writeBack.wrote(offset, bytes);
     if (this.isWritingOut || !this.parts.sums.isCrowding) return;
     this.isWritingOut = true;
     this.syncInBackground(() => {
       this.isWritingOut = false;
     });
+  }
+
+  wroteToRing(): void {
+    this.ofRing.count += 1;
+  }
+
+  syncRing(file: DiskFile, done: Done): void {
+    file.sync(this.watching(this.ofRing, () => {}, done));
   }
 
   /** If this sync fails, the next request gets the error. */
@@ -108,16 +121,25 @@ export class ComponentSyncs {
 
   /** Call this when a sync of the data begins; the returned function with its result. */
   private syncing(done: Done): Done {
-    const { sums, intent, header, failed } = this.parts;
     const writtenBack = this.writeBack.syncing();
+    const synced = this.watching(this.ofData, this.parts.sums.syncing(), done);
+    return (error) => {
+      synced(error);
+      if (error !== null) this.writeBack.close();
+      writtenBack();
+    };
+  }
+
+  /** Like `syncing`, for what the syncs of both files have in common. */
+  private watching(writes: FileWrites, landed: (isDurable: boolean) => void, done: Done): Done {
+    const { sums, intent, header, failed } = this.parts;
     const failedBefore = this.failedSyncs;
-    const writesBefore = this.writes;
-    const landed = sums.syncing();
-    const synced = (error: DiskError | null): void => {
+    const countBefore = writes.count;
+    return (error) => {
       const isDurable = error === null && this.failedSyncs === failedBefore;
       if (isDurable) {
-        this.syncedWrites = Math.max(this.syncedWrites, writesBefore);
-        if (!this.isLossUnrecorded) this.trust();
+        writes.synced = Math.max(writes.synced, countBefore);
+        if (!this.isLossUnrecorded) this.trust([writes]);
       }
       landed(isDurable);
       if (isDurable) return done(null);
@@ -131,11 +153,6 @@ export class ComponentSyncs {
         void this.recordLoss();
       }
       done(error ?? new DiskError('failed', 'another sync failed at the same time'));
-    };
-    return (error) => {
-      synced(error);
-      if (error !== null) this.writeBack.close();
-      writtenBack();
     };
   }
 
@@ -178,14 +195,19 @@ export class ComponentSyncs {
 
   /** The device refuses changes: what is not synced may be lost. */
   doubt(): void {
-    if (this.writes === this.syncedWrites) return;
-    this.isInDoubt = true;
-    this.parts.disk.suspects.add(this.component);
+    const unsynced = [this.ofData, this.ofRing].filter(({ count, synced }) => count > synced);
+    for (const writes of unsynced) writes.isInDoubt = true;
+    if (unsynced.length > 0) this.parts.disk.suspects.add(this.component);
   }
 
-  private trust(): void {
-    if (this.isInDoubt) this.parts.disk.suspects.delete(this.component);
-    this.isInDoubt = false;
+  private trust(files: readonly FileWrites[]): void {
+    const wasInDoubt = this.isInDoubt;
+    for (const writes of files) writes.isInDoubt = false;
+    if (wasInDoubt && !this.isInDoubt) this.parts.disk.suspects.delete(this.component);
+  }
+
+  private get isInDoubt(): boolean {
+    return this.ofData.isInDoubt || this.ofRing.isInDoubt;
   }
 
   /** Records the loss in the header, durably, if that is possible. */
@@ -193,7 +215,7 @@ export class ComponentSyncs {
     try {
       await this.parts.header.change({ incarnation: '' });
       this.isLossUnrecorded = false;
-      this.trust();
+      this.trust([this.ofData, this.ofRing]);
     } catch {
       // The next `component.take` reopens the component, and that reports the loss.
     }

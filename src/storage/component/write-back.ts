@@ -43,6 +43,8 @@ interface Background {
 export class WriteBack {
   /** Some guest on the device flushes small writes, so bursts are as small as keep the drive busy. */
   isNarrow = false;
+  /** The live blocks of the ring, which the device has to write too. */
+  livePlaces = (): number => 0;
   readonly #narrowBurst = new StreamWindow(maxBurstBytes());
   readonly #timeout: ReadTimeout | null;
   readonly #background: Background;
@@ -134,6 +136,11 @@ export class WriteBack {
     };
   }
 
+  /** How many scattered writes the device syncs in good time. */
+  get batchPlaces(): number {
+    return this.#batch.places;
+  }
+
   /** Begins no more syncs, and lets the waiting writes go on, to be refused. */
   close(): void {
     this.#isClosed = true;
@@ -149,7 +156,8 @@ export class WriteBack {
     const { inFlight, dirty, leaving } = this.#large;
     if (inFlight + dirty + leaving >= maxBursts[kind] * this.#burstBytes) return false;
     const bytes = this.#bytesInFlight + this.#bytes + this.#syncing.bytes;
-    const places = this.#places.size + this.#syncing.places;
+    const live = Math.min(this.livePlaces(), this.#batch.places / 2);
+    const places = this.#places.size + this.#syncing.places + live;
     const most = maxBatches[kind];
     return bytes < most * this.#batch.bytes && places < most * this.#batch.places;
   }
@@ -160,7 +168,7 @@ export class WriteBack {
     if (this.#isSyncing || this.#isClosed) return;
     // If writes wait although no batch or burst is full, then running calls are the cause, and their end calls this again.
     if (this.#bytes >= this.#batch.bytes || this.#places.size >= this.#batch.places) this.#sync();
-    else if (this.#large.dirty >= this.#burstBytes && this.#large.leaving === 0) this.#writeBack();
+    else if (this.#large.dirty >= this.#burstBytes && this.#large.leaving === 0) this.writeBack();
   }
 
   #sync(): void {
@@ -171,13 +179,16 @@ export class WriteBack {
     });
   }
 
-  #writeBack(): void {
+  /** Sends all that is dirty to the drive. */
+  writeBack(done?: () => void): void {
     const left = this.#leaving();
     this.#background.writeBack(() => {
       const tookMs = left();
       this.#writeBackMs += tookMs;
-      if (this.isNarrow) this.#narrowBurst.took(this.#narrowBurst.bytes, tookMs, true);
+      if (this.isNarrow && done === undefined)
+        this.#narrowBurst.took(this.#narrowBurst.bytes, tookMs, true);
       this.#update();
+      done?.();
     });
   }
 

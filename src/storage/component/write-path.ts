@@ -27,7 +27,7 @@ export type WriteDone = (
   translate?: (error: unknown, component: string) => HoldfastError,
 ) => void;
 
-type WritePathParts = Omit<Assembly, 'table' | 'inFlight'>;
+type WritePathParts = Omit<Assembly, 'table' | 'inFlight' | 'ringFile'>;
 
 export class WritePath {
   private readonly parts: WritePathParts;
@@ -79,6 +79,13 @@ export class WritePath {
     if (!isLoaded) this.parts.sums.load(firstBlock(request), lastBlock(request), () => {});
   }
 
+  /** For whole blocks whose marks are durable. */
+  writeMarked(request: WriteRequest, done: WriteDone): void {
+    this.parts.sums.load(firstBlock(request), lastBlock(request), (error) =>
+      error === null ? this.store(request, none, none, done) : done(error),
+    );
+  }
+
   /** Marks whole blocks as bad. The mark is durable before `bytes` are written, so they never pass for a torn write. */
   writeBad(offset: number, length: number, { bytes, entry }: Remains, done: WriteDone): void {
     const { intent, blocks, badList, data, reads, syncs, logged } = this.parts;
@@ -111,17 +118,16 @@ export class WritePath {
     edgeBytes: readonly Uint8Array[],
     done: WriteDone,
   ): void {
-    const { data, reads, sums, syncs, blocks, logged, intent } = this.parts;
+    const { data, reads, sums, syncs, blocks, logged } = this.parts;
     const { offset, length } = request;
     const firstWhole = firstWholeBlock(request);
     const lastWhole = lastWholeBlock(request);
     const bad = sums.knownBad(firstWhole, lastWhole);
     const keepBad = bad.length === 0 ? null : this.keeperOf(bad);
-    const isFirst = request.bytes !== null && sums.isRegionBlank(firstBlock(request));
-    const isAlone = isFirst && length <= maxAloneBytes;
+    const isAlone =
+      request.bytes !== null && length <= maxAloneBytes && sums.isRegionBlank(firstBlock(request));
     const isScattered =
       request.bytes !== null && sums.isScattered(firstBlock(request), lastBlock(request));
-    if (isFirst) intent.holes.wroteFirst(Math.floor(offset / limits.regionBytes), length, data);
     for (let index = 0; index < edges.length; index += 1) {
       const held = edgeBytes[index] as Uint8Array;
       blocks.putPart(edges[index] as number, held, request);

@@ -8,6 +8,7 @@ import { type Blueprint, type Component, componentsOfStripe } from '../../model/
 import { isDamage } from '../block/messages.ts';
 import { allRegions, RegionSet } from '../block/region-set.ts';
 import { diskOffset } from '../block/stripe-map.ts';
+import type { Marks } from '../mirror/marks.ts';
 import { Mirror } from '../mirror/mirror.ts';
 import { Replica } from '../mirror/replica.ts';
 import { mayBeInSet, type ReplicaState } from '../mirror/replica-states.ts';
@@ -95,10 +96,10 @@ export class LayoutBuilder {
       onLoss: (replica) => this.inSync.onLoss(replica),
       onRefused: (replica, error) => this.inSync.onRefused(replica, error),
       onIllegal: (replica, event) => this.inSync.onIllegal(replica, event),
-      onReady: (one, unsettled) => {
+      onReady: (one, marks) => {
         const mirror = layout.mirrors[stripe] as Mirror;
         mirror.retryReads();
-        if (unsettled.size > 0) settle(mirror, one, unsettled);
+        if (marks.active.size > 0) settle(mirror, one, marks);
       },
     });
   }
@@ -176,9 +177,9 @@ function offsetOnDisk({ mirrors, blueprint }: Layout, stripe: number, offset: nu
   return diskOffset(mirrors.length, blueprint.stripeBytes, stripe, offset);
 }
 
-/** Settles regions of a replica whose daemon was restarted, and which does not know for certain what it holds there. */
-function settle(mirror: Mirror, replica: Replica, regions: RegionSet): void {
+/** A replica whose daemon was restarted has marks that were cleared before, and may not know for certain what it holds there. */
+function settle(mirror: Mirror, replica: Replica, { active, isUnsettled }: Marks): void {
   if (replica.state !== 'inSync') return; // all that the replica may lack is copied to it anyway
-  mirror.markDirty(regions);
-  mirror.settle(regions, replica);
+  mirror.markDirty(active);
+  if (isUnsettled) mirror.settle(active, replica);
 }

@@ -3,7 +3,7 @@
 
 import type { ComponentId, StoreId } from '../../model/ids.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
-import { dataPath, draftPath, headerPath } from '../component/layout.ts';
+import { componentPaths } from '../component/layout.ts';
 
 export const foundFolder = 'found';
 /** Exists in the folder of a store if a writer has seen that store with later writes. */
@@ -36,6 +36,6 @@ export async function moveComponent(
   { from = '', to = '' }: { readonly from?: string; readonly to?: string },
 ): Promise<void> {
   const names = await disk.list(`${from}components`);
-  for (const path of [dataPath(id), draftPath(id), headerPath(id)])
+  for (const path of componentPaths(id))
     if (names.includes(from + path)) await disk.rename(from + path, to + path);
 }

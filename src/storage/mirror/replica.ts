@@ -25,7 +25,7 @@ import {
   type Stamp,
   type Versions,
 } from '../block/messages.ts';
-import { RegionSet } from '../block/region-set.ts';
+import type { RegionSet } from '../block/region-set.ts';
 import { Durability } from './durability.ts';
 import { type Marks, marksOf, noMarks } from './marks.ts';
 import {
@@ -117,8 +117,7 @@ export class Replica {
     readonly onLoss: (replica: Replica) => LossDecision;
     /** The device has refused a write. Returns whether the replica stays all the same. */
     readonly onRefused: (replica: Replica, error: HoldfastError) => boolean;
-    /** `unsettled`: the regions in which the host does not know for certain what the component holds. */
-    readonly onReady: (replica: Replica, unsettled: RegionSet) => void;
+    readonly onReady: (replica: Replica, marks: Marks) => void;
     /** An event has come that the tables do not allow. The replica stays as it is. */
     readonly onIllegal: (replica: Replica, event: ReplicaEvent | FactEvent) => void;
   };
@@ -667,7 +666,7 @@ export class Replica {
     }
     this.isReopening = true;
     const sentAtMs = clock.now();
-    this.openAndFence((error, mayHaveLost, { active, isUnsettled }) => {
+    this.openAndFence((error, mayHaveLost, marks) => {
       this.isReopening = false;
       if (this.isOut() || this.isPaused) {
         this.#isReady = false;
@@ -683,7 +682,7 @@ export class Replica {
         this.queue.resendAll();
         // Without this flush, each later open would report a loss, although nothing was lost.
         if (mayHaveLost) this.flushOnce(() => {});
-        this.options.onReady(this, isUnsettled ? active : new RegionSet());
+        this.options.onReady(this, marks);
       } else if (error.code === 'fenced') {
         this.options.onFault(this, 'fenced', error);
       } else if (isTransient(error) && !this.isRetryingForever) {

@@ -18,6 +18,12 @@ import type { WriteIntent } from '../component/intent/write-intent.ts';
 import { contentBytes, dataPath } from '../component/layout.ts';
 import type { ComponentMeta } from '../component/meta.ts';
 import { type Examined, examine } from '../component/proof/examine.ts';
+import {
+  examineRing,
+  layOver,
+  type StoredRing,
+  versionsWith,
+} from '../component/ring/ring-format.ts';
 import { PlainTable } from '../component/table/plain-table.ts';
 import { ReadOnlyTable } from '../component/table/read-only-table.ts';
 import { StoredPages } from '../component/table/stored-pages.ts';
@@ -25,12 +31,13 @@ import { type ComponentFacts, maxPieceBytes, type SalvagedPiece } from './messag
 
 const { blockBytes } = limits;
 
+interface Found extends Examined {
+  readonly ring: StoredRing;
+}
+
 /** What was found in the files of the components that were read last, with the sequence number of their headers. A copy asks
  * for one piece after the other, and the log and the summary are much larger than a piece. */
-export type Examinations = Map<
-  ComponentId,
-  { readonly sequence: number; readonly found: Examined }
->;
+export type Examinations = Map<ComponentId, { readonly sequence: number; readonly found: Found }>;
 const maxExaminations = 8;
 
 /** Opens the component's files for the duration of `use`. Rejects with a DiskError, or with `store-damaged`. */
@@ -44,13 +51,20 @@ export function withReader<T>(
     const { sequence } = files;
     assertHasData(files);
     const last = known.get(id);
-    const found = last?.sequence === sequence ? last.found : await examine(disk, files, true);
+    const found = last?.sequence === sequence ? last.found : await examineAll(disk, files);
     known.delete(id);
     known.set(id, { sequence, found });
     for (const oldest of known.keys()) if (known.size > maxExaminations) known.delete(oldest);
     if (found.damage !== null && found.log?.reader.isForeign === true) throw found.damage;
     return use(new ComponentReader(disk, files, found));
   });
+}
+
+/** The ring comes first, because the component may be draining it. */
+async function examineAll(disk: LocalDisk, files: ComponentFiles): Promise<Found> {
+  const ring = await examineRing(disk, files.meta);
+  const found = await examine(disk, files, true);
+  return { ...found, ring, damage: found.damage ?? ring.damage };
 }
 
 /** A file that has lost only checksums is read: its blocks then fail their check, unless they are zeros. Missing data would
@@ -68,12 +82,17 @@ class ComponentReader {
   readonly #marked: RegionSet;
   readonly #found: Pick<ComponentFacts, 'versions' | 'isDamaged'>;
   readonly #data: DiskFile;
+  readonly #ring: StoredRing;
   readonly #reads: BlockReads;
   readonly #sums: BlockChecksums;
   #unverified: number[] = [];
   #isFlushed = false;
 
-  constructor(disk: LocalDisk, { meta, data }: ComponentFiles, { bitmap, log, damage }: Examined) {
+  constructor(
+    disk: LocalDisk,
+    { meta, data }: ComponentFiles,
+    { bitmap, log, ring, damage }: Found,
+  ) {
     const { sizeBytes } = meta;
     const reads = new BlockReads(disk, data, blockBytes, null);
     const maker = new EntryMaker(disk);
@@ -83,11 +102,12 @@ class ComponentReader {
         : new ReadOnlyTable(new StoredPages({ data, reads, maker, sizeBytes }), log);
     this.#meta = meta;
     this.#found = {
-      ...(log && { versions: { version: log.version, confirmed: log.confirmed } }),
+      ...(log && { versions: versionsWith(ring.stamps, log) }),
       ...(damage && { isDamaged: true }),
     };
     this.#marked = new RegionSet(bitmap.isDamaged ? allRegions(sizeBytes) : bitmap.bits);
     this.#data = data;
+    this.#ring = ring;
     this.#reads = reads;
     const listed = new Set(meta.badBlocks);
     this.#sums = new BlockChecksums(
@@ -121,7 +141,16 @@ class ComponentReader {
     isFlushed = false,
   ): Promise<SalvagedPiece & { readonly bytes: Uint8Array }> {
     const limit = Math.min(end, this.#meta.sizeBytes);
-    const nextData: NextData = (at) => new Promise((done) => this.#data.nextData(at, done));
+    const { blocks, damage } = this.#ring;
+    if (isFlushed && damage !== null) throw damage;
+    const live = Math.min(
+      ...blocks
+        .keys()
+        .map((block) => block * blockBytes)
+        .filter((at) => at >= from),
+    );
+    const nextData: NextData = (at) =>
+      new Promise((done) => this.#data.nextData(at, (stored) => done(Math.min(live, stored))));
     const rest = { offset: from, length: limit - from };
     const hole = await new EmptyRanges(nextData, this.#sums, null).survey([rest], true);
     const offset = from + coveredBytes(hole, rest);
@@ -131,9 +160,11 @@ class ComponentReader {
     if (bytes.length === 0) return { offset: end, bad: [], unverifiedBytes: 0, bytes };
     this.#unverified = [];
     this.#isFlushed = isFlushed;
-    const bad = await this.#read(offset, bytes);
+    const isAtHome = (at: number): boolean => !blocks.has(at / blockBytes);
+    const bad = (await this.#read(offset, bytes)).filter(isAtHome);
+    layOver(blocks, offset, bytes);
     for (const at of bad) bytes.fill(0, at - offset, at - offset + blockBytes);
-    const unverified = this.#unverified;
+    const unverified = this.#unverified.filter(isAtHome);
     const piece = { offset, bad, unverifiedBytes: unverified.length * blockBytes, bytes };
     return unverified.length === 0 ? piece : { ...piece, unverified };
   }

@@ -11,6 +11,7 @@ import { UnreadableError } from '../component/block-reads.ts';
 import { damaged } from '../component/damage.ts';
 import { componentError } from '../component/errors.ts';
 import { dataPath } from '../component/layout.ts';
+import { examineRing, layOver } from '../component/ring/ring-format.ts';
 import { maxPieceBytes, type SalvageMessages, type UncheckedRead } from './messages.ts';
 
 const { blockBytes } = limits;
@@ -36,22 +37,29 @@ export async function readUnchecked(
   { component, offset, end, ...shape }: UncheckedRead,
 ): Promise<{ readonly bytes: Uint8Array; readonly bad: readonly number[] }> {
   if (end - offset > maxPieceBytes) throw new HoldfastError('bad-request', 'the range is too long');
-  const found = await withBareData(disk, component, shape, async ({ layout, data, reads }) => {
-    const bytes = new Uint8Array(end - offset);
-    const bad: number[] = [];
-    const block = new Uint8Array(blockBytes);
-    const isRead = (at: number): Promise<boolean> =>
-      promised((done) => reads.read(at, block, done)).then(
-        () => true,
-        (error: unknown) => (error instanceof UnreadableError ? false : Promise.reject(error)),
-      );
-    for (let at = offset; at < end; at += blockBytes) {
-      const isThere = at < Math.min(layout.sizeBytes, data.sizeBytes) && (await isRead(at));
-      if (isThere) bytes.set(block.subarray(0, end - at), at - offset);
-      else bad.push(at);
-    }
-    return { bytes, bad };
-  });
+  const found = await withBareData(
+    disk,
+    component,
+    shape,
+    async ({ header, layout, data, reads }) => {
+      const bytes = new Uint8Array(end - offset);
+      const bad: number[] = [];
+      const block = new Uint8Array(blockBytes);
+      const isRead = (at: number): Promise<boolean> =>
+        promised((done) => reads.read(at, block, done)).then(
+          () => true,
+          (error: unknown) => (error instanceof UnreadableError ? false : Promise.reject(error)),
+        );
+      for (let at = offset; at < end; at += blockBytes) {
+        const isThere = at < Math.min(layout.sizeBytes, data.sizeBytes) && (await isRead(at));
+        if (isThere) bytes.set(block.subarray(0, end - at), at - offset);
+        else bad.push(at);
+      }
+      const { blocks } = await examineRing(disk, { ...header, ...layout, component });
+      layOver(blocks, offset, bytes);
+      return { bytes, bad: bad.filter((at) => !blocks.has(at / blockBytes)) };
+    },
+  );
   if (found === null) throw damaged(dataPath(component), 'its blocks cannot be located');
   return found;
 }

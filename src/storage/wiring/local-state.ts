@@ -22,6 +22,7 @@ import { createDirectory } from '../directory/directory.ts';
 import { DirectorySync } from '../directory/sync.ts';
 import { trackUsage } from '../directory/usage.ts';
 import { FormerStores } from '../found/former-stores.ts';
+import { floorOf } from '../journal/floor.ts';
 import { topologyOf } from '../link/topology.ts';
 import { LongestLease } from '../lock/longest-lease.ts';
 import { type StoreMember } from '../objects/host-views.ts';
@@ -109,6 +110,7 @@ export async function openLocalState(options: StoreOptions) {
     rollbacks,
     onRollback,
     journal,
+    ...floorOf(journal),
     incarnation,
     longestLease,
     devices,

@@ -82,6 +82,8 @@ export interface HostsView {
   readonly presumedDown: readonly HostId[];
   readonly atOwnSite: readonly HostId[];
   readonly blackHoles: readonly HostId[];
+  /** That of this host's store; see `Floor`. */
+  readonly floor: number;
 }
 
 export interface DiskStatus {

@@ -1,7 +1,7 @@
 // Real power cuts: the hosts are on ext4, XFS and Btrfs, which lose all that was not synced. The disks are made by release
 // 0.5.0, so the first cuts hit the conversion. CUTS and SEED come from the environment.
 
-import { mkdtempSync, readFileSync, rmSync, watch } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, watch } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,7 +11,7 @@ import { until, withProcessGuests } from '../../e2e/support/real-cluster.ts';
 import { buildRelease, currentProgram, MixedCluster } from '../../e2e/support/releases.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { buildProgramWith } from '../../virtual/simulator/planted-bug-search.ts';
-import { unsyncedData } from '../../virtual/simulator/planted-replica-bugs.ts';
+import { unsyncedData, unsyncedRings } from '../../virtual/simulator/planted-replica-bugs.ts';
 import type { NbdClient } from '../crash/nbd-client.ts';
 import { Drive } from './support/drives.ts';
 import { serveWithin } from './support/served-disk.ts';
@@ -20,6 +20,7 @@ import { serveWithin } from './support/served-disk.ts';
 const cuts = Math.max(10, Number(process.env['CUTS'] ?? 100));
 /** Every second one follows a new snapshot. */
 const layerCuts = 10;
+const ringCuts = 20;
 const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 1e6));
 const hosts = ['host-1', 'host-2', 'host-3'];
 const types = ['ext4', 'xfs', 'btrfs'] as const;
@@ -179,7 +180,7 @@ async function round(
   ledger: Ledger,
   random: SeededRandom,
   moment: () => Promise<unknown>,
-  { range = blocks, streamChance = 0 } = {},
+  { range = blocks, streamChance = 0, beforeBoot = async () => {} } = {},
 ) {
   const served = await open(random.pick(hosts.slice(1)), 'db');
   const wrong = await ledger.check(served.client, range);
@@ -192,6 +193,7 @@ async function round(
   await moment();
   await cutPower(hosts);
   await Promise.all([load, served.end()]);
+  await beforeBoot();
   await boot(hosts);
   return wrong;
 }
@@ -282,6 +284,86 @@ it('loses no flushed block in the holes of a large disk, also on a full drive', 
     await served.end();
   }
   expect(damageReports(), `seed ${seed}`).toBeNull();
+});
+
+const hasRing = (host: string) =>
+  readdirSync(join(cluster.folder, host, 'data/store/components')).some((name) =>
+    name.endsWith('.ring'),
+  );
+
+/** Scatters writes over holes until all replicas use their rings, and cuts the power. Returns the ledger of that round. */
+async function roundWithRings(
+  cut: number,
+  random: SeededRandom,
+  beforeBoot?: () => Promise<void>,
+): Promise<Ledger> {
+  const ledger = new Ledger((index) => (index * 64 + cut) * 2 ** 20);
+  const moment = async () => {
+    await until('all replicas have rings', () => hosts.every(hasRing));
+    const flushes = ledger.flushes + 3 + random.below(40);
+    await until('the client has flushed', () => ledger.flushes >= flushes);
+  };
+  expect(await round(ledger, random, moment, { beforeBoot }), `seed ${seed}, cut ${cut}`).toEqual(
+    [],
+  );
+  return ledger;
+}
+
+it(`loses no flushed block of a ring in ${ringCuts} power cuts, also during its replay`, {
+  timeout: 0,
+}, async () => {
+  const random = new SeededRandom(seed);
+  await start(currentProgram);
+  await create('db', 3, 2 ** 30);
+  const ledgers: Ledger[] = [];
+  let inReplay = 0;
+  /** Boots a host, and stops its daemon at its first write to a data file, which is that of the replay. */
+  const cutReplay = async () => {
+    const [victim, stop] = [random.pick(hosts), new AbortController()];
+    const replaying = new Promise((resolve) =>
+      watch(join(cluster.folder, victim, 'data/store/components'), stop, (_, name) => {
+        if (name?.endsWith('.data')) resolve(cluster.daemons.get(victim)?.kill('SIGSTOP'));
+      }),
+    );
+    await boot(hosts.filter((host) => host !== victim));
+    void cluster.boot(victim).catch(() => undefined);
+    const opening = open(victim, 'db', 20_000).catch(() => null);
+    await Promise.race([replaying, opening]).finally(() => stop.abort());
+    await cutPower(hosts);
+    if (hasRing(victim)) inReplay += 1;
+    void opening.then((served) => served?.end());
+  };
+  for (let cut = 0; cut < ringCuts; cut += 1) {
+    const isTwice = cut % 3 === 1;
+    ledgers.push(await roundWithRings(cut, random, isTwice ? cutReplay : undefined));
+    if (isTwice) cut += 1;
+  }
+  for (const host of hosts) {
+    const served = await open(host, 'db');
+    for (const one of ledgers) expect(await one.check(served.client), `seed ${seed}`).toEqual([]);
+    await served.end();
+  }
+  const lost = ledgers.reduce((sum, one) => sum + one.lostUnflushed, 0);
+  console.log(`${inReplay} cuts during a replay; ${lost} unflushed blocks were lost`);
+  expect(damageReports(), `seed ${seed}`).toBeNull();
+  expect(Math.min(inReplay, lost)).toBeGreaterThan(0);
+});
+
+it('loses flushed blocks if rings are not synced', { timeout: 1_800_000 }, async ({
+  onTestFinished,
+}) => {
+  const folder = mkdtempSync(join(tmpdir(), 'hf-planted-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const program = await buildProgramWith(unsyncedRings, folder);
+  await start(program);
+  cluster.program = program;
+  await create('db', 3, 2 ** 30);
+  const ledger = await roundWithRings(0, new SeededRandom(seed));
+  const found = await open('host-2', 'db', 30_000).then(
+    ({ client }) => ledger.check(client),
+    (error: Error) => [error.message],
+  );
+  expect(found[0]).toMatch(/^block|is damaged/);
 });
 
 // A table that reached the drive before its data would hide the block below with zeros. A cluster that a table names, but

@@ -4,6 +4,7 @@ import type { Patch, PlantedBug } from './patch.ts';
 
 const inTest = (file: string) => (title: string) => ({ foundBy: [], failingTest: { file, title } });
 const ofDamage = inTest('test/virtual/storage/disk/damaged-files.test.ts');
+const ofRing = inTest('test/virtual/storage/disk/ring.test.ts');
 const ofChain = inTest('src/storage/component/proof/chain.test.ts');
 
 /** The control of the real power cuts. */
@@ -16,7 +17,38 @@ export const unsyncedData: Patch = {
       (this.#name.endsWith('.data') ? skip : fdatasync)(this.#handle.fd, (error: Error | null) => {`,
 };
 
+/** The control of the real power cuts with rings. */
+export const unsyncedRings: Patch = {
+  ...unsyncedData,
+  name: 'rings are not synced',
+  replace: unsyncedData.replace.replace('.data', '.ring'),
+};
+
 export const replicaBugs: readonly PlantedBug[] = [
+  {
+    name: 'ring: a flush does not sync it',
+    why: 'a power cut takes flushed writes',
+    file: 'storage/component/ring/ringed-io.ts',
+    find: 'else ring.file.sync((error) => done(error, version));',
+    replace: 'else done(null, version);',
+    ...ofRing('merges a part of a block'),
+  },
+  {
+    name: 'ring: a direct write passes a live block',
+    why: 'the older record is replayed over it',
+    file: 'storage/component/ring/ring.ts',
+    find: 'if (this.liveIn(offset, length).length === 0) return done(null);',
+    replace: 'if (length > 0) return done(null);',
+    ...ofRing('over its TRIM'),
+  },
+  {
+    name: 'ring: the last replica is mended without its lost records',
+    why: 'older data is served in place of flushed writes',
+    file: 'storage/component/proof/mend.ts',
+    find: "if (inRing !== null && role === 'last') throw inRing;",
+    replace: '',
+    ...ofRing('deleted gives no older data'),
+  },
   {
     name: 'proof: a replica opens whatever its files say',
     why: 'a damaged replica serves reads and is a source',

@@ -8,6 +8,7 @@ import { specOf } from '../../../model/vm/vm.ts';
 import { type Stamp, stampAt } from '../../world/guest/disk-truth.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
+import { liveBlocks } from './live-blocks.ts';
 import { Replicas } from './replicas.ts';
 
 export interface BlockCopy {
@@ -37,11 +38,15 @@ export function currentCopies(world: World, { id, vm }: DiskRecord): BlockCopy[]
     for (const drive of machine.disks.filter(({ isFailed }) => !isFailed)) {
       for (const [file, { content, durable }] of drive.files) {
         if (Replicas.componentOf(file)?.startsWith(`${id}.`) !== true || !drive.has(file)) continue;
-        for (const page of content.indices()) {
-          const block = truth.currentBlockIn(content.page(page));
+        const live = liveBlocks(drive, file, 'content');
+        const durablyLive = liveBlocks(drive, file, 'durable');
+        for (const page of new Set([...content.indices(), ...live.keys()])) {
+          const bytes = live.get(page) ?? content.page(page);
+          const block = truth.currentBlockIn(bytes);
           if (block === null) continue;
-          const isDurable = truth.currentBlockIn(durable.page(page)) === block;
-          const { disk, serial } = stampAt(content.page(page), 0) as Stamp;
+          const isDurable =
+            truth.currentBlockIn(durablyLive.get(page) ?? durable.page(page)) === block;
+          const { disk, serial } = stampAt(bytes, 0) as Stamp;
           copies.push({ object: id, disk, block, serial, machine, file, page, isDurable });
         }
       }

@@ -3,11 +3,13 @@
 
 import { mergeablePair } from '../../../model/disk-copies.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../../model/ids.ts';
+import { crc32 } from '../../../model/primitives/crc32.ts';
 import { type Component, compareFences, type DiskRecord } from '../../../model/record.ts';
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import { pathDisks, rbdDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
-import { dataFileBytes, logAreaFor } from '../../../storage/component/layout.ts';
+import { dataFileBytes, logAreaFor, ownerOf } from '../../../storage/component/layout.ts';
+import { decodeRecord } from '../../../storage/component/ring/ring-format.ts';
 import { blockBytes, type Stamp } from '../../world/guest/disk-truth.ts';
 import type { Ledger } from '../ledger.ts';
 import type { Report } from '../violation.ts';
@@ -48,15 +50,21 @@ export class Disks {
   }
 
   wrote(host: HostId, file: string, offset: number, bytes: Uint8Array): void {
-    const component = Replicas.componentOf(file);
+    const isToRing = file.endsWith('.ring');
+    const component = Replicas.componentOf(file.replace(/ring$/, 'data'));
     if (component === null) return;
-    this.#copies.wrote(
-      component,
-      offset,
-      bytes,
-      (stamp, at) => this.#isAtHome(component, stamp, at),
-      (stamp, before) => this.#checkStale(host, component, stamp, before),
-    );
+    const give = (at: number, content: Uint8Array): void =>
+      this.#copies.wrote(
+        component,
+        at,
+        content,
+        (stamp, place) => this.#isAtHome(component, stamp, place),
+        (stamp, before) => this.#checkStale(host, component, stamp, before),
+        isToRing,
+      );
+    if (!isToRing) return give(offset, bytes);
+    const record = decodeRecord(ownerOf(component), bytes.slice(), crc32);
+    for (const [block, content] of record?.blocks ?? []) give(block * blockBytes, content);
   }
 
   /** Whether a guest has written this stamp to this place. A flipped bit can produce a stamp of another place: a block

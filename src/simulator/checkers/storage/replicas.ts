@@ -6,11 +6,14 @@ import type { ComponentId, HostId } from '../../../model/ids.ts';
 import { type Component, components, type DiskRecord } from '../../../model/record.ts';
 import type { VirtualDisk } from '../../world/disk/disk.ts';
 import { blockBytes, type Stamp, sectorBytes, stampAt } from '../../world/guest/disk-truth.ts';
+import { liveBlocks } from './live-blocks.ts';
 
 /** The latest write of one block that a replica has received. */
 export interface GivenBlock {
   /** Offset in the component's file. */
-  readonly offset: number;
+  offset: number;
+  /** The serials of the writes that have come through the ring. */
+  readonly ringed: Set<number>;
   last: Stamp;
   highestSerial: number;
 }
@@ -51,13 +54,21 @@ export class Replicas {
     bytes: Uint8Array,
     isAtHome: (stamp: Stamp, offset: number) => boolean,
     each: (stamp: Stamp, before: Stamp | null) => void,
+    isToRing = false,
   ): void {
     const first = (blockBytes - (offset % blockBytes)) % blockBytes;
     for (let at = first; at + blockBytes <= bytes.length; at += blockBytes) {
       if (bytes[at] !== firstByte) continue;
       const stamp = stampAt(bytes, at);
       if (stamp === null || !isAtHome(stamp, offset + at)) continue;
+      const known = this.given(component, stamp.block);
+      // A drain brings nothing new.
+      if (!isToRing && known?.ringed.has(stamp.serial) === true) {
+        known.offset = offset + at;
+        continue;
+      }
       const before = this.#give(component, offset + at, stamp);
+      if (isToRing) this.given(component, stamp.block)?.ringed.add(stamp.serial);
       each(stamp, before);
     }
   }
@@ -83,7 +94,10 @@ export class Replicas {
 
   #isOnDevice(component: Component, given: GivenBlock, stamp: Stamp): boolean {
     const file = fileOf(component.id);
-    const content = this.#device(component.host, file)?.files.get(file)?.content;
+    const device = this.#device(component.host, file);
+    const live = this.#inRing(device, file, given, 'content');
+    if (live !== undefined) return live === stamp.serial;
+    const content = device?.files.get(file)?.content;
     content?.read(given.offset, this.#buffer);
     return content !== undefined && stampAt(this.#buffer, 0)?.serial === stamp.serial;
   }
@@ -96,11 +110,27 @@ export class Replicas {
     const device = this.#device(component.host, file);
     if (given === null || device === null) return false;
     if (device.damagedFiles.has(file)) return true;
+    const live = this.#inRing(device, file, given, 'durable');
+    if (live !== undefined) return live >= stamp.serial;
     return [0, lastSector].every(
       (sector) =>
         device.readDurable(file, given.offset + sector, this.#buffer) &&
         (stampAt(this.#buffer, 0)?.serial ?? 0) >= stamp.serial,
     );
+  }
+
+  /** The serial of the write of this block that the ring has. */
+  #inRing(
+    device: VirtualDisk | null,
+    file: string,
+    given: GivenBlock,
+    state: 'content' | 'durable',
+  ): number | undefined {
+    if (device === null || given.ringed.size === 0) return undefined;
+    const stamps = liveBlocks(device, file, state)
+      .values()
+      .map((bytes) => stampAt(bytes, 0));
+    return stamps.find((one) => one?.block === given.last.block)?.serial;
   }
 
   /** The object was deleted. */
@@ -112,11 +142,17 @@ export class Replicas {
     const blocks = this.#given.getOrInsertComputed(component, () => new Map());
     const known = blocks.get(stamp.block);
     if (known === undefined) {
-      blocks.set(stamp.block, { offset, last: stamp, highestSerial: stamp.serial });
+      blocks.set(stamp.block, {
+        offset,
+        ringed: new Set(),
+        last: stamp,
+        highestSerial: stamp.serial,
+      });
       return null;
     }
     const before = known.last;
     known.last = stamp;
+    known.offset = offset;
     known.highestSerial = Math.max(known.highestSerial, stamp.serial);
     return before;
   }

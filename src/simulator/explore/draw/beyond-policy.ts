@@ -84,6 +84,7 @@ function quietPlan(
       blocks: random.pick([12, 48]),
       hotBlocks: random.pick([1, 3, 12]),
       ignoresReadErrors: true,
+      ...(random.stream('rings').chance(0.5) && { forcesRings: true }),
     },
     turnMs: 0,
     abandoned: [],

@@ -49,6 +49,7 @@ export function planOutages(seed: number): Plan {
       blocks: 8,
       hotBlocks: random.pick([2, 4, 8]),
       ignoresReadErrors: true,
+      ...(random.stream('rings').chance(0.5) && { forcesRings: true }),
     },
     turnMs: 0,
     abandoned: [],

@@ -326,6 +326,7 @@ function drawWorkload(random: SeededRandom): Workload {
     blocks: random.pick([3, 8, 16]),
     usesFirstOnly: random.chance(0.25),
     comesUpMs: random.pick([0, 0, 0, 300, 1500, 4000]),
+    ...(random.chance(0.5) && { forcesRings: true }),
   };
 }
 

@@ -1,13 +1,12 @@
 // The regions that keep their write-intent bits on the device although the writer has cleared them, so that their next
 // write needs no sync (DRBD's activity log). Once a region is written a second time within a short while, its extent of
 // 16 MiB is held; regions that are written once, as by a copy, would gain nothing. After a crash each held region counts
-// as written, so their number and their age are bounded. Holes count only as much as they cost then (`held-holes.ts`).
-// A stream has the rest of its extent held.
+// as written, so their number and their age are bounded. A stream has the rest of its extent held.
 //
 // The log ages with the writer's messages that clear bits, which come about once a second while the disk is in use.
 
+import { limits } from '../../../model/limits.ts';
 import { RegionSet } from '../../block/region-set.ts';
-import { HeldHoles, isSmall } from './held-holes.ts';
 
 /** 64 GiB. If a guest writes to more than that in a period, nearly every flush waits for a mark anyway, and 16 GiB of
  * data are held for its hot spots. */
@@ -23,7 +22,6 @@ const messagesPerPeriod = 30;
 
 export class ActivityLog {
   readonly held = new RegionSet();
-  readonly holes: HeldHoles;
   /** The regions that a stream is about to write. They are held until the writer's next message. */
   readonly ahead = new RegionSet();
   /** The regions that were written in this period, and in the one before. */
@@ -35,7 +33,6 @@ export class ActivityLog {
   /** `regions`: so many exist for certain. */
   constructor(regions: number) {
     this.#regions = regions;
-    this.holes = new HeldHoles(regions, () => maxHeld.usually - this.held.size - this.holes.cost);
   }
 
   get isHolding(): boolean {
@@ -44,19 +41,18 @@ export class ActivityLog {
 
   /** All that is held, for whatever reason. */
   get all(): RegionSet[] {
-    return [this.held, this.holes.held, this.ahead];
+    return [this.held, this.ahead];
   }
 
   /** `wasActive`: the region has been written since its bit was last cleared, or it was marked equal. */
   wrote(region: number, wasActive: boolean, length: number): void {
-    const { held, holes } = this;
+    const { held } = this;
     const isAgain = !wasActive && (this.#current.has(region) || this.#previous.has(region));
     if (isAgain && !held.has(region) && held.size + regionsPerExtent <= this.#limit) {
-      if (!holes.held.has(region)) held.addRange(...this.#extentOf(region));
+      held.addRange(...this.#extentOf(region));
       held.add(region);
     }
-    holes.wrote(region, length);
-    if (!isSmall(length)) this.#holdAhead(region);
+    if (length > limits.regionBytes / 16) this.#holdAhead(region);
     this.#current.add(region);
   }
 
@@ -72,15 +68,13 @@ export class ActivityLog {
   age(active: RegionSet): RegionSet {
     this.#messages += 1;
     const isEndOfPeriod = this.#messages % messagesPerPeriod === 0;
-    const released = this.#ageData(active, isEndOfPeriod);
-    released.addAll(active.size === 0 ? this.holes.releaseAll() : this.holes.age(isEndOfPeriod));
+    const released = this.#ageHeld(active, isEndOfPeriod);
     released.addAll(this.ahead.deleteAll(this.ahead));
     return released;
   }
 
   releaseAll(): RegionSet {
     const released = this.held.deleteAll(this.held);
-    released.addAll(this.holes.releaseAll());
     released.addAll(this.ahead.deleteAll(this.ahead));
     return released;
   }
@@ -90,7 +84,7 @@ export class ActivityLog {
     return isOutgrown ? maxHeld.whenOutgrown : maxHeld.usually;
   }
 
-  #ageData(active: RegionSet, isEndOfPeriod: boolean): RegionSet {
+  #ageHeld(active: RegionSet, isEndOfPeriod: boolean): RegionSet {
     const { held } = this;
     if (isEndOfPeriod) [this.#previous, this.#current] = [this.#current, new RegionSet()];
     // A few regions may stay active for good, because they are unsettled or a message was lost.

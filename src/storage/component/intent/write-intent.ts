@@ -16,17 +16,22 @@ import { RegionSet } from '../../block/region-set.ts';
 import { ActivityLog } from './activity-log.ts';
 import type { BitmapFormat, StoredBitmap } from './bitmap-format.ts';
 import { BitmapPages } from './bitmap-pages.ts';
-import type { HeldHoles } from './held-holes.ts';
 import { PageWriter } from './page-writer.ts';
 import { type Entry, PieceLog } from './piece-log.ts';
 
 const minBusyRegions = 128;
 /** In the writer's messages, which come once a second. */
-const maxVouchesPutOff = 4;
+const maxVouchesPutOff = { whileHeld: 4, whileScattered: 30 };
+/** Writes are *scattered* if they change so many pages of the summary, each of which stands for 4 GiB. */
+const scattered = { pages: 16, regionsPerPage: 4096 };
+/** The most cleared marks that such writes leave on the device: 16 GiB. */
+const maxUnvouched = 16_384;
 
 export class WriteIntent {
   /** Resolves when the header vouches for all checksums that are logged by now. Null: nothing needs that. */
   vouch: (() => Promise<void>) | null = null;
+  /** Another replica is in sync. The last one vouches sooner, because nothing else shows that its log has become shorter. */
+  isMirrored = false;
   readonly #file: DiskFile;
   readonly #marked: RegionSet;
   /** The marked regions in which the in-sync replicas may differ. */
@@ -41,6 +46,8 @@ export class WriteIntent {
    * running call of `vouch` covers, and those that wait for the next. */
   #beingVouched: RegionSet | null = null;
   #unvouched = new RegionSet();
+  /** See `pin`. */
+  #pinned = new RegionSet();
   readonly #writer: PageWriter;
   #vouchesPutOff = 0;
   #isClosed = false;
@@ -78,9 +85,27 @@ export class WriteIntent {
 
   /** Calls back when a crash would leave this range marked and active; at once if it would. */
   set(offset: number, length: number, done: Done): void {
-    const first = Math.floor(offset / limits.regionBytes);
-    const last = Math.floor((offset + length - 1) / limits.regionBytes);
-    for (let region = first; region <= last; region += 1) {
+    this.note(offset, length);
+    if (this.isSet(offset, length)) return done(null);
+    const [first, last] = [regionAt(offset), regionAt(offset + length - 1)];
+    this.#store(
+      Array.from({ length: last - first + 1 }, (_, index) => first + index),
+      done,
+    );
+  }
+
+  /** Whether a crash would leave this range marked and active. */
+  isSet(offset: number, length: number): boolean {
+    const last = regionAt(offset + length - 1);
+    for (let region = regionAt(offset); region <= last; region += 1)
+      if (!this.#isCovered(region)) return false;
+    return true;
+  }
+
+  /** Marks the range in memory alone, for a write that the ring has. */
+  note(offset: number, length: number): void {
+    const last = regionAt(offset + length - 1);
+    for (let region = regionAt(offset); region <= last; region += 1) {
       const before = this.#marked.has(region) ? this.#pieces.get(region) : 0;
       const pieces = before | piecesOf(region, offset, length);
       if (pieces !== before) this.#pieces.set(region, pieces);
@@ -89,13 +114,31 @@ export class WriteIntent {
       this.#active.add(region);
       this.#synced.delete(region);
     }
-    if (this.#isCovered(first, last)) return done(null);
-    for (let region = first; region <= last; region += 1) {
+  }
+
+  /** Calls back when a crash would leave these regions marked and active. That lasts until `unpin`, whatever the writer clears. */
+  pin(regions: RegionSet, done: Done): void {
+    this.#pinned = regions;
+    this.#store([...regions], done);
+  }
+
+  /** The checksums of the pinned regions are logged. */
+  unpin(): void {
+    this.#unvouched.addAll(this.#pinned.without(this.#active));
+    this.#pinned = new RegionSet();
+    // The writer of a busy disk sends another message soon.
+    const isDue = this.#unvouched.size > 0 && this.#active.size < minBusyRegions;
+    if (isDue && this.vouch !== null && this.#beingVouched === null) this.#awaitVouch(this.vouch);
+  }
+
+  #store(regions: readonly number[], done: Done): void {
+    for (const region of regions) {
       if (!this.#bitmap.isDurable(region)) this.#bitmap.change(region);
       if (this.#log.mayHave(region)) this.#log.revoke(region);
     }
     // The error may be that of a page which this write does not need.
-    this.#writer.commit((error) => done(error && this.#isCovered(first, last) ? null : error));
+    const isStored = (): boolean => regions.every((region) => this.#isCovered(region));
+    this.#writer.commit((error) => done(error && isStored() ? null : error));
   }
 
   /** Every component of the layout has these regions durably. A mark that stays does no harm, so nobody waits. */
@@ -120,7 +163,7 @@ export class WriteIntent {
     this.#synced.addAll(synced);
     this.#log.add(synced);
     const held = this.#activity.releaseAll();
-    const kept = this.#kept().map((regions) => regions.deleteAll(regions));
+    const kept = this.#kept().flatMap((set) => (set === this.#pinned ? [] : set.deleteAll(set)));
     for (const regions of [held, ...kept]) this.#release(regions);
     return new Promise((resolve) => this.#writeBack(resolve));
   }
@@ -138,21 +181,6 @@ export class WriteIntent {
 
   get isHolding(): boolean {
     return this.#activity.isHolding;
-  }
-
-  /** See `HeldHoles.isAllowed`. */
-  allowHoles(isAllowed: boolean): void {
-    const { holes } = this.#activity;
-    if (holes.isAllowed === isAllowed) return;
-    holes.isAllowed = isAllowed;
-    const released = holes.releaseAll();
-    if (released.size === 0) return;
-    this.#release(released);
-    this.#writeBack(() => {});
-  }
-
-  get holes(): Pick<HeldHoles, 'wroteFirst'> {
-    return this.#activity.holes;
   }
 
   /** Resolves when no page is being written, and none will be. */
@@ -196,16 +224,13 @@ export class WriteIntent {
     return masks;
   }
 
-  #isCovered(first: number, last: number): boolean {
-    for (let region = first; region <= last; region += 1) {
-      if (!this.#bitmap.isDurable(region) || this.#log.mayHave(region)) return false;
-    }
-    return true;
+  #isCovered(region: number): boolean {
+    return this.#bitmap.isDurable(region) && !this.#log.mayHave(region);
   }
 
   /** The regions that stay marked and active on the device. */
   #kept(): RegionSet[] {
-    const kept = [...this.#activity.all, this.#unvouched];
+    const kept = [...this.#activity.all, this.#unvouched, this.#pinned];
     return this.#beingVouched === null ? kept : [...kept, this.#beingVouched];
   }
 
@@ -222,11 +247,16 @@ export class WriteIntent {
   }
 
   /** Vouching takes several syncs, and a page for each 4 GiB that were written to. It frees hardly any mark while a busy
-   * guest writes to held regions. */
+   * guest writes to held regions, and costs a page for every few writes while it scatters them. */
   #mayPutOffVouch(): boolean {
-    if (this.#active.size < minBusyRegions || this.#vouchesPutOff >= maxVouchesPutOff) return false;
+    if (this.#active.size < minBusyRegions) return false;
     const freed = this.#activity.all.reduce((rest, held) => rest.without(held), this.#unvouched);
-    return freed.size < this.#unvouched.size / 8;
+    if (freed.size < this.#unvouched.size / 8)
+      return this.#vouchesPutOff < maxVouchesPutOff.whileHeld;
+    const isScattered = [...freed.pages(scattered.regionsPerPage)].length >= scattered.pages;
+    const isBounded =
+      this.#vouchesPutOff < maxVouchesPutOff.whileScattered && freed.size < maxUnvouched;
+    return this.isMirrored && isScattered && isBounded;
   }
 
   #awaitVouch(vouch: () => Promise<void>): void {
@@ -239,7 +269,7 @@ export class WriteIntent {
       if (this.#isClosed) return;
       this.#release(regions);
       this.#writeBack(() => {});
-      if (this.#unvouched.size > 0) this.#awaitVouch(vouch);
+      if (this.#unvouched.size > 0 && !this.#mayPutOffVouch()) this.#awaitVouch(vouch);
     };
     vouch().then(vouched, () => {
       this.#beingVouched = null;
@@ -275,3 +305,5 @@ export class WriteIntent {
     return entries;
   }
 }
+
+const regionAt = (offset: number): number => Math.floor(offset / limits.regionBytes);

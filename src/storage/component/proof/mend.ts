@@ -20,6 +20,7 @@ import { type ComponentFiles, loadIntent, withFiles } from '../files.ts';
 import { replaceHead } from '../head-file.ts';
 import { contentBytes, dataFileBytes, tablePages } from '../layout.ts';
 import { isProven, nextSlot, type ProvenMeta, proofOf } from '../meta.ts';
+import { examineRing } from '../ring/ring-format.ts';
 import { LoggedChanges } from '../table/logged-changes.ts';
 import { PlainTable } from '../table/plain-table.ts';
 import { enterDigests } from '../table/replay.ts';
@@ -44,7 +45,12 @@ export function mend(
 ): Promise<HoldfastError | null> {
   return withFiles(disk, id, async (files) => {
     const { meta } = files;
-    const { bitmap, log, damage } = await examine(disk, files);
+    const { bitmap, log, damage: elsewhere } = await examine(disk, files);
+    // An older header may name a ring that has been removed since.
+    const inRing = log?.isHeadOlder === true ? null : (await examineRing(disk, meta)).damage;
+    // Nothing tells which blocks the ring has lost.
+    if (inRing !== null && role === 'last') throw inRing;
+    const damage = elsewhere ?? inRing;
     if (damage === null) return null;
     const isAllowed = compareFences(fence, meta.fence) >= 0;
     if (!isAllowed || !isProven(meta) || log === null || log.reader.isForeign) throw damage;
@@ -79,7 +85,8 @@ export function mend(
       ...kept,
       fence,
       proof,
-      ...((hasLost || bitmap.isDamaged) && { incarnation: '' }),
+      ...(meta.ring && { ring: { start: meta.ring.start } }),
+      ...((hasLost || bitmap.isDamaged || inRing !== null) && { incarnation: '' }),
     };
     await replaceHead(disk, { meta: next, sequence }, intent, summary);
     return damage;

@@ -39,7 +39,8 @@ export async function takeAsIs(
     const summary = await computeTable(data, pages, sizeBytes);
     await writeTo(data, segmentOffset(meta, 0), new Uint8Array(2 * meta.log.segmentBytes));
     await syncFile(data);
-    await writeHead(disk, { ...meta, proof: proofOf(summary.root, 0) }, summary);
+    const ring = header?.ring && { ring: { start: header.ring.start } };
+    await writeHead(disk, { ...meta, ...ring, proof: proofOf(summary.root, 0) }, summary);
     return true;
   });
   return isTaken === true;

@@ -69,8 +69,17 @@ export class Keepalives {
 
   /** `cost`: the work that the device has done; 0 if the request failed. */
   ended(request: PendingRequest, cost: number): void {
-    const { disk, arrivedAtMs } = request;
     this.pending.remove(request);
+    this.completed(request.disk, request.arrivedAtMs, cost);
+  }
+
+  /** Call this when the device gets work that is no request, but that requests may wait for; the returned function when it is done. */
+  working(disk: LocalDisk): () => void {
+    const beganAtMs = this.clock.now();
+    return () => this.completed(disk, beganAtMs, minDelayedCost);
+  }
+
+  private completed(disk: LocalDisk, arrivedAtMs: number, cost: number): void {
     if (this.clock.now() - arrivedAtMs < this.timeoutMs * delayedPart) return;
     this.credit(disk, cost);
     this.untakenCosts.set(disk, (this.untakenCosts.get(disk) ?? 0) + cost);

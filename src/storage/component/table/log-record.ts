@@ -52,6 +52,11 @@ export interface LogRecord extends RecordFields {
 export const pageOf = (sections: Uint32Array, from = 0): number => sections[from] as number;
 export const digestIn = (sections: Uint32Array, from = 0): number => sections[from + 1] as number;
 export const wordsOf = (sections: Uint32Array, from = 0): number => sections[from + 2] as number;
+/** A copy of a section in memory may have a link in place of its digest. */
+export const linkIn = digestIn;
+export function linkSection(sections: Uint32Array, from: number, link: number): void {
+  sections[from + 1] = link;
+}
 
 /** The longest section has a run for every other entry. */
 const scratch = new Uint32Array(sectionHeaderWords + entriesPerPage + 1);

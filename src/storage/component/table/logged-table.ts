@@ -79,6 +79,10 @@ export class LoggedTable implements ChecksumTable {
     this.durable = { end: this.#meta.proof.end, version: this.#meta.proof.version };
   }
 
+  get end(): LogPosition {
+    return this.#end;
+  }
+
   get hasNews(): boolean {
     return this.#wantedVersion > this.#version;
   }

@@ -3,9 +3,8 @@
 
 import { inBlocks, limits } from '../../../model/limits.ts';
 import type { LocalDisk } from '../../../ports/disk.ts';
-import { promised } from '../../../ports/disk-calls.ts';
 import { bytesOf } from '../../block/entries.ts';
-import { type BlockReads, UnreadableError } from '../block-reads.ts';
+import { type BlockReads, readOrZeros } from '../block-reads.ts';
 import { contentBytes, ownerOf } from '../layout.ts';
 import type { LogPosition, Proof, ProvenMeta } from '../meta.ts';
 import {
@@ -40,22 +39,18 @@ export function segmentOffset({ sizeBytes, log }: LogPlace, generation: number):
   return contentBytes(sizeBytes) + (generation % 2) * log.segmentBytes;
 }
 
-/** A block that a working device cannot read counts as zeros. */
+/** `maxBytes`: of each. */
 export async function readSegments(
   reads: Pick<BlockReads, 'read'>,
   meta: LogPlace,
+  maxBytes = meta.log.segmentBytes,
 ): Promise<Segments> {
-  const words = new Uint32Array(meta.log.segmentBytes / 2);
-  const read = (offset: number, bytes: Uint8Array): Promise<void> =>
-    promised((done) => reads.read(offset, bytes, done, true)).catch(async (error: unknown) => {
-      if (!(error instanceof UnreadableError)) throw error;
-      if (bytes.length === limits.blockBytes) return void bytes.fill(0);
-      const half = inBlocks(bytes.length / 2);
-      await read(offset, bytes.subarray(0, half));
-      await read(offset + half, bytes.subarray(half));
-    });
-  await read(segmentOffset(meta, 0), bytesOf(words));
-  return [words.subarray(0, words.length / 2), words.subarray(words.length / 2)];
+  const read = async (generation: number): Promise<Uint32Array> => {
+    const words = new Uint32Array(Math.min(meta.log.segmentBytes, maxBytes) / 4);
+    await readOrZeros(reads, segmentOffset(meta, generation), bytesOf(words));
+    return words;
+  };
+  return Promise.all([read(0), read(1)]);
 }
 
 const isSamePosition = (a: LogPosition, b: LogPosition): boolean =>

@@ -9,6 +9,7 @@ import type { Worker } from './worker-pool.ts';
 
 interface Sources extends Pick<DiskOpenerOptions, 'presence' | 'ownLink'> {
   readonly members: () => readonly HostId[];
+  readonly floor: () => number;
 }
 
 export class HostsViews {
@@ -33,6 +34,7 @@ export class HostsViews {
       presumedDown: members.filter((host) => presence.isPresumedDown(host)),
       atOwnSite: members.filter((host) => presence.isAtOwnSite(host)),
       blackHoles: members.filter((host) => ownLink.isBlackHole(host)),
+      floor: this.#sources.floor(),
     };
     if (this.#last === null || !isEqual(this.#last, view)) this.invalidate();
     this.#last = view;

@@ -23,6 +23,7 @@ export interface WorkersOptions
     Pick<LockParts, 'peer' | 'directory' | 'holder' | 'members'>,
     Pick<DiskOpenerOptions, 'failingReplicas' | 'ownLink' | 'space' | 'presence'> {
   readonly devices: DevicePool;
+  readonly floor: () => number;
   readonly repairPriority: () => RepairPriority;
   readonly isRemoved: (host: HostId) => boolean;
 }

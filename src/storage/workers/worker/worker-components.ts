@@ -32,6 +32,8 @@ const isFirstRequest = (type: string): boolean =>
 export class WorkerComponents {
   /** See `WorkerUse`. */
   replicaCost = 0;
+  /** See `HostsView`. */
+  floor = 0;
   readonly #control: Calls<ControlProcedures>;
   readonly #setup: WorkerSetup;
   readonly #log: WorkerPorts['log'];
@@ -42,7 +44,7 @@ export class WorkerComponents {
   readonly #loans = new Map<Handle, BorrowedComponent>();
 
   constructor(ports: WorkerPorts, control: Calls<ControlProcedures>, setup: WorkerSetup) {
-    const { clock, log } = ports;
+    const { clock, log, probe } = ports;
     const { self, incarnation, count } = setup;
     const timeoutMs = setup.timings.componentTimeoutMs;
     const pool = new GrantedDevices(ports, control);
@@ -55,7 +57,15 @@ export class WorkerComponents {
     this.#devices = pool;
     this.#open = open;
     this.#scheduler = scheduler;
-    new ComponentServer({ self, log, pool, open, scheduler }).listen({
+    new ComponentServer({
+      self,
+      log,
+      pool,
+      open,
+      scheduler,
+      probe,
+      floor: () => this.floor,
+    }).listen({
       on: (type, handler) =>
         void this.#handlers.set(
           type,

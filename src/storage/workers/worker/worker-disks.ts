@@ -36,6 +36,7 @@ export class WorkerDisks {
     presumedDown: [],
     atOwnSite: [],
     blackHoles: [],
+    floor: 0,
   };
   repairPriority: RepairPriority = 'normal';
   readonly budget: RepairBudget;

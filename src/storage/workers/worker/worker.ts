@@ -51,6 +51,7 @@ function assemble(
       disks.budget.others = repair.others;
       disks.repairPriority = repair.priority;
       disks.hosts = hosts ?? disks.hosts;
+      components.floor = disks.hosts.floor;
       lanes.keepOnly(disks.hosts.connected);
       const devices = components.exchange(delayedCosts, repair);
       const use = {

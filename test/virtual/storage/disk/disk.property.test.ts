@@ -263,6 +263,25 @@ describe('a disk with several pieces in each region, under random faults', () =>
   });
 });
 
+describe('a disk whose small writes go through rings, under random faults', () => {
+  haveRegionsOf(16_384);
+
+  it.each<[string, Omit<Faults, 'steps'>]>([
+    ['one host at a time fails', { oneAtATime: true, alsoStops: true }],
+    ['anything fails', { oneAtATime: false, alsoStops: true }],
+    ['blocks rot', { oneAtATime: true, rot: 'one' }],
+    ['its tree changes', { oneAtATime: false, changesTree: true }],
+  ])('keeps its guarantees while %s', async (name, faults) => {
+    const make = (seed: number) => ({
+      seed: `rings ${name} ${seed}`,
+      copies: 2 + (seed % 2),
+      sizeBytes: 96 * 1024,
+      forcesRings: true,
+    });
+    expect(await survey(seeds, make, { ...faults, steps: 160 })).toEqual([]);
+  });
+});
+
 describe('a disk under random faults', () => {
   haveRegionsOf(4096);
 

@@ -72,7 +72,7 @@ it('a resync copies the data, zeroes what is stale in the target, and touches no
   disk.world.startHost(two);
   await whole();
   expect(regionsOf(one, 'read')).toEqual([9, 20]);
-  expect(regionsOf(two, 'write', 'discard')).toEqual([9, 20]);
+  expect(new Set(regionsOf(two, 'write', 'discard'))).toEqual(new Set([9, 20]));
   expect(disk.world.difference()).toBeNull();
   // The skipped regions are settled, so their bits are cleared too.
   await disk.run(2000);

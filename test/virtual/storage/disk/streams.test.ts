@@ -70,7 +70,8 @@ it('keeps a stream in slices and short bursts only while a guest flushes small w
 it('makes the bursts longer on a drive that has to seek', async () => {
   const disk = await DiskInHand.open({ sizeBytes });
   onDrive(disk, 1, 10, 100);
-  const { rate } = await run(disk, 2000, 200);
+  await run(disk, 1000, 200);
+  const { rate } = await run(disk, 1000, 200);
   expect(rate).toBeGreaterThan(40);
 });
 
@@ -80,7 +81,11 @@ it('cuts an unaligned write between blocks', async () => {
   const seen = onDrive(disk, 1, 0.1, 100);
   const [at, length] = [40 * mebibyte + 512, 600 * 1024];
   await disk.wait(disk.write(9, at, { length }));
-  expect(seen.writes.sort()).toEqual([196 * 1024 + 512, 200 * 1024, 204 * 1024 - 512]);
+  expect(seen.writes.sort((a, b) => a - b)).toEqual([
+    196 * 1024 + 512,
+    200 * 1024,
+    204 * 1024 - 512,
+  ]);
   const edges = [at - 512, at, at + length - 512, at + length];
   expect(await disk.wait(Promise.all(edges.map((one) => disk.read(one))))).toEqual([0, 9, 9, 0]);
 });

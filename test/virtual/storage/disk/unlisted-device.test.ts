@@ -32,6 +32,8 @@ const second: Device = {
 
 it('is no error that nobody handles', async () => {
   const store = createComponentStore({
+    floor: () => 0,
+    probe: { reached() {} },
     peer: { self: hostId('h1'), on() {} } as unknown as Peer,
     pool: {
       devices: [main, second],

@@ -35,8 +35,9 @@ export function withDamagedReplica(random: SeededRandom, plan: Plan): Plan {
   const victim = random.pick(cluster.hosts);
   const host = victim.name;
   const atMs = 300 + random.below(Math.max(1, (steps[0]?.atMs ?? 5000) - 300));
-  const [file, how] = [random.pick(['head', 'data', 'both'] as const), random.pick(voteDamages)];
+  const [other, how] = [random.pick(['head', 'data', 'both'] as const), random.pick(voteDamages)];
   const imageMs = random.below(atMs);
+  const file = plan.workload.forcesRings === true && random.chance(0.5) ? 'ring' : other;
   return extended(plan, [
     ...devicesOf(victim).map((on): Step => ({ atMs: imageMs, kind: 'imageDisk', ...on })),
     { atMs, kind: 'damageReplica', host, file, how },
