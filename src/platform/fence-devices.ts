@@ -1,11 +1,15 @@
 // Runs Debian's fence agents. An agent reads its options from its standard input, so no argument has the password.
 
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { type FenceAgent, fenceAgentProblem, fenceTimings } from '../model/ha/fence-agent.ts';
-import { printable } from '../model/text/printable.ts';
 import type { FenceDevices } from '../ports/fence-devices.ts';
+import { complaintOf, lacksPowerState } from './fence-complaints.ts';
+import { machineBundles } from './http/trust-store.ts';
 import { runTool, type ToolError } from './tool.ts';
 
-const maxComplaintLength = 300;
+type Power = 'on' | 'off';
 
 export const fenceDevices: FenceDevices = {
   power: (agent) => run(agent, 'status'),
@@ -19,17 +23,38 @@ async function run(
   agent: FenceAgent,
   action: 'status' | 'off',
   signal?: AbortSignal,
-): Promise<'on' | 'off'> {
+): Promise<Power> {
   // The setting may come from a file or from another release.
   const problem = fenceAgentProblem(agent);
   if (problem !== null) throw new Error(problem);
+  const endsAtMs = performance.now() + fenceTimings.runMs[action];
+  const { power, said } = await runAgent(agent, action, fenceTimings.runMs[action], signal);
+  if (power !== null) return power;
+  const { systems_uri: uri, ...options } = agent.options;
+  const leftMs = Math.floor(endsAtMs - performance.now());
+  // The agent says the same for a wrong password and a wrong URI. Without the URI it finds a machine by itself.
+  if (uri !== undefined && lacksPowerState(said) && leftMs > 0) {
+    const other = await runAgent({ ...agent, options }, 'status', leftMs, signal);
+    if (other.power !== null)
+      throw new Error(`${agent.address} has no machine at ${uri}, so check the option systems_uri`);
+  }
+  throw new Error(complaintOf(agent, said));
+}
+
+async function runAgent(
+  agent: FenceAgent,
+  action: 'status' | 'off',
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<{ readonly power: Power | null; readonly said: string }> {
   const { options, env } = loginOf(agent);
+  await using trust = await trustOf(agent);
   // The agent strips one pair of quotes, and would otherwise strip a value's own quotes and spaces.
   const lines = Object.entries({ ...options, action }).map(([name, it]) => `${name}="${it}"\n`);
   const { stdout, said } = await runTool(agent.agent, [], {
     input: lines.join(''),
-    env: { ...env, PYTHONWARNINGS: 'ignore' },
-    timeoutMs: fenceTimings.runMs[action],
+    env: { ...env, ...trust.env, PYTHONWARNINGS: 'ignore' },
+    timeoutMs,
     ...(signal && { signal }),
     // fence_redfish waits for its controller without a limit, and would then switch off a host that is back.
     endsWithCaller: true,
@@ -39,8 +64,7 @@ async function run(
     (error: ToolError) => error,
   );
   const state = /^(?:Status:|Success: (?:Already|Powered)) (ON|OFF)$/m.exec(stdout)?.[1];
-  if (state !== undefined) return state === 'ON' ? 'on' : 'off';
-  throw new Error(`${agent.agent} failed: ${complaintOf(said, agent.password)}`);
+  return { power: state === undefined ? null : state === 'ON' ? 'on' : 'off', said };
 }
 
 function loginOf({ agent, address, username, password, options }: FenceAgent) {
@@ -56,19 +80,14 @@ function loginOf({ agent, address, username, password, options }: FenceAgent) {
   };
 }
 
-/** Without the log's dates and Python's addresses, so that the same fault has the same words. */
-function complaintOf(said: string, password: string): string {
-  const lines = said
-    .replaceAll(password, '[password]')
-    .split('; ')
-    .map((line) =>
-      line.replace(/^[\d-]+ [\d:,]+ \w+: (Failed: )?|<[\w.]+ object at \w+>[:,] /g, ''),
-    )
-    .filter((line) => line.trim() !== '' && !line.startsWith("Please use '-h'"));
-  const last = printable(lines.at(-1) ?? '').slice(0, maxComplaintLength);
-  // fence_redfish ignores the status of a reply, and then misses a key in its body.
-  const isRefusal = /^(KeyError|Unable to get PowerState)/.test(last);
-  return isRefusal
-    ? `the controller refuses, so check the user name and the password (${last})`
-    : last;
+/** Python's `requests` takes its CAs from one file. */
+async function trustOf({ agent, options }: FenceAgent) {
+  const bundles = agent === 'fence_redfish' && !options['ssl_insecure'] ? machineBundles() : [];
+  // The system's bundle is its default.
+  if (bundles.length < 2) return { env: {}, [Symbol.asyncDispose]: async () => {} };
+  const folder = await mkdtempDisposable(join(tmpdir(), 'holdfast-fence-'));
+  const file = join(folder.path, 'ca.pem');
+  await writeFile(file, bundles.join('\n'), 'latin1');
+  const remove = () => folder.remove().catch(() => {});
+  return { env: { REQUESTS_CA_BUNDLE: file }, [Symbol.asyncDispose]: remove };
 }

@@ -15,6 +15,8 @@ export interface RedfishOptions {
   readonly forceOff: () => unknown;
   /** It listens there, and not on loopback. */
   readonly socketPath?: string;
+  /** Whether the service root needs no login. Default: true. */
+  readonly hasOpenRoot?: boolean;
 }
 
 const system = '/redfish/v1/Systems/1';
@@ -22,9 +24,10 @@ const reset = `${system}/Actions/ComputerSystem.Reset`;
 
 /** `resets` has the type of each reset that it was asked for. */
 export async function redfishMock(options: RedfishOptions) {
-  const { username, password, isOn, forceOff, socketPath } = options;
+  const { username, password, isOn, forceOff, socketPath, hasOpenRoot = true } = options;
   const { key, request: signing } = await createHostRequest('bmc');
-  const cert = await signHost(await createAuthority('bmc'), signing, 'bmc');
+  const authority = await createAuthority('bmc-ca');
+  const cert = await signHost(authority, signing, 'bmc');
   const resets: string[] = [];
   const resources = (): Record<string, object> => ({
     '/redfish/v1': { Systems: { '@odata.id': '/redfish/v1/Systems' } },
@@ -38,9 +41,8 @@ export async function redfishMock(options: RedfishOptions) {
     const reply = (status: number, body: object = {}) =>
       void response.writeHead(status).end(JSON.stringify(body));
     const { url = '', method, headers } = request;
-    // The service root needs no login.
     if (
-      url !== '/redfish/v1' &&
+      !(hasOpenRoot && url === '/redfish/v1') &&
       headers.authorization !== `Basic ${btoa(`${username}:${password}`)}`
     )
       return reply(401, { error: { code: 'Base.1.0.NoValidSession' } });
@@ -55,5 +57,5 @@ export async function redfishMock(options: RedfishOptions) {
   server.listen(socketPath ? { path: socketPath } : { host: '127.0.0.1', port: 0 });
   await once(server, 'listening');
   const close = (): void => server.close().closeAllConnections();
-  return { port: (server.address() as AddressInfo).port, resets, close };
+  return { port: (server.address() as AddressInfo).port, ca: authority.certificate, resets, close };
 }

@@ -30,7 +30,8 @@ function read(path: string | undefined): string[] {
 /** Loading TLS with this module would take a tenth of the time of a local command. */
 const tls = () => process.getBuiltinModule('node:tls');
 
-function machineBundles(): string[] {
+/** In PEM. The system's comes first. */
+export function machineBundles(): string[] {
   const [system = tls().rootCertificates.join('\n')] = systemBundles.flatMap(read);
   const added = [process.env.SSL_CERT_FILE, process.env.NODE_EXTRA_CA_CERTS].flatMap(read);
   return [...new Set([system, ...added])];

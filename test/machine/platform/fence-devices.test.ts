@@ -27,10 +27,11 @@ function commandLines(): string {
 }
 
 /** Its power goes off only at the second look after the order, as a real machine's takes a moment. */
-async function controller() {
+async function controller(more: { hasOpenRoot?: boolean } = {}) {
   const seen = { looksLeft: Infinity, commandLines: '' };
   const mock = await redfishMock({
     ...login,
+    ...more,
     isOn: () => (seen.looksLeft -= 1) > 0,
     forceOff: () => Object.assign(seen, { looksLeft: 2, commandLines: commandLines() }),
   });
@@ -57,14 +58,37 @@ it('reads the power without a reset, and confirms "off" only once it is so', asy
 it('takes no failure for "off"', async () => {
   const { mock, agent } = await controller();
   const wrongPassword = fenceDevices.switchOff({ ...agent, password: 'wrong' });
-  await expect(wrongPassword).rejects.toThrow(/fence_redfish failed: .*user name and the password/);
+  await expect(wrongPassword).rejects.toThrow('127.0.0.1 refuses the login');
   const verifying = { ...agent, options: { ipport: agent.options.ipport } };
-  await expect(fenceDevices.switchOff(verifying)).rejects.toThrow(/certificate verify failed/);
+  await expect(fenceDevices.switchOff(verifying)).rejects.toThrow(
+    'a certificate that this host does not trust',
+  );
   expect(mock.resets).toEqual([]);
   mock.close();
   const closed = await fenceDevices.switchOff(agent).catch(String);
-  expect(closed).toMatch(/Connection refused/);
-  expect(closed).not.toMatch(/object at|\d\d:\d\d:\d\d/);
+  expect(closed).toBe('Error: 127.0.0.1 does not answer: it refuses the connection');
+});
+
+it('tells a wrong password from a wrong URI', async () => {
+  const { agent } = await controller({ hasOpenRoot: false });
+  const power = (password: string, options = {}) =>
+    fenceDevices.power({ ...agent, password, options: { ...agent.options, ...options } });
+  const options = { systems_uri: '/redfish/v1/Systems/2' };
+  await expect(power('wrong')).rejects.toThrow('refuses the login');
+  await expect(power('wrong', options)).rejects.toThrow('refuses the login');
+  await expect(power(agent.password, options)).rejects.toThrow(/has no machine.*systems_uri$/);
+  await expect(power(agent.password, { redfish_uri: '/v2' })).rejects.toThrow('redfish_uri');
+});
+
+it.each(['SSL_CERT_FILE', 'NODE_EXTRA_CA_CERTS'])('trusts the CAs in %s', async (name) => {
+  const { mock, agent } = await controller();
+  const file = join(testFolder(), 'ca.pem');
+  writeFileSync(file, mock.ca);
+  vi.stubEnv(name, file);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const verifying = { ...agent, options: { ipport: agent.options.ipport } };
+  // The chain is accepted, and only then is the name compared.
+  await expect(fenceDevices.power(verifying)).rejects.toThrow('a certificate for another name');
 });
 
 it.each(['aborts', 'dies'])(
