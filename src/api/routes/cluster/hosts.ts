@@ -117,6 +117,7 @@ export const hostRoutes = {
     details:
       'Its VMs with disks at paths can then start on other hosts. If the host is only cut off, late writes of its guests can damage those disks. A host that answers is refused.',
     operationId: 'confirmHostOff',
+    auditAs: 'confirm that a host is off',
     reply: HostOffSchema,
   },
   'DELETE /v1/hosts/:host': {

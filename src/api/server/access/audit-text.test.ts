@@ -29,6 +29,11 @@ it.each<[RouteKey, Partial<AuditedRequest>, string]>([
     { fields: { host: 'h1', address: '1-1' } },
     'added a PCI or USB device to pool pool1 (host: h1, address: 1-1)',
   ],
+  [
+    'POST /v1/hosts/:host/confirm-off',
+    { result: 'conflict' },
+    'failed to confirm that host h2 is off: conflict',
+  ],
   ['POST /v1/tasks/:id/cancel', {}, 'cancelled task id1'],
   ['PUT /v1/hosts/:host/maintenance', { fields: { on: false } }, 'took host h2 out of maintenance'],
   [
