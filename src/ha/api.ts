@@ -81,6 +81,8 @@ export interface Waiting {
   readonly text: string;
   /** The host of another HA partition that keeps renewing its lock. */
   readonly runsOn?: HostId;
+  /** It waits for a proof that its former guest cannot write to its disks at paths any more. */
+  readonly awaitsFence?: boolean;
 }
 
 /** The state of a VM's failover on the master. */

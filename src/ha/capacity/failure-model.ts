@@ -99,6 +99,7 @@ export class FailureModel {
     for (const one of displaced) {
       gone.add(one.vm);
       if (!one.isProtected && !lost.has(one)) lose(one, 'unprotected', 'HA is disabled for it');
+      if (one.lacksDisk && !lost.has(one)) lose(one, 'storage', one.lacksDisk);
     }
     const survivors = this.snapshot.targets.filter(({ host }) => !failed.has(host));
     const targets = lessMemory(survivors, killed);

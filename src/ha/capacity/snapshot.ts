@@ -34,6 +34,7 @@ import type {
   VmView,
 } from '../../storage/api/storage.ts';
 import type { HaHostView, RunningVm } from '../api.ts';
+import type { FenceAgents } from '../fence-agents/fence-agents.ts';
 import {
   lessMemory,
   lessWishes,
@@ -55,6 +56,8 @@ export interface SnapshotVm extends MissingVm {
   readonly endsAtDeadline?: true;
   /** Why its restart would wait for an admin if its host failed. */
   readonly needsAdmin?: string;
+  /** Why no other host is expected to have one of its disks at paths. */
+  readonly lacksDisk?: string;
   readonly migratingTo?: HostId | undefined;
   /** HA keeps it running. Without a host, it waits for its restart. */
   readonly isProtected: boolean;
@@ -77,13 +80,13 @@ export interface SnapshotSource {
   readonly targets: readonly Target[];
   readonly sites?: HostSites;
   /** Absent: what a restart would need of an admin is left out. */
-  readonly hasFenceAgent?: (host: HostId) => boolean;
+  readonly fenceAgents?: Pick<FenceAgents, 'has' | 'works'>;
   /** Starts that are under way, with their hosts. They count as running. */
   readonly starts?: ReadonlyMap<VmId, HostId>;
 }
 
 export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
-  const { storage, hosts, starts, sites = noSites } = source;
+  const { storage, hosts, starts, fenceAgents, sites = noSites } = source;
   const members = new Set<string>(hosts.map(({ host }) => host));
   const cluster = {
     has: (host: string) => members.has(host),
@@ -112,15 +115,17 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
     if (report === undefined) unlisted.push([host, used]);
     const isImmovable = asksForDevices(report?.row ?? view.spec);
     if (report === undefined && isImmovable) append(wishing, host, view.spec);
-    const lacksAgent = host !== null && source.hasFenceAgent?.(host) === false;
-    const unlocked = lacksAgent && diskWithoutLock(storage, vm, view.spec, host);
+    const unlocked = host && fenceAgents && diskWithoutLock(storage, vm, view.spec, host);
+    const lacksAgent = unlocked && !fenceAgents.works(host);
+    const lacksDisk = report?.row.pathProblem ?? report?.row.unsharedPath;
     vms.push({
       vm,
       host,
       used,
       ...(isImmovable && { isImmovable }),
       ...(report?.row.endsAtDeadline && { endsAtDeadline: true }),
-      ...(unlocked && { needsAdmin: needsAdminText(unlocked, host) }),
+      ...(lacksAgent && { needsAdmin: needsAdminText(unlocked, host, fenceAgents.has(host)) }),
+      ...(lacksDisk !== undefined && { lacksDisk }),
       migratingTo: report?.row.migratingTo,
       isProtected,
       dataHosts: view.dataHosts,

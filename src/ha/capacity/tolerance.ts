@@ -26,10 +26,10 @@ export function* toleranceOf(model: FailureModel): Work<Tolerance> {
     const hostFailures = Math.max(0, snapshot.targets.length - 1);
     return { hostFailures, isExact: true, isIdle: true, limit: 'no protected VM is running' };
   }
-  const manual = snapshot.vms.find(({ isProtected, needsAdmin }) => isProtected && needsAdmin);
-  if (manual?.host && manual.needsAdmin) {
-    const limit = problemText([manual.host], [{ name: manual.name, text: manual.needsAdmin }]);
-    return { hostFailures: 0, isExact: true, limit };
+  for (const { isProtected, host, name, lacksDisk, needsAdmin } of snapshot.vms) {
+    const text = lacksDisk ?? needsAdmin;
+    if (isProtected && host !== null && text !== undefined)
+      return { hostFailures: 0, isExact: true, limit: problemText([host], [{ name, text }]) };
   }
   const { vm, quorum } = weakest;
   for (let count = 1; count <= quorum.spare; count += 1) {

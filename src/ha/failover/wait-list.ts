@@ -40,7 +40,9 @@ export class WaitList {
       if (stage.name !== 'waiting') return [];
       const { wait } = stage;
       const { reason, text } = wait;
-      return [{ vm, name, reason, text, ...('runsOn' in wait && { runsOn: wait.runsOn }) }];
+      const where = 'runsOn' in wait && { runsOn: wait.runsOn };
+      const proof = 'writersSinceMs' in wait && { awaitsFence: true };
+      return [{ vm, name, reason, text, ...where, ...proof }];
     });
   }
 

@@ -7,7 +7,7 @@ import { Mutex } from '../../model/primitives/mutex.ts';
 import type { CheckResult } from './messages.ts';
 import type { FenceOptions } from './options.ts';
 
-export type Finding = Pick<FenceFault, 'text' | 'isOtherMachine'>;
+export type Finding = Omit<FenceFault, 'host' | 'setting'>;
 
 export const otherMachine = (host: HostId): Finding => ({
   text: `It reports that the power is off while ${host} is up, so it controls another machine`,
@@ -63,7 +63,7 @@ export class AgentChecks {
     } catch (error) {
       finding = { text: asHoldfastError(error, 'unreachable').message };
     }
-    await this.record(host, agent, finding);
+    await this.#record(host, agent, finding);
     return { power, problem: this.#own(host)?.text ?? null };
   }
 
@@ -73,13 +73,27 @@ export class AgentChecks {
     return network.askOnAll(host, 'fence.ping', null, timings.failAfterMs).catch(() => false);
   }
 
-  /** That an agent controls another machine stands until the agent is set again. */
-  record(host: HostId, agent: FenceAgent, finding: Finding | null): Promise<void> {
+  /** Records how an attempt to switch the host off has ended. */
+  async recordAttempt(host: HostId, agent: FenceAgent, finding: Finding | null): Promise<void> {
+    if (finding === null || finding.isOtherMachine) return this.#record(host, agent, finding, true);
+    const cannotSwitch =
+      this.#own(host)?.cannotSwitch !== true &&
+      (await this.#options.devices.power(agent).catch(() => null)) === 'on';
+    const text = `It reads the power state, but has failed to switch ${host} off: ${finding.text}`;
+    const found = cannotSwitch ? ({ text, cannotSwitch } as const) : finding;
+    return this.#record(host, agent, { ...found, wasSwitchingOff: true });
+  }
+
+  /** `hasSwitched`: the agent has just confirmed an order to switch off. */
+  #record(host: HostId, agent: FenceAgent, finding: Finding | null, hasSwitched = false) {
     const { self, settings } = this.#options;
     return this.#recording.run(async () => {
       const before = this.#own(host);
       if (settings.get('fenceAgent', host)?.id !== agent.id) return;
-      if (before?.isOtherMachine || before?.text === finding?.text) return;
+      if (before?.isOtherMachine) return;
+      if (before?.cannotSwitch && !hasSwitched && !finding?.isOtherMachine) return;
+      const isFirstAttempt = finding?.wasSwitchingOff && !before?.wasSwitchingOff;
+      if (before?.text === finding?.text && !isFirstAttempt) return;
       const faults = (settings.get('fenceFaults', self)?.faults ?? []).filter(
         (one) => one.host !== host && settings.get('fenceAgent', one.host)?.id === one.setting,
       );

@@ -2,7 +2,7 @@
 // See docs/internals/protocols/fence-agents.md.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { FenceAgent } from '../../model/ha/fence-agent.ts';
+import { type FenceAgent, type FenceFault, isLasting } from '../../model/ha/fence-agent.ts';
 import type { HostId } from '../../model/ids.ts';
 import { Agreement } from './agreement.ts';
 import { AgentChecks, type Finding, otherMachine } from './checks.ts';
@@ -29,16 +29,33 @@ export class FenceAgents {
     return this.#options.settings.get('fenceAgent', host) !== null;
   }
 
+  /** Whether a prediction may count on the host's agent. HA still tries one that has failed. */
+  works(host: HostId): boolean {
+    return this.has(host) && this.problemOf(host) === null;
+  }
+
+  /** The fault that tells most about the host's agent. */
+  faultOf(host: HostId): (FenceFault & { readonly by: HostId }) | undefined {
+    // A host that is down cannot withdraw its report.
+    const faults = this.checks
+      .faultsOf(host)
+      .filter((it) => isLasting(it) || this.#options.isHeard(it.by));
+    return (
+      faults.find((it) => it.isOtherMachine) ??
+      faults.find(isLasting) ??
+      faults.find((it) => it.wasSwitchingOff) ??
+      faults[0]
+    );
+  }
+
   /** Why the host's agent is not expected to work, as a sentence without its full stop. Null if nothing is known, or
    * the host has no agent. */
   problemOf(host: HostId): string | null {
-    const { members, isHeard } = this.#options;
+    const { members } = this.#options;
     if (!this.has(host)) return null;
     if (members().length < 3)
       return `The fence agent of ${host} is never used, since the other hosts are no majority`;
-    const faults = this.checks.faultsOf(host);
-    // A host that is down cannot withdraw its report.
-    const fault = faults.find((it) => it.isOtherMachine) ?? faults.find(({ by }) => isHeard(by));
+    const fault = this.faultOf(host);
     if (fault === undefined) return null;
     return `The fence agent of ${host} does not work from ${fault.by}. ${fault.text}`;
   }
@@ -94,7 +111,7 @@ export class FenceAgents {
     } finally {
       timer.cancel();
     }
-    this.checks.record(host, agent, finding).catch(() => {}); // the next check records it again
+    this.checks.recordAttempt(host, agent, finding).catch(() => {}); // the next attempt records it again
     return finding;
   }
 

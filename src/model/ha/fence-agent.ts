@@ -60,7 +60,15 @@ export type FenceFault = {
   readonly text: string;
   /** The agent has reported "off" while the host was up, so its "off" proves nothing. */
   readonly isOtherMachine?: true;
+  /** It was found in an attempt to switch the host off. */
+  readonly wasSwitchingOff?: true;
+  /** The agent reads the power state but has not switched it, so no check can show that this is over. */
+  readonly cannotSwitch?: true;
 };
+
+/** Whether the fault stands until the agent is set again, whatever a check finds. */
+export const isLasting = (fault: FenceFault): boolean =>
+  fault.isOtherMachine === true || fault.cannotSwitch === true;
 
 export const fenceTimings = {
   /** For how long most hosts must agree that a host is silent. Hosts return from a network outage some seconds apart. */

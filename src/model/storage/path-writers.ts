@@ -89,13 +89,14 @@ export function confirmOffHint([writer]: readonly PathWriter[]): Hint {
 }
 
 /** Why no proof would come by itself if the host failed, as a clause. */
-export function needsAdminText({ name }: PathDisk, host: string): string {
-  return `its guest has no NFS 4 lock on ${name}, and ${host} has no fence agent`;
+export function needsAdminText({ name }: PathDisk, host: string, hasAgent: boolean): string {
+  const lack = hasAgent ? `the fence agent of ${host} does not work` : `${host} has no fence agent`;
+  return `its guest has no NFS 4 lock on ${name}, and ${lack}`;
 }
 
 export function fenceRemedies(vm: string, disk: string, host: string): Advice[] {
   return [
-    run(`Give ${host} a fence agent`, 'PUT /v1/hosts/:host/fence-agent', { host }),
+    run(`Give ${host} a fence agent that works`, 'PUT /v1/hosts/:host/fence-agent', { host }),
     run('If the disk is on NFS 4, a reboot takes its lock', 'POST /v1/vms/:vm/reboot', { vm }),
     byCommand('Or accept that late writes can damage it', `disk set ${vm}/${disk} --unfenced yes`),
   ];

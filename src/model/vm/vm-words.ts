@@ -91,7 +91,8 @@ export function safetyWord(vm: Vm): VmWord {
   if (protection.error !== undefined) return ['HA gave up', 'danger'];
   if (isDown(vm) && protection.status === 'protected') return ['awaits restart', 'danger'];
   if (isDown(vm) && !spec.protected) return ['unprotected', 'neutral'];
-  if (cause === 'no-host') return ['no failover', 'danger'];
+  const lacksDisk = vm.faults?.some(({ kind }) => kind === 'path-unshared' || kind === 'path-lost');
+  if (cause === 'no-host' || (lacksDisk && spec.protected)) return ['no failover', 'danger'];
   if (cause === 'disarmed') return ['HA disarmed', 'warning'];
   if (cause === 'fence') return ['manual failover', 'warning'];
   if (cause === 'contested') return ['may lack room', 'warning'];

@@ -289,6 +289,10 @@ export const ClusterStatusSchema = closed({
     ),
     text: text('The same as a sentence.'),
     runsOn: VmInfoSchema.properties.runsOn,
+    awaitsFence: optional(
+      Type.Boolean(),
+      'It waits for a proof that its former guest cannot write to its disks at paths any more.',
+    ),
     isPaused: optional(
       Type.Boolean(),
       'In the status of the cluster: its guest is paused, and may still go on.',

@@ -31,7 +31,7 @@ const Host = closed({
   isDraining: boolean('It is in maintenance or is shutting down.'),
   capacity: field(Size, 'What it has for guests; 0 if that is unknown.'),
   accelerator: textOrNull('Such as `kvm`.'),
-  hasFenceAgent: optional(Type.Literal(true), 'It has a fence agent.'),
+  hasFenceAgent: optional(Type.Literal(true), 'It has a fence agent without a known problem.'),
   poolDevices: Type.Optional(
     field(
       Type.Record(Type.String(), Type.Number()),

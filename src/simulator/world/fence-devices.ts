@@ -23,6 +23,7 @@ export function virtualFenceDevices(world: Surroundings, process: Process): Fenc
       const machine = await reach(agent);
       if (machine.controllerDelayMs > 0) await pause(process, machine.controllerDelayMs);
       signal?.throwIfAborted();
+      if (machine.isControllerReadOnly) throw new Error(`${agent.address} has left the power on`);
       if (machine.isPowered) world.tell(`${machine.name} is switched off by its fence agent`);
       machine.cutPower();
       await pause(process, requestMs);

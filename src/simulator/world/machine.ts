@@ -190,6 +190,8 @@ export class Machine {
   isPowered = false;
   /** Whether its management controller answers fence agents. */
   isControllerUp = true;
+  /** Its account may not switch the power. */
+  isControllerReadOnly = false;
   /** How much longer that controller takes before it accepts an order. */
   controllerDelayMs = 0;
   boots = 0;

@@ -105,7 +105,7 @@ function hostsOf({ ha, storage, timings, isWitness, fenceAgents }: VmContext): M
       capacity: { cpus, memoryBytes: totalBytes(roomOf(view)) },
       accelerator: view.offer?.accelerator ?? null,
       ...(poolDevices && { poolDevices }),
-      ...(fenceAgents.has(host) && { hasFenceAgent: true }),
+      ...(fenceAgents.works(host) && { hasFenceAgent: true }),
     };
   });
 }
@@ -149,7 +149,8 @@ function vmOf(
     nextSize: { cpus: one.cpus, memoryBytes: one.memoryBytes },
     rules: rulesOf(one),
     unsuitableHosts: targets.flatMap((target) => {
-      const lacks = unmetRequirement(requires, target.offer);
+      const lacksDisk = one.lacksDisk !== undefined && target.host !== host;
+      const lacks = lacksDisk ? 'its disk at a path' : unmetRequirement(requires, target.offer);
       return lacks === null ? [] : { host: target.host, lacks };
     }),
     ...(networks.length > 0 && { networks }),

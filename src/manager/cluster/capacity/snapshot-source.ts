@@ -8,13 +8,12 @@ export function snapshotSource(
   { storage, ha, hostSites, fenceAgents }: HostContext,
   starts: ReadonlyMap<VmId, HostId> = new Map(),
 ): SnapshotSource {
-  const hasFenceAgent = (host: HostId) => fenceAgents.has(host);
   return {
     storage,
     hosts: ha.hosts(),
     targets: ha.targets(),
     sites: hostSites(),
     starts,
-    hasFenceAgent,
+    fenceAgents,
   };
 }

@@ -150,7 +150,8 @@ const lacks: Readonly<Record<Exclude<Loss, 'unprotected'>, string>> = {
   cpus: 'no other host has enough CPUs for it',
   rules: 'its rules or its hardware allow no other host',
   storage: 'no other host can use its Ceph storage',
-  fence: 'it waits until an admin states that the host is off, because the host has no fence agent',
+  fence:
+    'it waits until an admin states that the host is off, because the host has no fence agent that works',
 };
 
 function lackOf({ host, liveRestore }: VmInfo, loss: keyof typeof lacks): string {

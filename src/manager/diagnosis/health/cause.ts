@@ -90,7 +90,8 @@ export function vmsSentence(
   return [`${counted(vms.length, 'VM')} ${verbs[1]}${rest}: ${namesText(names, maxNamed)}.`];
 }
 
-const awaited: Readonly<Record<Wait['reason'], string>> = {
+const awaited: Readonly<Record<Wait['reason'] | 'fence', string>> = {
+  fence: 'for a proof that no former guest can still write',
   storage: 'for disks that are out of reach',
   capacity: 'for a host with room',
   lock: 'for a restart, which follows within seconds',
@@ -140,7 +141,7 @@ export function stoppedVms(now: ClusterFacts, all: readonly WarningReply[]) {
       vmsSentence(
         down.filter(
           (it) =>
-            it.reason === reason &&
+            (it.awaitsFence ? 'fence' : it.reason) === reason &&
             (now.vms.get(it.vm)?.power === 'paused') === (state === 'paused'),
         ),
         [`is ${state} and waits`, `are ${state} and wait`],

@@ -2,6 +2,7 @@
 
 import { action, advise } from '../../../model/facts/action.ts';
 import { hostSubject } from '../../../model/facts/subject.ts';
+import { isLasting } from '../../../model/ha/fence-agent.ts';
 import { type Warning, warning } from '../../../model/warnings.ts';
 import type { HostContext } from '../../context/host.ts';
 import type { HostInfo } from '../../replies.ts';
@@ -15,7 +16,12 @@ export function fenceAgentWarnings(
     if (problem === null) return [];
     const effect = `If ${host} falls silent, the VMs that need the agent wait for an admin`;
     const test = action('POST /v1/hosts/:host/fence-agent/test', { host });
-    const fix = advise`Correct that, and then run ${test}.`;
+    const set = action('PUT /v1/hosts/:host/fence-agent', { host });
+    const fault = fenceAgents.faultOf(host);
+    const fix =
+      fault && isLasting(fault)
+        ? advise`Correct that, and then set the agent again: ${set}.`
+        : advise`Correct that, and then run ${test}.`;
     return warning('fence-agent-failing', [problem, effect], fix, hostSubject(host));
   });
 }
