@@ -187,7 +187,11 @@ class QemuDriver implements GuestDriver {
   }
 
   async pathIdentity(path: string): Promise<PathIdentity | null> {
-    return (await this.pathProblem(path)) === null ? pathIdentity(path, this.#clock) : null;
+    if ((await this.pathProblem(path)) !== null) return null;
+    const identity = await pathIdentity(path, this.#clock);
+    // The path may have gone since it was probed.
+    if (identity === null) this.#paths.forget(path);
+    return identity;
   }
 
   async bootProblem(boot: GuestLaunch['boot']): Promise<string | null> {

@@ -3,7 +3,14 @@
 
 import { readdir, readFile, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { madeUpPrefix, type PathIdentity, partitionId } from '../model/vm/path-identity.ts';
+import {
+  isStableName,
+  kernelNamePrefix,
+  machineDeviceId,
+  madeUpPrefix,
+  type PathIdentity,
+  partitionId,
+} from '../model/vm/path-identity.ts';
 import { runTool } from '../platform/tool.ts';
 import type { Clock } from '../ports/clock.ts';
 import { isAnswered } from './path-kind.ts';
@@ -57,15 +64,16 @@ async function factsOf(path: string): Promise<PathFacts> {
   return { realPath, inode, birth, device, fsid, mount };
 }
 
-/** `root` has the folders /etc, /proc and /sys. */
+/** `root` has the folders /etc, /proc, /run and /sys. */
 export async function identityOf(path: string, facts: PathFacts, root = ''): Promise<PathIdentity> {
   const { realPath, inode, birth, device, fsid, mount } = facts;
   // Hosts that were cloned from one image may have the same machine id.
   const machineIds = ['etc/machine-id', 'sys/class/dmi/id/product_uuid'];
   const machine = (await Promise.all(machineIds.map((it) => textIn(`${root}/${it}`)))).join('/');
   if (device !== '0:0') {
-    const id = await deviceId(await realpath(`${root}/sys/dev/block/${device}`));
-    return [id ?? `${madeUpPrefix}${machine}:${path}`];
+    const ids = await deviceIds(await realpath(`${root}/sys/dev/block/${device}`), machine, root);
+    if (ids.length > 0) return ids;
+    return [machineDeviceId(machine, isStableName(path) ? path : `${kernelNamePrefix}${path}`)];
   }
   const { fstype, source, options } = mount;
   if (localType.test(fstype)) {
@@ -91,21 +99,46 @@ async function nfsVolume(device: string, root: string): Promise<string | null> {
   return fsid?.split(':').some((half) => half.length > 4) ? fsid : null;
 }
 
-/** The WWID of a LUN, or the UUID of a logical volume. `folder` is the device's in /sys. */
-async function deviceId(folder: string): Promise<string | null> {
-  const mapped = await textIn(`${folder}/dm/uuid`);
+/** The ids of the device whose folder in /sys this is; none if nothing tells it from another. */
+async function deviceIds(folder: string, machine: string, root: string): Promise<PathIdentity> {
+  const text = (name: string) => textIn(`${folder}/${name}`);
+  const mapped = await text('dm/uuid');
   const [, mappedPartition] = /^part(\d+)-/.exec(mapped) ?? [];
-  const partition = mappedPartition ?? (await textIn(`${folder}/partition`));
+  const partition = mappedPartition ?? (await text('partition'));
   if (partition !== '' || mapped.startsWith('mpath-')) {
     const below = mapped === '' ? dirname(folder) : await firstSlave(folder);
-    const id = below && (await deviceId(below));
-    return id && partition !== '' ? partitionId(id, partition) : id;
+    const ids = below === null ? [] : await deviceIds(below, machine, root);
+    return partition === '' ? ids : ids.map((id) => partitionId(id, partition));
   }
-  if (mapped !== '') return `dm:${mapped}`;
-  const wwid = (await textIn(`${folder}/wwid`)) || (await textIn(`${folder}/device/wwid`));
-  if (wwid !== '') return `wwid:${wwid}`;
-  const array = await textIn(`${folder}/md/uuid`);
-  return array === '' ? null : `md:${array}`;
+  if (mapped !== '') return [`dm:${mapped}`];
+  const wwid = (await text('wwid')) || (await text('device/wwid'));
+  if (wwid !== '') return [`wwid:${wwid}`];
+  const array = await text('md/uuid');
+  if (array !== '') return [`md:${array}`];
+  const file = await text('loop/backing_file');
+  // The file may be deleted, or lie in another mount namespace.
+  const behind = file === '' ? null : await factsOf(file).catch(() => null);
+  if (behind !== null) {
+    const ids = await identityOf(file, behind, root);
+    const offset = await text('loop/offset');
+    return offset === '0' ? ids : ids.map((id) => partitionId(id, offset));
+  }
+  // A hypervisor may give the disks of all its guests the same serial number.
+  const serial = (await text('serial')) || (await text('device/serial'));
+  if (serial !== '') return [machineDeviceId(machine, `serial:${serial}`)];
+  const mappedName = await text('dm/name');
+  const names = mappedName
+    ? [`/dev/mapper/${mappedName}`]
+    : await udevNames(await text('dev'), root);
+  return names.map((name) => machineDeviceId(machine, name));
+}
+
+/** The stable names that udev has given the device. Its slot counts only if it has no other name. */
+async function udevNames(device: string, root: string): Promise<string[]> {
+  const links = (await textIn(`${root}/run/udev/data/b${device}`)).matchAll(/^S:(.+)$/gm);
+  const names = [...links].map(([, link]) => `/dev/${link}`).filter(isStableName);
+  const own = names.filter((name) => !name.startsWith('/dev/disk/by-path/'));
+  return own.length > 0 ? own : names;
 }
 
 async function firstSlave(folder: string): Promise<string | null> {

@@ -12,6 +12,7 @@ type Answer = PathKind | PathProblem;
 export class PathProbes {
   readonly #clock: Clock;
   readonly #probes = new Map<string, Promise<Answer>>();
+  readonly #answered = new Set<string>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -22,13 +23,18 @@ export class PathProbes {
     return (await isAnswered(probe, this.#clock)) ? probe : unanswered;
   }
 
+  /** For a path whose probe has answered, and is out of date. */
+  forget(path: string): void {
+    if (this.#answered.delete(path)) this.#probes.delete(path);
+  }
+
   #begin(path: string): Promise<Answer> {
     const probe = pathKind(path, this.#clock);
     this.#probes.set(path, probe);
     void probe.then((answer) => {
-      const forget = () => void this.#probes.delete(path);
-      if (typeof answer === 'string') this.#clock.after(freshMs, forget);
-      else forget();
+      this.#answered.add(path);
+      if (typeof answer === 'string') this.#clock.after(freshMs, () => this.forget(path));
+      else this.forget(path);
     });
     return probe;
   }

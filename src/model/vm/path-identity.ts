@@ -7,6 +7,26 @@ export type PathIdentity = readonly string[];
 /** Begins an id that Holdfast has made up, because the storage has none that all hosts see. */
 export const madeUpPrefix = 'unnamed:';
 
+/** Only `machine` knows the device by this id. Another machine's equal `id` may or may not be the same device. */
+export const machineDeviceId = (machine: string, id: string): string =>
+  `${madeUpPrefix}device:${machine}:${id}`;
+
+/** Begins the `id` of a device that has nothing but a name that the kernel may give to another device. */
+export const kernelNamePrefix = 'kernel-name:';
+
+/** Empty for a file: hosts number the files of such storage differently. */
+const withoutMachine = (id: string): string => /^unnamed:device:[^:]*:(.*)/s.exec(id)?.[1] ?? '';
+
+export const isKernelNameOnly = (identity: PathIdentity): boolean =>
+  identity.some((id) => withoutMachine(id).startsWith(kernelNamePrefix));
+
+/** Whether a device keeps this name through a reboot, and no guest can claim the name by what it writes to another device. */
+export function isStableName(path: string): boolean {
+  if (path.startsWith('/dev/disk/'))
+    return /^\/dev\/disk\/by-(id\/(?!lvm-pv-uuid-)|path\/|partuuid\/)/.test(path);
+  return /^\/dev\/((?!block\/).+\/.+|drbd\d+)$/.test(path);
+}
+
 export const partitionId = (deviceId: string, number: string): string =>
   `${deviceId}#part${number}`;
 
@@ -32,5 +52,7 @@ export function accepts(
   found: PathIdentity,
 ): boolean {
   if (identity === undefined || isSameDisk(identity, found)) return true;
-  return unfenced === true && [...identity, ...found].every((id) => id.startsWith(madeUpPrefix));
+  const isMadeUp = [...identity, ...found].every((id) => id.startsWith(madeUpPrefix));
+  if (unfenced !== true || !isMadeUp) return false;
+  return isSameDisk(identity.map(withoutMachine), found.map(withoutMachine));
 }

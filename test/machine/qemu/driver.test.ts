@@ -1,7 +1,7 @@
 // The driver with real QEMU guests: the project's own guest image, on disks that somebody else's NBD
 // server holds. What every driver must do is in test/support/guest-conformance.ts.
 
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Guest, GuestDriver, GuestLaunch } from '../../../src/ports/guests.ts';
@@ -151,6 +151,9 @@ describe('QEMU', { timeout: patience }, () => {
     expect(await driver.pathProblem(join(folder, 'text'))).toBeNull();
     expect(await driver.pathHead(join(folder, 'text'))).toEqual(Buffer.from('x'.repeat(512)));
     expect(await driver.pathHead(join(folder, 'none'))).toBeNull();
+    renameSync(join(folder, 'text'), join(folder, 'renamed'));
+    expect(await driver.pathIdentity(join(folder, 'text'))).toBeNull();
+    expect(await driver.pathProblem(join(folder, 'text'))).toBe('No such file or directory');
     expect(await driver.bootProblem('constructor')).toContain('no boot image');
     expect(driver.capabilities().bootImages).toContain('missing');
     await expectNothingLeft(runDir);

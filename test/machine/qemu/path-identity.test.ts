@@ -3,7 +3,12 @@
 import { copyFileSync, linkSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { accepts, isSameDisk, overlaps } from '../../../src/model/vm/path-identity.ts';
+import {
+  accepts,
+  isKernelNameOnly,
+  isSameDisk,
+  overlaps,
+} from '../../../src/model/vm/path-identity.ts';
 import { identityOf, pathIdentity } from '../../../src/qemu/path-identity.ts';
 import { tempFolder } from './support.ts';
 
@@ -126,4 +131,68 @@ it('takes a device without an id for a local one, unless its disk is unfenced', 
     false,
     true,
   ]);
+});
+
+/** The identities that `/dev/vdb` has before and after a reboot has given its name to another device. */
+function swapped(files, path = '/dev/vdb', folder = 'sys/vdb') {
+  return Promise.all(
+    [0, 1].map((n) => {
+      const all = { 'sys/vdb/dev': '254:16', ...files(n) };
+      const root = machine('a', all, { 'sys/dev/block/254:16': folder });
+      return identityOf(path, { ...file, device: '254:16' }, root);
+    }),
+  );
+}
+
+function backingFiles() {
+  const files = ['a', 'b'].map((name) => join(tempFolder(), name));
+  for (const path of files) writeFileSync(path, 'data');
+  return files;
+}
+
+const loop = (path, offset = 0) => ({
+  'sys/vdb/loop/backing_file': path,
+  'sys/vdb/loop/offset': offset,
+});
+const udev = (...links) => ({ 'run/udev/data/b254:16': links.map((it) => `S:${it}`).join('\n') });
+
+it.each([
+  ['the file of a loop device', (n, files) => loop(files[n])],
+  ['the offset of a loop device', (n, files) => loop(files[0], 4096 * (n + 1))],
+  ['a serial number', (n) => ({ 'sys/vdb/serial': `disk${n}`, ...udev('disk/by-path/pci-5') })],
+  ['the UUID of an array', (n) => ({ 'sys/vdb/md/uuid': `uuid${n}` })],
+  ['the name of a mapping', (n) => ({ 'sys/vdb/dm/name': `map${n}` })],
+  ['the name of a ZFS volume', (n) => udev(`zvol/tank/${n}`)],
+  ['the slot', (n) => udev(`disk/by-path/pci-${n}`, 'disk/by-label/root', 'disk/by-diskseq/4')],
+])('tells devices without a WWID apart, and their partitions, by %s', async (_, filesOf) => {
+  const files = backingFiles();
+  const tree = (n) => ({ ...filesOf(n, files), 'sys/vdb/vdb1/partition': 1 });
+  const whole = await swapped(tree);
+  const parts = await swapped(tree, '/dev/vdb1', 'sys/vdb/vdb1');
+  for (const [identity, other] of [whole, parts]) {
+    expect(isKernelNameOnly(identity)).toBe(false);
+    expect(accepts({ identity, unfenced: true }, other)).toBe(false);
+  }
+  expect([overlaps(whole[0], parts[0]), overlaps(whole[0], parts[1])]).toEqual([true, false]);
+  expect(await swapped(tree, '/dev/vdc')).toEqual(whole);
+});
+
+it('takes a loop device for its file', async () => {
+  const files = backingFiles();
+  const [identity] = await swapped(() => loop(files[0]));
+  expect(identity.map((id) => id.split(':').slice(-2))).toEqual(
+    (await pathIdentity(files[0], clock)).map((id) => id.split(':').slice(-2)),
+  );
+});
+
+it.each([
+  ['/dev/vdb', true],
+  ['/dev/block/254:16', true],
+  ['/dev/disk/by-label/root', true],
+  ['/srv/link', true],
+  ['/dev/disk/by-path/pci-5', false],
+  ['/dev/drbd0', false],
+])('knows whether %s is a name that can change hands', async (path, canChange) => {
+  const [identity] = await swapped(() => loop('/gone (deleted)'), path);
+  expect(isKernelNameOnly(identity)).toBe(canChange);
 });
