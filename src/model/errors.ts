@@ -162,7 +162,7 @@ export const errorCatalogue = {
   },
   'path-unusable': {
     meaning: 'The host lacks what the VM needs, such as a disk path, a bridge or a CPU model.',
-    hint: 'Fix it on that host, or start the VM elsewhere with `holdfast vm start --on HOST`.',
+    hint: 'Fix it on that host.',
   },
   'storage-refused': {
     meaning: 'Ceph cannot be used with this key, configuration or pool, or a library is missing.',

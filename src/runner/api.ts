@@ -50,7 +50,9 @@ import type { ReadChain } from '../storage/api/salvage.ts';
 import type { DiskWait, VmView } from '../storage/api/storage.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { CephPools } from './ceph-pools.ts';
-import type { PathIdentities } from './path-identities.ts';
+import type { PathIdentities, PathRefusal } from './path-identities.ts';
+
+export type { PathRefusal };
 
 /** One row of a host's VM list. Hosts send these rows to each other. */
 export interface RunningVm extends Sizing {
@@ -445,7 +447,7 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   pathLock(path: string): Promise<PathLock>;
   /** Returns the start of a disk at a path; null if this host cannot read it. */
   pathHead(path: string): Promise<Uint8Array | null>;
-  readonly pathIdentities: Pick<PathIdentities, 'identified'>;
+  readonly pathIdentities: Pick<PathIdentities, 'identified' | 'renamed' | 'replaced' | 'refusals'>;
   /** Kills all guests and refuses further starts, because this host was removed from the cluster. */
   leave(): void;
   readonly hasLeft: boolean;

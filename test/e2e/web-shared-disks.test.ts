@@ -37,9 +37,14 @@ it('changes a disk at a path, and states that a host is off', async () => {
   await page.getByText('/dev/san/db (raw, unfenced)').waitFor();
   await tick('Unfenced');
   await page.getByText('/dev/san/db (raw)').waitFor();
-  expect(disk()).toHaveProperty('identity');
+  for (const { virtual } of cluster.machines)
+    virtual.pathIds.set('/dev/san/db', 'wwid:new').set('/dev/san/renamed', 'wwid:new');
   await tick('I have replaced the file or device');
-  expect(disk()).not.toHaveProperty('identity');
+  expect(disk()).toHaveProperty('identity', ['wwid:new']);
+  await page.getByRole('button', { name: /^Edit.*disk0/ }).click();
+  await dialog.getByLabel(/^Path/).fill('/dev/san/renamed');
+  await dialog.getByRole('button', { name: 'Save' }).click();
+  await page.getByText('/dev/san/renamed (raw)').waitFor();
 
   await run('vm start db --on host-2');
   await cluster.run(5000);

@@ -199,6 +199,11 @@ const kinds = {
     clause: 'no other host has one of its disks',
     plural: 'have a disk that no other host has',
   },
+  'vm-path-unstable': {
+    vm: 'path-unstable',
+    clause: 'the name of one of its devices can change hands',
+    plural: 'have a device whose name can change hands',
+  },
   'vm-image-missing': {
     vm: 'image-missing',
     clause: 'the image of a disk is missing',

@@ -32,7 +32,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 import type { StartCheck } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import { isSuperseded, type LocalVm, type LocalVms } from '../local-vms.ts';
-import type { PathIdentities } from '../path-identities.ts';
+import { type PathIdentities, pathHint } from '../path-identities.ts';
 
 interface Parts {
   readonly vms: LocalVms;
@@ -115,7 +115,9 @@ export class Admission {
     for (const disk of pathDisks(spec.disks)) {
       const problem = await guests.pathProblem(disk.path);
       if (problem !== null)
-        throw new HoldfastError('path-unusable', unusableText(name, disk, self, problem));
+        throw new HoldfastError('path-unusable', unusableText(name, disk, self, problem), {
+          hint: pathHint(name, self),
+        });
       await this.#parts.pathIdentities.assertOwn(vm, spec, disk);
     }
   }

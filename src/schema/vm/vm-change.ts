@@ -21,7 +21,7 @@ import { CloudInitChange, NicChange, NicRequests } from './devices.ts';
 import { diskSettings } from './machine.ts';
 import { changeSchemas, settingSchemas } from './settings.ts';
 import type { VmReply } from './vm.ts';
-import { diskKeys, VmRequestSchema } from './vm-request.ts';
+import { DiskPath, diskKeys, VmRequestSchema } from './vm-request.ts';
 
 function removable<Schema extends TSchema>(schema: Schema, expected: string) {
   return optional(orNull(schema, expected), 'As at creation; null removes the setting.');
@@ -34,7 +34,11 @@ const DiskChange = closed({
   bus: diskSettings.bus,
   identity: optional(
     Type.Null(),
-    'For a disk at a path that you have replaced: the VM takes what the path names now. The VM must be off. Needs the role `admin`.',
+    'For a disk at a path that you have replaced: the VM takes what the path names now. The VM must be off, and all hosts where it may run must answer and agree. Needs the role `admin`.',
+  ),
+  path: optional(
+    DiskPath,
+    'For a disk at a path: another path of the same file or device, or with `identity` that of its replacement. The VM must be off. Needs the role `admin`.',
   ),
   unfenced: diskKeys.unfenced,
   serial: removable(diskSettings.serial, 'a serial number'),

@@ -45,7 +45,7 @@ const DiskBytes = Type.Integer({
   description: `a whole number of bytes, a multiple of ${limits.blockBytes}, from 1 MiB to 62 TiB`,
 });
 
-const DiskPath = marked(
+export const DiskPath = marked(
   'diskPath',
   textUpTo(limits.maxPathLength, `an absolute path of at most ${limits.maxPathLength} characters`),
 );

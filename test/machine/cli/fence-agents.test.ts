@@ -73,7 +73,7 @@ it("tells a project's member nothing of a controller", async () => {
   await cluster.run(100_000);
   const routes = ['vms/db/why', 'vms/db', 'events', 'cluster', 'hosts/host-2/fence-agent'];
   const replies = await Promise.all(routes.map((it) => ann(`GET /v1/${it}`)));
-  expect(replies[0].text).toContain('The fence agent of host-2 does not work');
+  expect(replies[0].text).toContain('the fence agent of host-2, which failed');
   expect(replies.map(({ text }) => text).join()).not.toContain('bmc');
 });
 

@@ -37,7 +37,10 @@ it('operating/ceph.md', async () => {
 });
 
 it('operating/disk-identity.md', async () => {
-  await (await manual('operating/disk-identity.md')).rest();
+  const { rest, cluster } = await manual('operating/disk-identity.md');
+  for (const { virtual } of cluster.machines)
+    virtual.pathIds.set('/mnt/nfs/vms/db.raw', 'nfs:/mnt/nfs/db.raw');
+  await rest();
 });
 
 it('operating/shared-storage.md', async () => {

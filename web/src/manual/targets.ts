@@ -142,6 +142,7 @@ export const problemTargets: Readonly<Record<WarningCode | 'no-failover', string
   'vm-panicked': 'reference/failures.md#guest-panics',
   'vm-needs-fence': 'operating/shared-storage.md#restart-after-a-host-failure',
   'vm-path-lost': 'operating/shared-storage.md#failures',
+  'vm-path-unstable': 'operating/disk-identity.md#stable-names-of-block-devices',
   'vm-path-unshared': 'operating/disk-identity.md',
   'vm-paused': 'operating/why.md#why-is-a-vm-down',
   'vm-runs-twice': 'operating/site-failover.md#the-first-site-returns',

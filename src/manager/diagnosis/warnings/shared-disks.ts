@@ -1,8 +1,11 @@
-// The warning about VMs on NFS or a SAN that HA would not restart without an admin, and the same for a new VM.
+// Warnings about VMs on NFS or a SAN: that HA would not restart one without an admin, or that it could get the wrong device.
 
 import { action, advise } from '../../../model/facts/action.ts';
+import { byCommand } from '../../../model/facts/advice.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
 import { fenceRemedies, needsAdminText } from '../../../model/storage/path-writers.ts';
+import { isKernelNameOnly } from '../../../model/vm/path-identity.ts';
+import { pathDisks } from '../../../model/vm/vm.ts';
 import { type Warning, warning } from '../../../model/warnings.ts';
 import { diskWithoutLock } from '../../../storage/api/path-writer-lists.ts';
 import type { HostContext } from '../../context/host.ts';
@@ -18,13 +21,30 @@ export function sharedDiskWarnings(
     const { id, name, host, spec, power } = vm;
     if (power !== 'running' || host === null || !spec.protected) return [];
     const disk = diskWithoutLock(storage, id, spec, host);
-    if (disk === null || fenceAgents.has(host)) return [];
+    if (disk === null || fenceAgents.works(host)) return [];
     if (failoverHosts(hostSites(), spec).length === 0) return [];
-    const text = `VM ${name} would not restart by itself if ${host} failed: ${needsAdminText(disk, host)}`;
+    const text = `VM ${name} would not restart by itself if ${host} failed: ${needsAdminText(disk, host, fenceAgents.has(host))}`;
     const confirm = action('POST /v1/hosts/:host/confirm-off', { host });
     const effect = advise`It would wait until ${host} is back, or you run ${confirm}.`.hint;
     const advice = fenceRemedies(name, disk.name, host);
     return [warning('vm-needs-fence', text, { effect, advice }, vmSubject(vm))];
   });
-  return firstFew('vm-needs-fence', all);
+  const unstable = vms.flatMap(unstableNameWarnings);
+  return [...firstFew('vm-needs-fence', all), ...firstFew('vm-path-unstable', unstable)];
+}
+
+/** A new disk is refused such a name, so this is about those from before identities were recorded. */
+function unstableNameWarnings(vm: VmInfo): Warning[] {
+  const disk = pathDisks(vm.spec.disks).find(({ identity = [] }) => isKernelNameOnly(identity));
+  if (disk === undefined) return [];
+  const text = `VM ${vm.name} knows its ${disk.name} only by the name ${disk.path}`;
+  const effect = 'If a reboot gives that name to another device, the VM starts on that device.';
+  const set = `disk set ${vm.name}/${disk.name} --path PATH --replaced`;
+  const advice = [
+    byCommand(
+      'Stop it, and give it a stable name of the device, such as one in /dev/disk/by-path',
+      set,
+    ),
+  ];
+  return [warning('vm-path-unstable', text, { effect, advice }, vmSubject(vm))];
 }

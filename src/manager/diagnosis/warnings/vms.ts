@@ -117,11 +117,16 @@ export function readLogs(vm: string): Advice[] {
   ];
 }
 
-export function errorWarning(vm: string, error: string): Warning {
+/** `first`: the steps that find or remove the cause. */
+export function errorWarning(
+  vm: string,
+  error: string,
+  first: readonly Advice[] = readLogs(vm),
+): Warning {
   return warning('vm-error', `VM ${vm} is in the error state: ${error}`, {
     effect: 'HA does not restart it again.',
     advice: [
-      ...readLogs(vm),
+      ...first,
       run('Remove the cause, then start it', 'POST /v1/vms/:vm/start', { vm }),
       run('Or leave it off, and clear the error', 'POST /v1/vms/:vm/stop', { vm }),
     ],

@@ -7,7 +7,7 @@ import { placeable } from '../../../ha/placement/placement.ts';
 import type { GuestCpu } from '../../../model/cpu/cpu.ts';
 import { mainDeviceName } from '../../../model/device.ts';
 import type { Subject } from '../../../model/facts/subject.ts';
-import { affinityText } from '../../../model/ha/affinity.ts';
+import { affinityText, excludesHost } from '../../../model/ha/affinity.ts';
 import { restartFacts } from '../../../model/ha/protection.ts';
 import { ruleSubjects } from '../../../model/ha/rule-subjects.ts';
 import type { HostId } from '../../../model/ids.ts';
@@ -17,9 +17,10 @@ import { isDisarmed, type SettingValues } from '../../../model/settings/settings
 import { nextStartSpec } from '../../../model/snapshots/saved-memory.ts';
 import { type PathWriter, unproven } from '../../../model/storage/path-writers.ts';
 import { countHosts, type HostCount } from '../../../model/storage/shrinking.ts';
-import { separateLabels } from '../../../model/vm/vm.ts';
+import { pathDisks, separateLabels } from '../../../model/vm/vm.ts';
 import type { Warning } from '../../../model/warnings.ts';
 import { inSlices } from '../../../ports/slices.ts';
+import type { PathRefusal } from '../../../runner/api.ts';
 import type { VmOutlook } from '../../../storage/api/inventory.ts';
 import { pathWritersOf } from '../../../storage/api/path-writer-lists.ts';
 import type { ObjectView, VmView } from '../../../storage/api/storage.ts';
@@ -45,6 +46,9 @@ export type Failover = Omit<FailoverProgress, 'failure' | 'downForMs'> & {
   readonly downForMs: number | null;
 };
 
+/** `failed`: in an attempt to switch the host off. */
+type AgentState = 'none' | 'works' | 'faulty' | 'failed';
+
 export interface VmFacts {
   /** Milliseconds since 1970. */
   readonly at: number;
@@ -66,8 +70,14 @@ export interface VmFacts {
   readonly hasLostVotes: boolean;
   /** What the requirement of encryption excludes, and those of these hosts that have a part of the VM on such a device. */
   readonly exclusion: { readonly text: string; readonly hosts: readonly HostId[] } | null;
-  /** Its former guests that may still write to its disks at paths. `agent`: a sentence on the fence agent. */
-  readonly writers: readonly (PathWriter & { readonly agent: string | null })[];
+  /** Its former guests that may still write to its disks at paths. `agent`: what is known of the fence agent. */
+  readonly writers: readonly (PathWriter & { readonly agent: AgentState })[];
+  /** For a VM with disks at paths and without a guest: the hosts where it may run, and which of them cannot use a disk. */
+  readonly paths: {
+    readonly asked: readonly HostId[];
+    readonly absent: readonly HostId[];
+    readonly refusals: readonly PathRefusal[];
+  };
   readonly servedBy: string | null;
   /** By `disk serve`, which unlike a backup does not give way to a start. */
   readonly isExported: boolean;
@@ -117,7 +127,9 @@ export async function vmFacts(
   const { storage, ha, views, settings, clock, timings } = context;
   const lock = await lockStatusOf(context, vm);
   const poolLack = settings.isDamaged() ? null : poolLackOf(vm.spec, settings);
-  const start = poolLack?.exists === false ? null : await tryStart(context, vm);
+  const paths = await pathsOf(context, vm);
+  const lacking = paths.refusals.map(({ host }) => host);
+  const start = poolLack?.exists === false ? null : await tryStart(context, vm, lacking);
   const { survival } = await survivals.addTo(views.info(views.find(vm.vm)));
   const namesakes = storage.vmsNamed(vm.name).filter(({ name }) => name === vm.name);
   const ref = namesakes.length > 1 ? vm.vm : vm.name;
@@ -156,6 +168,7 @@ export async function vmFacts(
     hasLostVotes: storage.lostVoters(view.vm).length > 0,
     exclusion: exclusionOf(context, view),
     writers: formerWriters(context, view),
+    paths,
     servedBy: views.servedBy(view),
     isExported: noteOf(storage, view)?.disk !== undefined,
     failover: failoverOf(ha, view, survey),
@@ -183,12 +196,25 @@ function formerWriters(context: ManagerContext, { vm, spec }: VmView): VmFacts['
   return unproven(pathWritersOf(storage, vm), spec).map((writer) => {
     const { host, installation } = writer;
     const hasAgent = fenceAgents.has(host) && context.installationOf(host) === installation;
-    const plan = `HA has the fence agent of ${host} switch it off, if no host hears it and most hosts agree`;
-    // The members of projects read this, and the problem names the controller.
-    const fault = `The fence agent of ${host} does not work, and the cluster's status says why`;
-    const agent = fenceAgents.problemOf(host) === null ? plan : fault;
-    return { ...writer, agent: hasAgent ? agent : null };
+    if (!hasAgent) return { ...writer, agent: 'none' };
+    if (fenceAgents.works(host)) return { ...writer, agent: 'works' };
+    return { ...writer, agent: fenceAgents.faultOf(host)?.wasSwitchingOff ? 'failed' : 'faulty' };
   });
+}
+
+async function pathsOf(context: ManagerContext, view: VmView): Promise<VmFacts['paths']> {
+  const { ha, views, runner, hostSites } = context;
+  const disks = pathDisks(view.spec.disks);
+  if (disks.length === 0 || views.running(view) !== null)
+    return { asked: [], absent: [], refusals: [] };
+  const sites = hostSites();
+  const online = ha.hosts().flatMap((it) => (isOnline(it) ? it.host : []));
+  const allowed = sites
+    .fullHosts()
+    .filter((host) => !excludesHost(view.spec.affinity, host, sites.siteOf(host)));
+  const asked = allowed.filter((host) => online.includes(host));
+  const absent = allowed.filter((host) => !online.includes(host));
+  return { asked, absent, refusals: await runner.pathIdentities.refusals(disks, asked) };
 }
 
 function exclusionOf({ storage }: ManagerContext, { vm }: VmView): VmFacts['exclusion'] {
@@ -239,9 +265,11 @@ async function lockStatusOf(
 async function tryStart(
   { ha, views, admission }: ManagerContext,
   view: VmView,
+  lacking: readonly HostId[],
 ): Promise<AdmissionPreview | null> {
   if (view.lifecycle !== 'ready' || views.running(view) !== null) return null;
-  const place = (except: readonly HostId[]) => ha.dryRun(view.vm, () => ha.place(view.vm, except));
+  const place = (except: readonly HostId[]) =>
+    ha.dryRun(view.vm, () => ha.place(view.vm, [...lacking, ...except]));
   const best = place([]);
   return best === null ? null : admission.preview(view.vm, best, place);
 }

@@ -13,6 +13,7 @@ import { noMasterWarning } from '../warnings/hosts.ts';
 import { errorWarning, readLogs } from '../warnings/vms.ts';
 import { cephObstacle } from './ceph-obstacles.ts';
 import { finding, findingOf, inspectHosts, named, type Obstacle } from './finding.ts';
+import { pathObstacle } from './path-obstacle.ts';
 import type { Failover, VmFacts } from './vm-facts.ts';
 import { about, hostObstacle, shutdownObstacle, storageObstacle } from './vm-obstacles.ts';
 import type { Verdict } from './vm-with-guest.ts';
@@ -127,10 +128,12 @@ function withoutRecord(facts: VmFacts): Verdict {
   return { state: unseen.length === 0 ? known : 'unknown', main };
 }
 
-function error({ ref, survey }: VmFacts, text: string): Finding<VmReason> {
+function error(facts: VmFacts, text: string): Finding<VmReason> {
+  const { ref, survey } = facts;
   const times = survey.all.flatMap(({ events }) => events['failover.abandoned'] ?? []);
   const since = times.length === 0 ? null : Math.max(...times);
-  return { ...findingOf('restart-limit', errorWarning(ref, text)), since };
+  const warning = errorWarning(ref, text, pathObstacle(facts)?.actions);
+  return { ...findingOf('restart-limit', warning), since };
 }
 
 function awaitingRestart(facts: VmFacts): Finding<VmReason> {
@@ -173,11 +176,13 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
       hosts: target === null ? [] : [target],
     });
   }
+  const lackedPath = pathObstacle(facts);
   switch (wait.reason) {
     case 'capacity':
       return waitsFor(hostObstacle(facts, wait.text));
     case 'storage': {
-      const writer = writerObstacle(facts);
+      // No proof would help a VM whose disk no host has, and HA uses no fence agent for it.
+      const writer = lackedPath ?? writerObstacle(facts);
       if (writer !== null) return waitsFor(writer);
       const ceph = "Check Ceph's monitors, and that the storage's key may use `osd blocklist`";
       const actions = [
@@ -195,7 +200,11 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
         obstacle: wait.text,
         details: failedStarts(failover),
         next: `HA tries again ${soon(failover.waitEndsInMs)}.`,
-        actions: [...readLogs(ref), ...startNow('Remove the cause, and try at once'), giveUp],
+        actions: [
+          ...(lackedPath?.actions ?? readLogs(ref)),
+          ...startNow('Remove the cause, and try at once'),
+          giveUp,
+        ],
       });
   }
 }
@@ -313,6 +322,7 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
     storageObstacle(facts) ??
     cephObstacle(facts) ??
     writerObstacle(facts) ??
+    pathObstacle(facts) ??
     reserveObstacle(facts);
   if (obstacle !== null || start === null) {
     const what = obstacle ?? hostObstacle(facts, null);

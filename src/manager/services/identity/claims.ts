@@ -43,7 +43,7 @@ export class IdentityClaims {
   check(claim: Claim): void {
     const { values } = this.#gainOf(claim);
     if (values.length === 0) return;
-    assertUnused(values, this.owners.besides(claim.vm));
+    assertUnused(values, this.owners.besides(claim.vm), claim.values);
     if (!values.some(isAddressValue)) return;
     const cluster = { text: 'the cluster or one of its hosts', subjects: [] };
     assertUnused(values, ValueIndex.of(clusterAddressValues(this.#context), cluster));
@@ -94,7 +94,7 @@ export class IdentityClaims {
       const winner = rivals.find(({ isGranted }) => isGranted);
       if (winner !== undefined) {
         const { value, name } = winner;
-        throw inUse(value, { text: `VM ${name}`, subjects: [{ kind: 'vm', name }] });
+        throw inUse(value, { text: `VM ${name}`, subjects: [{ kind: 'vm', name }] }, claim.values);
       }
       if (rivals.every(({ host }) => host >= self)) continue;
       // The host with the lower name goes first. This one stands back for longer than that takes to ask again.

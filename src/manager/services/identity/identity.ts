@@ -87,17 +87,20 @@ export class IdentityInUse extends HoldfastError {
   }
 }
 
-export function inUse(value: string, owner: Owner): HoldfastError {
+/** `claimed`: all values of the claim. There the ids of a file follow its path, which is what its user knows. */
+export function inUse(value: string, owner: Owner, claimed: readonly string[]): HoldfastError {
   const { text, subjects } = owner;
   if (value.startsWith('source '))
     return new HoldfastError('lock-held', `The source is being imported as ${text}`, { subjects });
   if (!/^(file|image) /.test(value)) return new IdentityInUse(value, owner);
-  return new HoldfastError('name-in-use', `The ${value} is already used by ${text}`, { subjects });
+  const upToIt = value.startsWith('file ') ? claimed.slice(0, claimed.indexOf(value) + 1) : [];
+  const shown = upToIt.findLast((one) => one.startsWith('file /')) ?? value;
+  return new HoldfastError('name-in-use', `The ${shown} is already used by ${text}`, { subjects });
 }
 
-export function assertUnused(values: readonly string[], owners: Owners): void {
+export function assertUnused(values: readonly string[], owners: Owners, claimed = values): void {
   for (const value of values) {
     const owner = owners.get(value);
-    if (owner !== undefined) throw inUse(value, owner);
+    if (owner !== undefined) throw inUse(value, owner, claimed);
   }
 }

@@ -1,4 +1,4 @@
-// What the fencing of disks at paths means for a request: a warning for a new disk, and a refusal to give a disk up.
+// What disks at paths mean for a request: warnings for a new disk, and a refusal to give a disk up.
 
 import { aboutVm, HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
@@ -26,15 +26,23 @@ export async function fenceWarningOf(
 ): Promise<string | null> {
   const disks = pathDisks(spec.disks).filter(({ unfenced }) => !unfenced);
   if (disks.length === 0 || !spec.protected) return null;
-  const hosts = failoverHosts(hostSites(), spec).filter((host) => !fenceAgents.has(host));
+  const hosts = failoverHosts(hostSites(), spec).filter((host) => !fenceAgents.works(host));
   if (hosts.length === 0) return null;
   const locks = await Promise.all(disks.map(({ path }) => runner.pathLock(path)));
   const disk = disks.find((_, index) => !locks[index]?.fences);
   if (disk === undefined) return null;
   const set = action('PUT /v1/hosts/:host/fence-agent', { host: undefined });
-  const lack = `${namesText(hosts)} ${hosts.length === 1 ? 'has' : 'have'} no fence agent`;
+  const working = hosts.some((host) => fenceAgents.has(host)) ? ' that works' : '';
+  const lack = `${namesText(hosts)} ${hosts.length === 1 ? 'has' : 'have'} no fence agent${working}`;
   return advise`VM ${spec.name} will not restart by itself after a host failure: ${disk.path} gets no NFS 4 lock, and ${lack}. Use NFS 4, or run ${set}.`
     .hint;
+}
+
+/** Says that a new VM has a path that none of its hosts has; null if there is none. */
+export function absentPathWarningOf({ upgrade }: HostContext, spec: VmSpec): string | null {
+  const paths = pathDisks(spec.disks).flatMap(({ path, identity }) => (identity ? [] : path));
+  if (paths.length === 0 || !upgrade.has('pathIdentity')) return null;
+  return `VM ${spec.name} cannot start yet: no host where it may run can open ${namesText(paths)}.`;
 }
 
 /** For a disk that the VM gives up. A guest that runs closes it first. */

@@ -12,7 +12,7 @@ import type { SpecEditor, VmView } from '../../../storage/api/storage.ts';
 import { assertHostFilters } from '../../network/cards/changes.ts';
 import type { VmChange } from '../../requests.ts';
 import { addressValuesOf } from '../../services/identity/addresses.ts';
-import { identityOf } from '../../services/identity/identity.ts';
+import { externalDisksOf, identityOf } from '../../services/identity/identity.ts';
 import type { Claim } from '../../services/identity/messages.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
 import type { VmContext } from '../../services/vm/context.ts';
@@ -23,6 +23,7 @@ import { withWholeValues } from './partial-change.ts';
 import { assertBootable } from './parts/boot.ts';
 import { assertMayChangeFirmware, objectsForChange, touchesFirmware } from './parts/firmware.ts';
 import { parts } from './parts.ts';
+import { checkedPathEditor, pathChangesOf } from './path-changes.ts';
 import { assertName } from './spec.ts';
 import { assertMayBeTemplate, endStaleLock } from './template-mark.ts';
 
@@ -36,15 +37,16 @@ function claimOf(
 ): Claim {
   const { vm, activeSpec } = view;
   const { uuid, nics, addNics, nicSecurity } = change;
+  const files = pathChangesOf(change).length === 0 ? [] : externalDisksOf(changed().disks);
   if (uuid === undefined && (nics ?? addNics ?? nicSecurity) === undefined)
-    return { vm, name: vm, values: [] };
+    return { vm, name: view.name, values: files };
   const spec = changed();
   projectLimits.assertCards(spec, view);
   const hasGuest = views.running(view) !== null || savedMemoryOf(spec) !== null;
   const addresses = [spec, ...(hasGuest ? [withPresentSecurity(activeSpec, spec)] : [])].flatMap(
     addressValuesOf,
   );
-  return { vm, name: spec.name, values: [...identityOf(spec, vm), ...addresses] };
+  return { vm, name: spec.name, values: [...identityOf(spec, vm), ...addresses, ...files] };
 }
 
 export async function changeVm(
@@ -99,6 +101,7 @@ async function checkedEditor(context: VmContext, vm: VmId, change: VmChange): Pr
   if (change.name !== undefined) assertFreeName(context, change.name, vm);
   if (touchesFirmware(change)) await assertMayChangeFirmware(context, vm);
   if (change.template === true) assertMayBeTemplate(context, vm);
+  const withPaths = await checkedPathEditor(context, vm, change);
   return (before) => {
     const whole = withWholeValues(change, before);
     const touches: Step['touches'] = (...keys) => keys.some((key) => whole[key] !== undefined);
@@ -107,7 +110,7 @@ async function checkedEditor(context: VmContext, vm: VmId, change: VmChange): Pr
       const changed = part.change?.(spec, whole, step) ?? spec;
       part.check?.(changed, step);
       return changed;
-    }, before);
+    }, withPaths(before));
   };
 }
 

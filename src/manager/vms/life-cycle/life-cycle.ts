@@ -17,7 +17,7 @@ import type { VmRequest } from '../../requests.ts';
 import { runThere } from '../../services/forward/forwarding.ts';
 import type { ImageTask } from '../../services/images/sources.ts';
 import { specCheck, type VmCondition } from '../../services/vm/condition.ts';
-import { fenceWarningOf } from '../../services/vm/former-guests.ts';
+import { absentPathWarningOf, fenceWarningOf } from '../../services/vm/former-guests.ts';
 import { finishedImport } from '../../services/vm/import.ts';
 import type { VmInfo } from '../../services/vm/info.ts';
 import { warned } from '../../services/vm/info.ts';
@@ -90,19 +90,18 @@ export function createVmRequests(context: ManagerContext) {
 function creationRequests(context: ManagerContext) {
   const { storage, views, forwarding } = context;
   const keys = new IdempotentCreation(storage);
-  function again(vm: VmId, fenceWarning: string | null = null): VmInfo {
-    const texts = [
-      sizeWarningOf(storage, vm),
-      tooManyVmsText(storage.vmIds().length),
-      fenceWarning,
-    ];
+  function again(vm: VmId, pathWarning: string | null = null): VmInfo {
+    const texts = [sizeWarningOf(storage, vm), tooManyVmsText(storage.vmIds().length), pathWarning];
     return texts.reduce(
       (info, text) => (text === null ? info : warned(info, text, [])),
       views.again(vm),
     );
   }
-  const created = async (vm: VmId): Promise<VmInfo> =>
-    again(vm, await fenceWarningOf(context, views.find(vm).spec));
+  async function created(vm: VmId): Promise<VmInfo> {
+    const { spec } = views.find(vm);
+    // The locks of a path that is missing are not known.
+    return again(vm, absentPathWarningOf(context, spec) ?? (await fenceWarningOf(context, spec)));
+  }
   /** A retry does not follow its VM into another project. */
   function replayed({ project }: VmRequest, vm: VmId): VmId {
     if (project !== undefined && project !== storage.vm(vm)?.spec.project) throw keyReused();

@@ -46,6 +46,7 @@ it('lets a member create, back up and restore VMs, within what the project allow
     ['PATCH ', { project: null }, 'needs a role for the cluster'],
     ['POST /disks', { path: '/shared/disk' }, 'needs the role admin'],
     ['PATCH ', { disks: { disk0: { identity: null } } }, 'needs the role admin'],
+    ['PATCH ', { disks: { disk0: { path: '/dev/sda' } } }, 'needs the role admin'],
     ['PATCH ', { disks: { disk0: { unfenced: true } } }, 'needs the role admin'],
     ['POST /disks', { from: 'image:other' }, 'has no image other'],
     [

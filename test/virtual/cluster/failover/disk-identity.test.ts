@@ -1,8 +1,10 @@
 // A disk at a path is known by what the path names, at creation, start, migration and failover.
 
 import { beforeEach, expect, it, vi } from 'vitest';
+import { kernelNamePrefix, machineDeviceId } from '../../../../src/model/vm/path-identity.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 import { upgradedCluster } from '../../../support/upgrades.ts';
+import { expectWarningsInWhy } from '../../../support/warnings-in-why.ts';
 
 const path = '/mnt/nfs/web.img';
 const otherDisk = 'it names another file or device than the VM has used';
@@ -18,6 +20,14 @@ const create = (name, ...paths) =>
   cluster.wait(
     manager().createVm({ name, memoryBytes: 64 * MiB, disks: paths.map((path) => ({ path })) }),
   );
+
+const change = (disk0, vm = 'web') => cluster.wait(manager().changeVm(vm, { disks: { disk0 } }));
+const replace = () => change({ identity: null });
+const why = async () => JSON.stringify(await cluster.wait(manager().why.vm('web')));
+const unmount = (...hosts) => {
+  for (const host of hosts)
+    cluster.machine(`host-${host}`).virtual.sharedStorageProblem = 'No such file or directory';
+};
 
 async function run() {
   await cluster.runWeb({ disks: [{ path }] });
@@ -80,9 +90,11 @@ it('starts on a replaced disk only when an admin has said so, and the hosts agre
   await expect(start()).rejects.toThrow(otherDisk);
   await cluster.wait(manager().changeVm('web', { disks: { disk0: { serial: 'a' } } }));
   expect(identity()).toEqual([`nfs:${path}`]);
-  await cluster.wait(manager().changeVm('web', { disks: { disk0: { identity: null } } }));
-  await expect(start()).rejects.toThrow('names one disk on');
+  await expect(replace()).rejects.toThrow('names one disk on');
+  expect(await why()).not.toContain('--replaced');
   names('nfs:new', [3]);
+  expect(await why()).toContain('--replaced');
+  await replace();
   await start();
   expect(identity()).toEqual(['nfs:new']);
 });
@@ -96,16 +108,18 @@ it('tells when the path of a running guest comes to name another disk', async ()
 
 it('takes no replaced disk while a guest may have the former one', async () => {
   await run();
-  const replace = () =>
-    cluster.wait(manager().changeVm('web', { disks: { disk0: { identity: null } } }));
   await expect(replace()).rejects.toThrow('VM web is not powered off');
   cluster.world.isolate('both', 'host-1');
   await cluster.run(20_000);
   await expect(replace()).rejects.toThrow('VM web is not powered off');
   await cluster.wait(manager().stopVm('web', {}));
   await cluster.run(1000);
+  names('nfs:new', [1, 2, 3]);
+  await expect(replace()).rejects.toThrow('no answer from host-1');
+  cluster.world.heal('both');
+  await cluster.run(20_000);
   await replace();
-  expect(identity()).toBeUndefined();
+  expect(identity()).toEqual(['nfs:new']);
 });
 
 it('spreads the check of the disks of running guests over the other hosts', async () => {
@@ -130,4 +144,99 @@ it('records the disk of a guest from the last release once the upgrade is finish
   await cluster.until(() => identity() !== undefined, 130_000, 1000);
   expect(identity()).toEqual([`nfs:${path}`]);
   expect(cluster.boots('web')).toBe(1);
+});
+
+it('adopts no stale copy, whether the host with the disk is up, has lost its mount or is down', async () => {
+  await cluster.makeWeb({ disks: [{ path }] });
+  names('local:2', [2]);
+  unmount(3);
+  const error = await cluster.wait(manager().startVm('web', { on: 'host-2' })).catch((it) => it);
+  expect(error.message).toContain(otherDisk);
+  expect(error.hint).not.toMatch(/--replaced|--on/);
+  expect(await why()).toContain('a start would place it on host-1');
+  await expect(replace()).rejects.toThrow('names one disk on');
+  unmount(1);
+  await expect(replace()).rejects.toThrow('only host-2 has');
+  cluster.machine('host-1').crash();
+  await cluster.run(10_000);
+  await expect(replace()).rejects.toThrow('no answer from host-1');
+  const text = await why();
+  expect(text).toContain('Bring back host-1, which may have the disk');
+  expect(text).not.toContain('--replaced');
+  expect(identity()).toEqual([`nfs:${path}`]);
+});
+
+it('gives a stopped VM the new path of its disk, and of no other', async () => {
+  const to = '/mnt/nfs/new.img';
+  await create('db', '/mnt/nfs/db.img');
+  await run();
+  names(`nfs:${path}`, [1, 2, 3], to);
+  await expect(change({ path: to })).rejects.toThrow('is not powered off');
+  await cluster.wait(manager().stopVm('web', {}));
+  await cluster.run(1000);
+  await expect(change({ path: 'new.img' })).rejects.toThrow('must be absolute');
+  await expect(change({ path: '/mnt/nfs/b.img' })).rejects.toThrow('names another file or device');
+  await expect(change({ path: '/mnt/nfs/db.img', identity: null })).rejects.toThrow('by VM db');
+  await expect(cluster.wait(manager().addDisk('web', { path: to }, null))).rejects.toMatchObject({
+    hint: expect.stringContaining(`disk set web/disk0 --path ${to}`),
+  });
+  await change({ path: to });
+  expect(manager().vm('web').spec.disks[0]).toMatchObject({ path: to, identity: [`nfs:${path}`] });
+  await change({ path: '/mnt/nfs/b.img', identity: null });
+  expect(identity()).toEqual(['nfs:/mnt/nfs/b.img']);
+  await cluster.wait(manager().startVm('web', {}));
+});
+
+it('says that a path is missing, at creation, at a start and in why', async () => {
+  await cluster.makeWeb({ disks: [{ path }] });
+  unmount(1, 2, 3);
+  expect((await create('db', '/mnt/db.img')).warning).toContain('can open /mnt/db.img');
+  await expect(change({ path: '/mnt/new.img' })).rejects.toThrow('can open /mnt/new.img');
+  const error = await cluster.wait(manager().startVm('web', {})).catch((it) => it);
+  expect(error.message).toContain('No such file');
+  expect(error.hint).toContain('holdfast vm why web');
+  expect(await why()).toMatch(/a start would fail: its disk0.* host-3: No such file/);
+});
+
+it('predicts everywhere that a VM stays down whose disk no other host has', async () => {
+  await cluster.runWeb({ disks: [{ path, unfenced: true }] });
+  unmount(2, 3);
+  await cluster.run(65_000);
+  const { failures } = await cluster.wait(manager().capacity.whatIf({ hosts: ['host-1'] }));
+  expect(failures[0].lost).toMatchObject([{ name: 'web', cause: 'storage' }]);
+  const { readiness, tolerance } = await cluster.wait(manager().health.status());
+  expect([readiness.isReady, tolerance.hostFailures]).toEqual([false, 0]);
+  cluster.machine('host-1').crash();
+  await cluster.run(20_000);
+  const { findings } = await cluster.wait(manager().why.vm('web'));
+  expect(findings[0].actions[0].text).toContain('Check the mounts');
+});
+
+it('takes no new disk by a name that can change hands, but starts a VM that has one', async () => {
+  const bound = { affinity: { hosts: ['host-1'], required: true } };
+  const id = machineDeviceId('m', `${kernelNamePrefix}/dev/vdb`);
+  names(id, [1], '/dev/vdb');
+  const make = () => cluster.makeWeb({ disks: [{ path: '/dev/vdb' }], ...bound });
+  await expect(make()).rejects.toThrow('may mean another device after a reboot');
+  unmount(1, 2, 3);
+  await expect(make()).rejects.toThrow('may mean another device after a reboot');
+
+  cluster = await upgradedCluster();
+  names(id, [1], '/dev/vdb');
+  await make();
+  await cluster.wait(manager().upgrade.finish());
+  await cluster.run(5000);
+  await cluster.wait(manager().startVm('web', {}));
+  expect(identity()).toEqual([id]);
+  expect(await expectWarningsInWhy(cluster)).toContain('vm-path-unstable');
+});
+
+it('names the path of a disk that keeps a VM in the recycle bin', async () => {
+  await create('web', path);
+  await cluster.wait(manager().discardVm('web', { user: 'ann' }));
+  names(`nfs:${path}`, [1, 2, 3], '/mnt/link.img');
+  await create('db', '/mnt/link.img');
+  await expect(cluster.wait(manager().bin.restore('web', {}))).rejects.toThrow(
+    `The file ${path} is already used by VM db`,
+  );
 });

@@ -1,12 +1,9 @@
 // A VM's hard disks and CD-ROM images.
 
 import { HoldfastError } from '../../../../model/errors.ts';
-import { action, advise } from '../../../../model/facts/action.ts';
 import { vmSubject } from '../../../../model/facts/subject.ts';
-import type { VmId } from '../../../../model/ids.ts';
 import { withoutNulls } from '../../../../model/json.ts';
 import { diskBytesFor } from '../../../../model/limits.ts';
-import { savedMemoryOf } from '../../../../model/snapshots/saved-memory.ts';
 import { namedStorageOf } from '../../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../../model/storage/storage.ts';
 import { assertDistinctLabels } from '../../../../model/vm/device-labels/labels.ts';
@@ -35,7 +32,6 @@ import type { VmChangeBody } from '../../../../schema/vm/vm-change.ts';
 import type { VmView } from '../../../../storage/api/storage.ts';
 import { refused } from '../../../refused.ts';
 import type { DiskRequest } from '../../../requests.ts';
-import type { VmContext } from '../../../services/vm/context.ts';
 import { withDiskLayout } from '../layout.ts';
 import type { CopySource, CopyStep, Part, SourceDisk } from '../part.ts';
 import { withImages } from '../rbd-disks.ts';
@@ -58,12 +54,7 @@ export const disksPart: Part = {
     await identities.owners.caughtUp(); // for the images of other VMs
     return withImages(spec, vm, runner.cephPools, others);
   },
-  change(spec, change, { context, vm }) {
-    const changed = withChangedDisks(spec, change);
-    if (Object.values(change.disks ?? {}).some(({ identity }) => identity === null))
-      assertOffForReplacement(context, vm, spec);
-    return changed;
-  },
+  change: withChangedDisks,
   copy(spec, step) {
     const cdroms = cdromNames.flatMap((drive) => cdromOf(spec, drive) ?? []);
     const policy = step.options.policy ?? cdroms[0]?.policy;
@@ -120,8 +111,6 @@ function withChangedDisks(spec: VmSpec, { disks: changes = {} }: VmChangeBody): 
     if (disk === undefined) throw refused(name, `VM ${spec.name} has no such disk`);
     if ('media' in disk)
       throw refused(name, 'only a hard disk has a label, a bus, a serial number and limits');
-    if (changes[name]?.identity === null && !isPathDisk(disk))
-      throw refused(`${name}.identity`, 'only a disk with a `path` has one');
   }
   const disks = spec.disks.map((disk) => {
     const change = changes[disk.name];
@@ -132,19 +121,9 @@ function withChangedDisks(spec: VmSpec, { disks: changes = {} }: VmChangeBody): 
   return { ...spec, disks };
 }
 
-/** A guest keeps the file that it has opened, also one that is paused on a host that is cut off. Saved memory has cached it. */
-function assertOffForReplacement({ views, ha }: VmContext, vm: VmId, spec: VmSpec): void {
-  const hasGuest = views.running(views.find(vm)) !== null || savedMemoryOf(spec) !== null;
-  if (!hasGuest && ha.protectionStatus(vm).status !== 'protected') return;
-  const text = `VM ${spec.name} is not powered off, and its guest would go on with the former disk`;
-  throw new HoldfastError('conflict', text, {
-    hint: advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: spec.name })}.`,
-  });
-}
-
 function changedDisk(
   disk: DiskSpec,
-  { limits, identity, unfenced, ...plain }: DiskSettingsChange,
+  { limits, identity: _identity, path: _path, unfenced, ...plain }: DiskSettingsChange,
 ): DiskSpec {
   const settings = withoutNulls({
     ...diskSettingsOf(disk),
@@ -157,10 +136,9 @@ function changedDisk(
     if (unfenced) throw refused(disk.name, 'only a disk with a `path` can be unfenced');
     return changed;
   }
-  const { identity: known, unfenced: was, ...rest } = changed;
+  const { unfenced: was, ...rest } = changed;
   return {
     ...rest,
-    ...(known && identity !== null && { identity: known }),
     ...((unfenced ?? was) && { unfenced: true }),
   };
 }
@@ -192,6 +170,10 @@ export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): 
     if (own === undefined && other === undefined) continue;
     const user = own ? `its ${own.name}` : `VM ${other?.name}`;
     const text = `${disk.name} of VM ${spec.name}: ${disk.path} is already used by ${user}`;
-    throw new HoldfastError('name-in-use', text, { subjects: other ? [vmSubject(other)] : [] });
+    const ofSameVm = other?.name === spec.name ? pathDisks(other.spec.disks) : [];
+    const renamed = ofSameVm.find((one) => one.path !== disk.path && sharesData(one, disk));
+    const hint = `If that disk has this path now, run \`holdfast disk set ${spec.name}/${renamed?.name} --path ${disk.path}\`.`;
+    const subjects = other ? [vmSubject(other)] : [];
+    throw new HoldfastError('name-in-use', text, { subjects, ...(renamed && { hint }) });
   }
 }

@@ -187,6 +187,8 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   const [old] = useState(diskFormOf(disk));
   const [form, bind] = useForm(old);
   const [policy, setPolicy] = useState('');
+  const oldPath = 'path' in disk ? disk.path : '';
+  const [path, setPath] = useState(oldPath);
   const [isReplaced, setReplaced] = useState(false);
   const wasUnfenced = 'path' in disk && disk.unfenced === true;
   const [unfenced, setUnfenced] = useState(wasUnfenced);
@@ -197,6 +199,7 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
     const change = {
       ...diskChange(old, form),
       ...(unfenced !== wasUnfenced && { unfenced }),
+      ...(path !== oldPath && { path }),
       ...(isReplaced && { identity: null }),
     };
     if (Object.keys(change).length > 0) {
@@ -221,10 +224,20 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
         <TextField label="Label" hint="For VM files and OpenTofu." {...bind('label')} />
       </div>
       <p class="muted">The bus and the serial number change at the next start or reboot.</p>
+      {isAdmin && 'path' in disk && (
+        <TextField
+          label="Path"
+          hint="Another path must name the same file or device. The VM must be off."
+          required
+          pattern="/.+"
+          value={path}
+          onChange={setPath}
+        />
+      )}
       {isAdmin && 'identity' in disk && (
         <CheckField
           label="I have replaced the file or device"
-          hint={`The VM then uses whatever ${disk.path} names now.`}
+          hint={`The VM then uses whatever ${path} names now.`}
           value={isReplaced}
           onChange={setReplaced}
         />
