@@ -78,7 +78,7 @@ export interface LocalDisk {
   readonly crc32: (bytes: Uint8Array) => number;
   /** Absent if the machine has nothing faster than `crc32` for each block. */
   readonly blockCrcs?: BlockCrcs | undefined;
-  /** The SHA-256 of whole blocks, computed on another thread. They must not change meanwhile. */
+  /** The SHA-256 of whole blocks, computed on another thread if they are many. They must not change meanwhile. */
   readonly strongHash: (bytes: Uint8Array) => Promise<Uint8Array>;
   /**
    * Changes whenever writes that were not synced may have been lost (power loss, reboot). The end

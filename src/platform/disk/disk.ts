@@ -1,6 +1,6 @@
 // The `LocalDisk` port on a directory of the file system: locks the directory, and shares it between threads.
 
-import { subtle } from 'node:crypto';
+import { hash, subtle } from 'node:crypto';
 import { constants, open as openDescriptor } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -29,9 +29,11 @@ import { lockName, lockStore } from './store-lock.ts';
 import { SyncFailureMarks } from './sync-failure-marks.ts';
 
 const blockCrcs = loadBlockCrcs();
-/** Unlike `createHash`, this runs in libuv's pool of threads. */
+/** `subtle` works in libuv's pool of threads. A few blocks are hashed faster than they are handed over. */
 const strongHash = async (bytes: Uint8Array): Promise<Uint8Array> =>
-  new Uint8Array(await subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>));
+  bytes.length <= 16 * 1024
+    ? hash('sha256', bytes, 'buffer')
+    : new Uint8Array(await subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>));
 
 export interface NodeDisk extends LocalDisk {
   /** Releases the store, so that another daemon may use it. Close its files first. */
