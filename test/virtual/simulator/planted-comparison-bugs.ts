@@ -4,6 +4,8 @@ import type { PlantedBug } from './patch.ts';
 
 const inTest = (file: string) => (title: string) => ({ foundBy: [], failingTest: { file, title } });
 const ofCrash = inTest('test/virtual/storage/disk/compare-before-copy.test.ts');
+const ofHoles = inTest('test/virtual/storage/disk/holes.test.ts');
+const ofSurvey = inTest('src/storage/component/empty-ranges.test.ts');
 const ofDecision = inTest('src/storage/mirror/copy/data-comparison.test.ts');
 const ofDrain = inTest('test/virtual/cluster/devices/drain-beside-guests.test.ts');
 const comparison = 'storage/mirror/copy/data-comparison.ts';
@@ -61,9 +63,33 @@ export const comparisonBugs: readonly PlantedBug[] = [
     name: 'compare: a resync does not count a hash as a write',
     why: 'its target joins after it has lost the equal blocks',
     file: 'storage/mirror/replica-upkeep.ts',
-    find: 'this.onHashed();',
-    replace: '',
+    find: 'this.onAnswered();\n        done(hashes',
+    replace: 'done(hashes',
     ...ofCrash('begins again'),
+  },
+  {
+    name: 'survey: a resync does not count the answer as a write',
+    why: 'its target joins after a power loss has taken the holes back',
+    file: 'storage/mirror/replica-upkeep.ts',
+    find: 'this.onAnswered();\n        done({',
+    replace: 'done({',
+    ...ofHoles('a power loss takes back'),
+  },
+  {
+    name: 'survey: a write in flight is ignored',
+    why: 'a write that never reaches the target lands in a hole that was skipped',
+    file: 'storage/mirror/empty-query.ts',
+    find: '[...written, ',
+    replace: '[',
+    ...ofHoles('lands after the query'),
+  },
+  {
+    name: 'survey: a block is settled although its write has failed',
+    why: 'it then counts as corrupt',
+    file: 'storage/component/empty-ranges.ts',
+    find: ', ...endWatch()]',
+    replace: ']',
+    ...ofSurvey('whose write fails meanwhile'),
   },
   {
     name: 'compare: a replica without an answer counts as equal',

@@ -4,6 +4,7 @@
 import { limits } from '../../../model/limits.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { ProgressMeter } from '../../api/progress.ts';
+import type { EmptyQuery } from '../../block/hole-skipper.ts';
 import { lengthOf, PieceMap, type Range } from '../../block/piece-map.ts';
 import { intersectionOf, spanOf, unionOf } from '../../block/range-lists.ts';
 import { allRegions, RegionSet } from '../../block/region-set.ts';
@@ -17,6 +18,8 @@ import { ResyncPasses } from './resync-passes.ts';
 import type { Stripe } from './stripe.ts';
 import { copyUnmarked } from './unmarked.ts';
 import { askForPieces } from './written-pieces.ts';
+
+const retryMs = 200;
 
 export interface ResyncOptions {
   readonly isWanted: () => boolean;
@@ -112,6 +115,12 @@ function copyMissed(
     if (!isWhole || isNew || source === undefined || !isWanted()) return then(ranges);
     comparison.narrow(ranges, [source, target], budget.flagsOf(job), then);
   };
+  /** For the estimate, which would take all of the disk for data in a moment in which nobody can be asked. */
+  const emptyBytes: EmptyQuery = (offset, length, found) => {
+    const canAsk = target.isReady && stripe.source() !== undefined && stripe.gate.isOpen();
+    if (canAsk || !isWanted()) stripe.emptyOnBoth(target, { offset, length }, found);
+    else clock.after(retryMs, () => emptyBytes(offset, length, found));
+  };
   const passes: ResyncPasses = new ResyncPasses({
     ...job,
     clock,
@@ -119,7 +128,7 @@ function copyMissed(
     meter: onPlanned(visited.pieces.bytesOf(visited.regions, sizeBytes)),
     sizeBytes,
     ...visited,
-    emptyBytes: (offset, length, found) => stripe.emptyOnBoth(target, { offset, length }, found),
+    emptyBytes,
     survey: (ranges, found) => keepIfDue(() => stripe.surveyBoth(target, ranges, found)),
     copy: (ranges, copied) =>
       lock(ranges, (wanted, release) =>

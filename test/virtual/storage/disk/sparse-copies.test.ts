@@ -4,6 +4,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Component } from '../../../../src/model/record.ts';
 import { noPayload } from '../../../../src/peer/frame.ts';
 import type { Peer } from '../../../../src/peer/peer.ts';
+import { ProgressMeter } from '../../../../src/storage/api/progress.ts';
 import { openComponent } from '../../../../src/storage/component/component.ts';
 import { ComponentServer } from '../../../../src/storage/component/server.ts';
 import { DiskInHand } from '../../../support/disk-in-hand.ts';
@@ -82,7 +83,7 @@ const copies = {
     // The survivor settles its own blocks meanwhile.
     await disk.run(1000);
     expect(disk.world.isWhole()).toBe(false);
-    await start(disk, 2);
+    disk.world.startHost(disk.host(2));
   },
   async reconciliation(disk: DiskInHand): Promise<void> {
     await start(disk, 1, 2, 3);
@@ -146,4 +147,24 @@ describe.each(['resync', 'reconciliation'] as const)('a %s over marked holes', (
     const inUse = await disk.wait(Promise.all(strays.map((at) => disk.read(at))));
     expect(await onSecond(disk, [first, ...strays])).toEqual([1, ...inUse]);
   });
+});
+
+it('the estimate of a resync waits while its target is opened again', async () => {
+  const disk = await crashed();
+  const { world } = disk;
+  const work = countWork(disk);
+  const estimates = vi.spyOn(ProgressMeter.prototype, 'expect');
+  onTestFinished(() => estimates.mockRestore());
+  await copies.resync(disk);
+  const before = work.messages.get('component.empty') ?? 0;
+  await world.clock.until(() => (work.messages.get('component.empty') ?? 0) > before + 20);
+  expect(estimates).not.toHaveBeenCalled();
+  world.crash(disk.host(2), false);
+  const written = disk.write(2, second, block);
+  await disk.run(300);
+  await start(disk, 2);
+  await disk.wait(written);
+  await untilClean(disk);
+  expect(estimates).toHaveBeenCalled();
+  expect(Math.max(...estimates.mock.calls.flat())).toBeLessThan(10 * places.length * MiB);
 });
