@@ -19,6 +19,8 @@ interface Hotplug {
   readonly absent: readonly string[];
   /** Disks that may be only partly attached, because an earlier daemon may have died during the hot-plug. */
   readonly unconfirmed: readonly string[];
+  /** Objects that only snapshots have. They are opened, and the guest does not lack them. */
+  readonly dormant: readonly string[];
   readonly isOver: () => boolean;
   /** Returns whether the guest has the disk. Throws `guest-failed` if it cannot get the disk before its next start;
    * after any other error the disk is retried. */
@@ -44,16 +46,16 @@ export async function recordAbsentDisks(
 /** Plugs in each disk as soon as it can be opened, until the guest has them all or `isOver`. */
 export function hotplugAbsentDisks(
   { storage, jobs, log, timings, emit }: RunnerContext,
-  { vm, guest, absent, unconfirmed, isOver, tryAttach }: Hotplug,
+  { vm, guest, absent, unconfirmed, dormant, isOver, tryAttach }: Hotplug,
 ): void {
-  const pending = new Set([...absent, ...unconfirmed]);
+  const pending = new Set([...absent, ...unconfirmed, ...dormant]);
   /** Disks that the guest will not get before its next start. */
   const refused: string[] = [];
   let recordedCount: number | null = null;
 
   function isLacking(name: string): boolean {
     const hasLeft = guest.hotplug?.changed.includes(name) && guest.disks?.includes(name) === false;
-    return absent.includes(name) || hasLeft === true;
+    return !dormant.includes(name) && (absent.includes(name) || hasLeft === true);
   }
 
   async function attach(name: string): Promise<boolean> {

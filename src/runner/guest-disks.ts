@@ -100,7 +100,8 @@ export class GuestDisks {
       vm: { vm, name, epoch },
       guest,
       absent,
-      unconfirmed: [...unconfirmed, ...dormant],
+      unconfirmed,
+      dormant,
       isOver,
       tryAttach: async (disk) => isDeleted(disk) || this.attach(entry, disk, mustWait),
     });

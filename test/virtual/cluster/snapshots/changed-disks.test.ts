@@ -18,6 +18,7 @@ it.each([true, false])(
     await use();
     await web.create('c');
     await web.removeDisk('disk1');
+    await web.cluster.run(3000);
     await web.done(manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null));
     await web.remove('b');
     expect(web.disks()).toEqual({ disk0: 3, disk2: 1 });
@@ -34,5 +35,6 @@ it.each([true, false])(
     await use();
     expect(manager.object('web/disk0').sizeBytes).toBe(2 * MiB);
     await web.cluster.until(() => web.components() === 2, 20_000);
+    expect(manager.events().filter(({ type }) => type === 'vm.diskAttached')).toEqual([]);
   },
 );
