@@ -42,6 +42,7 @@ export class Copies {
   readonly wrongBackups: string[] = [];
   readonly #world: Surroundings;
   #jobs = 0;
+  #hasCopiedDisks = false;
   /** The VMs whose `disk1` is a copy of their source's `disk0`. */
   readonly #ofFirstDisk = new Set<string>();
   /** By path, the ids of the repositories that have one of their own. */
@@ -123,13 +124,19 @@ export class Copies {
       for (const one of copy.blocks) {
         const isClean = (await bitmap.cleanBytes(one.block * blockBytes, blockBytes)) >= blockBytes;
         const former = parent.blocks.find(({ block }) => block === one.block)?.bytes;
-        blocks.push(isClean ? { ...one, bytes: former ?? new Uint8Array(blockBytes) } : one);
+        const bytes = former ?? (this.#mayBeCopied(one) ? one.bytes : new Uint8Array(blockBytes));
+        blocks.push(isClean ? { ...one, bytes } : one);
         if (isClean) this.skippedBlocks += 1;
       }
       return { sizeBytes: copy.sizeBytes, blocks };
     } finally {
       bitmap.close();
     }
+  }
+
+  /** A copy of a `disk0` under another name has data that no guest has written there, and that a parent has thus not read. */
+  #mayBeCopied({ disk, block }: CopiedBlock): boolean {
+    return disk > 0 && this.#hasCopiedDisks && this.#world.usedBlocks(0).includes(block);
   }
 
   /** For a backup that is complete. */
@@ -144,6 +151,7 @@ export class Copies {
   }
 
   emitted({ type, vmName: name }: ClusterEvent): void {
+    this.#hasCopiedDisks ||= type === 'vm.diskCopied';
     const isCopy = type === 'vm.cloned' || type === 'vm.diskCopied';
     if (!isCopy || name === undefined || !this.#judges.has(name)) return;
     if (type === 'vm.diskCopied') this.#ofFirstDisk.add(name);
