@@ -95,6 +95,11 @@ const fileKinds: readonly FileKind[] = [
     test: 'test/suites/damage/replicas.run.ts',
   },
   {
+    path: 'STORE/components/.+\\.ring',
+    protection: 'Each record has checksums, and the header says which records must be there.',
+    test: 'test/virtual/storage/disk/ring.test.ts',
+  },
+  {
     path: 'STORE/components/.+\\.draft',
     protection: 'A temporary file, which no later daemon reads.',
   },

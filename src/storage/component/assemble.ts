@@ -64,6 +64,16 @@ export async function assemble(options: AssemblyOptions): Promise<Assembly> {
   }
 }
 
+/** The next sync would succeed without the records that a failed one has dropped. */
+async function syncLeftRing(disk: LocalDisk, name: string, ring: DiskFile): Promise<void> {
+  try {
+    await syncFile(ring);
+  } catch (error) {
+    disk.suspects.add(name);
+    throw error;
+  }
+}
+
 async function assembleFrom(
   files: ComponentFiles,
   ring: DiskFile | null,
@@ -80,7 +90,7 @@ async function assembleFrom(
   const { bitmap, log, damage } = await examine(disk, files);
   if (damage !== null) throw damage;
   // The start in the anchor counts only when it is durable.
-  if (ring !== null) await syncFile(ring);
+  if (ring !== null) await syncLeftRing(disk, name, ring);
   const stored = await readRing(disk, ring, meta);
   if (stored.damage !== null) throw stored.damage;
   const defer = timeout?.clock.defer.bind(timeout.clock);

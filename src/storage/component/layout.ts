@@ -18,6 +18,13 @@ export const draftPath = (component: string): string => `components/${component}
 export const componentPaths = (component: string): string[] =>
   [dataPath, ringPath, draftPath, headerPath].map((path) => path(component));
 
+/** The reverse of `componentPaths`. */
+export function componentOfPath(path: string): string {
+  const name = path.replace(/^components\//, '');
+  const stem = name.replace(/\.[^.]*$/, '');
+  return componentPaths(stem).includes(path) ? stem : name;
+}
+
 /** Each part of the `.head` file begins beyond the end of the one before in the largest disk. The file is sparse. */
 export const bitmapOffset = 2 * slotBytes;
 export const summaryOffset = 16 * mebibyte;

@@ -69,6 +69,12 @@ export class ComponentSyncs {
     this.ofRing.count += 1;
   }
 
+  /** All its blocks are durable at home, even if it could not be synced. */
+  retiredRing(): void {
+    this.ofRing.synced = this.ofRing.count;
+    if (!this.isLossUnrecorded) this.trust([this.ofRing]);
+  }
+
   syncRing(file: DiskFile, done: Done): void {
     file.sync(this.watching(this.ofRing, () => {}, done));
   }

@@ -62,7 +62,10 @@ export function withReader<T>(
 
 /** The ring comes first, because the component may be draining it. */
 async function examineAll(disk: LocalDisk, files: ComponentFiles): Promise<Found> {
-  const ring = await examineRing(disk, files.meta);
+  let ring = await examineRing(disk, files.meta);
+  // One that was removed or written meanwhile looks damaged, but not twice.
+  if (ring.damage !== null)
+    ring = await withFiles(disk, files.meta.component, ({ meta }) => examineRing(disk, meta));
   const found = await examine(disk, files, true);
   return { ...found, ring, damage: found.damage ?? ring.damage };
 }

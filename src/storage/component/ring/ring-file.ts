@@ -245,8 +245,9 @@ export class RingFile {
 
   /** All records must be retired. */
   async remove(): Promise<void> {
-    const { disk, header } = this.#parts;
+    const { disk, header, syncs } = this.#parts;
     const { component, ring } = header.meta;
+    syncs.retiredRing();
     if (ring?.bytes !== undefined) await header.change({ ring: { start: ring.start } });
     await disk.remove(ringPath(component));
   }

@@ -3,6 +3,7 @@
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { limits } from '../../../model/limits.ts';
+import { Semaphore } from '../../../model/primitives/semaphore.ts';
 import { withFile } from '../../../model/primitives/with-file.ts';
 import { takeBuffer } from '../../../ports/buffers.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../../ports/disk.ts';
@@ -140,14 +141,22 @@ export async function examineRing(disk: LocalDisk, meta: RingMeta): Promise<Stor
   return withFile(Promise.resolve(file), () => readRing(disk, file, meta));
 }
 
+/** After a power cut all replicas of a device are opened at once, and each file is read into memory as a whole. */
+const readers = new WeakMap<LocalDisk, Semaphore>();
+const maxReaders = 4;
+
 export async function readRing(
   disk: LocalDisk,
   file: DiskFile | null,
   meta: RingMeta,
 ): Promise<StoredRing> {
-  const bytes = new Uint8Array(Math.min(file?.sizeBytes ?? 0, maxRingBytes));
-  if (file !== null) await readOrZeros(new BlockReads(disk, file, blockBytes, null), 0, bytes);
-  return decodeRing(bytes, meta, disk.crc32);
+  if (file === null) return decodeRing(new Uint8Array(0), meta, disk.crc32);
+  const turns = readers.getOrInsertComputed(disk, () => new Semaphore(maxReaders));
+  return turns.run(async () => {
+    const bytes = new Uint8Array(Math.min(file.sizeBytes, maxRingBytes));
+    await readOrZeros(new BlockReads(disk, file, blockBytes, null), 0, bytes);
+    return decodeRing(bytes, meta, disk.crc32);
+  });
 }
 
 export function decodeRing(
@@ -191,7 +200,7 @@ export function decodeRing(
       // The retired records must be at home too.
       logEnd: anchor !== null && isBefore(logEnd, anchor.logEnd) ? anchor.logEnd : logEnd,
     })),
-    next: Math.max(newest, ...known) + bytes.length / blockBytes + 1,
+    next: Math.max(newest, ...known) + Math.ceil(bytes.length / blockBytes) + 1,
     damage: why === null ? null : damaged(ringPath(component), why),
   };
 }

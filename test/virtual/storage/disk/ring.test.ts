@@ -10,6 +10,9 @@ import {
   type FileDamage,
   usedPages,
 } from '../../../../src/simulator/world/disk/replica-damage.ts';
+import { openComponent } from '../../../../src/storage/component/component.ts';
+import { examineRing } from '../../../../src/storage/component/ring/ring-format.ts';
+import { componentsOn } from '../../../../src/storage/devices/pooled-device.ts';
 import { moveComponent } from '../../../../src/storage/found/folders.ts';
 import { withReader } from '../../../../src/storage/salvage/component-reader.ts';
 import { readUnchecked } from '../../../../src/storage/salvage/unchecked-reads.ts';
@@ -219,6 +222,42 @@ it('lets a recovery read the live blocks, also of a found replica and without a 
   expect((await disk.wait(readUnchecked(device, request))).bytes[0]).toBe(2);
 });
 
+it('takes no ring for a component of its own', async () => {
+  const { disk } = await withLiveBlocks();
+  expect(await disk.wait(componentsOn(driveOf(disk).attach()))).toEqual([id]);
+});
+
+it('shows a recovery no damage if the ring is removed while it is read', async () => {
+  const { disk } = await withLiveBlocks();
+  cutPower(disk);
+  const device = driveOf(disk).attach();
+  const open = device.open.bind(device);
+  device.open = async (name, options) => {
+    if (name !== nameOf('ring')) return open(name, options);
+    device.open = open;
+    await (await openComponent(device, id, () => 'token')).close(true);
+    return open(name, options);
+  };
+  const facts = await disk.wait(withReader(device, id, (one) => one.facts()));
+  expect([hasRing(disk), facts.isDamaged]).toEqual([false, undefined]);
+});
+
+it('has few rings in memory while all replicas of a device are opened at once', async () => {
+  const { disk } = await withLiveBlocks();
+  cutPower(disk);
+  const device = driveOf(disk).attach();
+  let reads = 0;
+  driveOf(disk).latencyMs = ({ kind }) => {
+    reads += Number(kind === 'read');
+    return kind === 'read' ? 1000 : 0;
+  };
+  const all = Array.from({ length: 20 }, () => examineRing(device, { component: id, sizeBytes }));
+  await disk.run(500);
+  expect(reads).toBe(4);
+  const found = await disk.wait(Promise.all(all), 60_000);
+  expect(found.map(({ blocks }) => blocks.size)).toEqual(all.map(() => places.length));
+});
+
 describe('a damaged ring', () => {
   const hows: FileDamage[] = ['deleted', 'empty', 'cut', 'zeroed', 'flipped', 'older', 'foreign'];
 
@@ -333,6 +372,30 @@ describe('on a failing device', () => {
     await boot(disk);
     await reopen(disk, 1);
     expect(await readAll(disk)).toEqual([3, 4, 2, 2]);
+  });
+
+  it('reports a loss if the sync of a ring has failed at its opening', async () => {
+    const { disk } = await withLiveBlocks();
+    await disk.wait(disk.write(3, 0, block));
+    disk.world.endSession();
+    disk.world.crash(disk.host(1), false);
+    const device = driveOf(disk).attach();
+    const open = () => disk.wait(openComponent(device, id, () => 'token'));
+    fail(disk, 'sync', '.ring', 'full');
+    await expect(open()).rejects.toThrow('injected');
+    driveOf(disk).fault = () => null;
+    const component = await open();
+    const { response } = await disk.wait(component.fence(component.meta.fence));
+    expect(response.mayHaveLost).toBe(true);
+  });
+
+  it('suspects no loss once the blocks of a failed ring are at home', async () => {
+    const { disk } = await withLiveBlocks();
+    await disk.wait(disk.write(3, 0, block));
+    fail(disk, 'write', '.ring', 'failed');
+    await disk.writeAndFlush(4, MiB, block);
+    await disk.run(100);
+    expect([hasRing(disk), driveOf(disk).attach().suspects.has(id)]).toEqual([false, false]);
   });
 
   it('acknowledges no flush after the syncs of all rings have failed', async () => {
