@@ -238,6 +238,16 @@ it('knows which VMs on shared storage restart by themselves, and when', async ()
   expect(fenced?.runsAfterMs).toBeLessThan(30_000);
 });
 
+it('knows that a VM stays down whose disk no other host has', async () => {
+  const api = await served();
+  await api.runVm('nfs', 'host-2', { disks: [{ path: '/nfs4/a.img' }] });
+  for (const host of ['host-1', 'host-3'])
+    api.cluster.machine(host).virtual.sharedStorageProblem = 'No such file or directory';
+  await api.cluster.run(65_000);
+  expect((await rehearsed(api, 'host:host-2')).vms).toMatchObject([{ outcome: 'down' }]);
+  expect((await api.run('vm list')).out).toContain('no failover');
+});
+
 it('finds that faults of the storage network interrupt guests, and cures that with the second path', async () => {
   const api = await served(new Cluster({ hosts: 3 }));
   await api.runVm('web', 'host-1');
