@@ -332,8 +332,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'marks called equal stay so during a write',
     why: 'the piece log hides the write after a crash',
     file: 'storage/component/intent/write-intent.ts',
-    find: ' || this.#log.mayHave(region)) return false;',
-    replace: ') return false;',
+    find: ' && !this.#log.mayHave(region);',
+    replace: ';',
     ...ofDegradedDisk('compares whole regions that were being written'),
   },
   {
