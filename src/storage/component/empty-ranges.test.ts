@@ -4,7 +4,6 @@ import { beforeEach, expect, it } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { componentId, epoch, objectId } from '../../model/ids.ts';
-import { DiskError } from '../../ports/disk.ts';
 import { lengthOf, type Range } from '../block/piece-map.ts';
 import { cutAt, differenceOf, intersectionOf, unionOf } from '../block/range-lists.ts';
 import { type OpenComponent, openComponent } from './component.ts';
@@ -74,9 +73,8 @@ it('does not settle a block whose write fails meanwhile', async () => {
   device.latencyMs = ({ kind }) => (kind === 'seek' ? 100 : 0.1);
   const survey = component.survey('t', all);
   await clock.run(50);
-  device.fault = (one) =>
-    one.kind === 'write' && one.offset === offset ? new DiskError('full', 'injected') : null;
+  device.fitting = (_file, at, length) => (at === offset ? 0 : length);
   expect(await clock.wait(write(offset, 1))).toMatchObject({ code: 'disk-full' });
   expect((await clock.wait(survey)).used).toEqual([{ offset, length: 4096 }]);
-  expect((await fence()).response.isUnsettled).toBe(true);
+  expect(await errorAt(offset)).toBe('unsettled-block');
 });

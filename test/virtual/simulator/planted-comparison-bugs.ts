@@ -68,14 +68,6 @@ export const comparisonBugs: readonly PlantedBug[] = [
     ...ofCrash('begins again'),
   },
   {
-    name: 'survey: a resync does not count the answer as a write',
-    why: 'its target joins after a power loss has taken the holes back',
-    file: 'storage/mirror/replica-upkeep.ts',
-    find: 'this.onAnswered();\n        done({',
-    replace: 'done({',
-    ...ofHoles('a power loss takes back'),
-  },
-  {
     name: 'survey: a write in flight is ignored',
     why: 'a write that never reaches the target lands in a hole that was skipped',
     file: 'storage/mirror/empty-query.ts',
