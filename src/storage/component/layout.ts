@@ -14,16 +14,10 @@ export const ringPath = (component: string): string => `components/${component}.
 /** A new `.head` file, until it is complete. */
 export const draftPath = (component: string): string => `components/${component}.draft`;
 
-/** All files that a component can have. It exists while its header does, so that is the last to arrive and the first to go. */
+/** All files that a component can have. It exists while its header does, so that is the last to arrive and the first to go.
+ * `componentsOn` knows their endings too. */
 export const componentPaths = (component: string): string[] =>
   [dataPath, ringPath, draftPath, headerPath].map((path) => path(component));
-
-/** The reverse of `componentPaths`. */
-export function componentOfPath(path: string): string {
-  const name = path.replace(/^components\//, '');
-  const stem = name.replace(/\.[^.]*$/, '');
-  return componentPaths(stem).includes(path) ? stem : name;
-}
 
 /** Each part of the `.head` file begins beyond the end of the one before in the largest disk. The file is sparse. */
 export const bitmapOffset = 2 * slotBytes;

@@ -17,7 +17,6 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { DevicePort, OpenedDevice } from '../../ports/device.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { tryDevice } from '../../ports/disk-calls.ts';
-import { componentOfPath } from '../component/layout.ts';
 import type { StoreUsage } from '../directory/usage.ts';
 import { type DeviceFault, faultAfter } from './dead-devices.ts';
 import { countLoss, type DeviceIdentity, readIdentity } from './identity.ts';
@@ -354,7 +353,8 @@ export async function probeDevice(disk: LocalDisk): Promise<void> {
 /** Components that have any file on the device. One without a head is half-created or half-removed. */
 export async function componentsOn(disk: LocalDisk): Promise<ComponentId[]> {
   const names = await disk.list('components');
-  return [...new Set(names.map(componentOfPath))].map(componentId);
+  const ids = names.map((name) => name.replace(/^components\/|\.(head|data|ring|draft)$/g, ''));
+  return [...new Set(ids)].map(componentId);
 }
 
 export type DeviceUsage = StoreUsage & { readonly binBytes?: number };

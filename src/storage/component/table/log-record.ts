@@ -53,7 +53,7 @@ export const pageOf = (sections: Uint32Array, from = 0): number => sections[from
 export const digestIn = (sections: Uint32Array, from = 0): number => sections[from + 1] as number;
 export const wordsOf = (sections: Uint32Array, from = 0): number => sections[from + 2] as number;
 /** A copy of a section in memory may have a link in place of its digest. */
-export const linkIn = digestIn;
+export const linkIn = (sections: Uint32Array, from: number): number => digestIn(sections, from);
 export function linkSection(sections: Uint32Array, from: number, link: number): void {
   sections[from + 1] = link;
 }
