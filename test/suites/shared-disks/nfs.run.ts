@@ -111,12 +111,16 @@ test('a guest runs on after a restart of the server, and after a short outage', 
   await locked.untilWrites(2);
   expect((await h1.run('qemu-io -f raw -c flush /mnt/v4/locked')).out).toContain('Failed to get');
 
-  await h2.pullCable();
+  // With the cable, the release of the paused guest's lock comes back too, and h1 might restart the VM before h2 resumes it.
+  await Promise.all([h1.pullCable(), h2.pullCable()]);
   await until('the guard has stopped the guest', () =>
     h2.sh(`grep 'T (stopped)' /proc/${pidOf('locked')}/status`),
   );
   await h2.plugCable();
   await locked.untilWrites(2);
+  await rig.untilProtected('locked');
+  await locked.untilWrites(2);
+  await h1.plugCable();
   await rig.untilHealthy();
   await rig.untilProtected('locked');
   expect([await locked.boots(), (await show('locked')).host]).toEqual([2, 'h2']);
