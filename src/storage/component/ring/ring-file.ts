@@ -249,6 +249,8 @@ export class RingFile {
     const { component, ring } = header.meta;
     syncs.retiredRing();
     if (ring?.bytes !== undefined) await header.change({ ring: { start: ring.start } });
+    // The header's other copy takes over if this one rots, so it must not name the file either.
+    await header.change({});
     await disk.remove(ringPath(component));
   }
 

@@ -307,6 +307,19 @@ describe('a damaged ring', () => {
     }),
   );
 
+  it.each([0, 1])('is not missed after its removal if header %i is corrupt', async (page) => {
+    const { disk } = await withLiveBlocks();
+    await disk.run(15_000);
+    await disk.wait(disk.opened?.audit() as Promise<void>);
+    cutPower(disk);
+    const older = copyOf(disk, 'head');
+    damageFile(driveOf(disk), nameOf('head'), 'zeroed', { page, older, like: older });
+    disk.world.record = { ...disk.world.record, inSync: [id] };
+    await boot(disk, [1]);
+    expect(await reopen(disk, 1)).toBe(true);
+    expect(await readAll(disk)).toEqual(right);
+  });
+
   it('is not replayed over later writes when it, or the header, goes back', async () => {
     for (const file of ['ring', 'head']) {
       const { disk } = await withLiveBlocks();
