@@ -441,9 +441,8 @@ export class OpenComponent {
   /** Checks the files. Rejects with `damaged`, or with the error of the device. */
   async inspect(): Promise<ComponentState> {
     const { disk, header, logged } = this.parts;
-    // The checks then need not know of the ring, and an idle component gets its space back.
-    if (this.damage === null) await this.ring.remove();
-    const found = this.damage ?? (await recheck(disk, header, logged));
+    // A ring's changes of the header would void the checks. And an idle component gets its space back.
+    const found = this.damage ?? (await this.ring.without(() => recheck(disk, header, logged)));
     // A failed sync takes writes too, and is reported in its own way.
     if (this.blocks.isClosed || this.isSpent) throw this.closedMeanwhile();
     this.damage = found;

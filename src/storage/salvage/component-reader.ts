@@ -39,6 +39,8 @@ interface Found extends Examined {
  * for one piece after the other, and the log and the summary are much larger than a piece. */
 export type Examinations = Map<ComponentId, { readonly sequence: number; readonly found: Found }>;
 const maxExaminations = 8;
+/** Files that an open component changes while they are read can look damaged. */
+const maxRereads = 2;
 
 /** Opens the component's files for the duration of `use`. Rejects with a DiskError, or with `store-damaged`. */
 export function withReader<T>(
@@ -46,12 +48,15 @@ export function withReader<T>(
   id: ComponentId,
   use: (reader: ComponentReader) => Promise<T>,
   known: Examinations = new Map(),
+  rereads = 0,
 ): Promise<T> {
   return withFiles(disk, id, async (files) => {
     const { sequence } = files;
     assertHasData(files);
     const last = known.get(id);
     const found = last?.sequence === sequence ? last.found : await examineAll(disk, files);
+    if (found !== last?.found && found.damage !== null && rereads < maxRereads)
+      return withReader(disk, id, use, known, rereads + 1);
     known.delete(id);
     known.set(id, { sequence, found });
     for (const oldest of known.keys()) if (known.size > maxExaminations) known.delete(oldest);
@@ -62,10 +67,7 @@ export function withReader<T>(
 
 /** The ring comes first, because the component may be draining it. */
 async function examineAll(disk: LocalDisk, files: ComponentFiles): Promise<Found> {
-  let ring = await examineRing(disk, files.meta);
-  // One that was removed or written meanwhile looks damaged, but not twice.
-  if (ring.damage !== null)
-    ring = await withFiles(disk, files.meta.component, ({ meta }) => examineRing(disk, meta));
+  const ring = await examineRing(disk, files.meta);
   const found = await examine(disk, files, true);
   return { ...found, ring, damage: found.damage ?? ring.damage };
 }

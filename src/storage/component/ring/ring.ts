@@ -124,17 +124,21 @@ export class Ring {
     this.drain().then(() => this.whenRetired(offset, length, done), done);
   }
 
-  /** Drains the ring and removes its file, as far as the device allows. */
-  async remove(): Promise<void> {
+  /** Drains the ring and removes its file, as far as the device allows. No new one is made until `work` has ended. */
+  async without<Result>(work: () => Promise<Result>): Promise<Result> {
     this.#removals += 1;
-    await this.#changes.idle();
-    if (this.file !== null) await this.drain().catch(() => undefined);
-    this.#removals -= 1;
+    try {
+      await this.#changes.idle();
+      if (this.file !== null) await this.drain().catch(() => undefined);
+      return await work();
+    } finally {
+      this.#removals -= 1;
+    }
   }
 
   /** `isKept`: see `OpenComponent.close`. */
   async close(isKept: boolean): Promise<void> {
-    if (isKept) await this.remove();
+    if (isKept) await this.without(async () => {});
     await this.#changes.idle();
     this.#isClosed = true;
     this.#timer?.cancel();

@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { componentId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
+import { promised } from '../../../../src/ports/disk-calls.ts';
 import { liveBlocks } from '../../../../src/simulator/checkers/storage/live-blocks.ts';
 import type { Pages } from '../../../../src/simulator/world/disk/pages.ts';
 import {
@@ -10,6 +11,7 @@ import {
   type FileDamage,
   usedPages,
 } from '../../../../src/simulator/world/disk/replica-damage.ts';
+import { isDamage } from '../../../../src/storage/block/messages.ts';
 import { openComponent } from '../../../../src/storage/component/component.ts';
 import { examineRing } from '../../../../src/storage/component/ring/ring-format.ts';
 import { componentsOn } from '../../../../src/storage/devices/pooled-device.ts';
@@ -240,6 +242,49 @@ it('shows a recovery no damage if the ring is removed while it is read', async (
   };
   const facts = await disk.wait(withReader(device, id, (one) => one.facts()));
   expect([hasRing(disk), facts.isDamaged]).toEqual([false, undefined]);
+});
+
+it('shows a recovery no damage if the ring is drained while the log is read', async () => {
+  const { disk } = await withLiveBlocks();
+  cutPower(disk);
+  const device = driveOf(disk).attach();
+  const open = device.open.bind(device);
+  device.open = async (name, options) => {
+    const file = await open(name, options);
+    if (name !== nameOf('ring')) return file;
+    device.open = open;
+    const close = file.close.bind(file);
+    file.close = async () => {
+      const component = await openComponent(device, id, () => 'token');
+      await component.fence(component.meta.fence);
+      await promised((done) => component.write('token', 0, new Uint8Array(4096), true, done));
+      await component.close();
+      return close();
+    };
+    return file;
+  };
+  const facts = await disk.wait(withReader(device, id, (one) => one.facts()));
+  expect([hasRing(disk), facts.isDamaged]).toEqual([false, undefined]);
+});
+
+it('lets an audit find damage while the guest asks for a new ring', async () => {
+  const { disk } = await withLiveBlocks();
+  cutPower(disk);
+  const timeout = { clock: disk.world.clock, ms: 1000, writeMs: 4000 };
+  const component = await disk.wait(
+    openComponent(driveOf(disk).attach(), id, () => 'token', false, undefined, timeout),
+  );
+  await disk.wait(component.fence(component.meta.fence));
+  component.noteVersions('token', { version: 99, confirmed: 0, isMirrored: true }, 'always');
+  await disk.run(100);
+  const older = copyOf(disk, 'data');
+  const page = usedPages(older).at(-1) as number;
+  damageFile(driveOf(disk), nameOf('data'), 'cut', { page, older, like: older });
+  driveOf(disk).latencyMs = ({ kind }) => (kind === 'read' ? 100 : 1);
+  const found = component.inspect().catch((error: unknown) => error);
+  await disk.run(10);
+  component.write('token', 0, new Uint8Array(4096), false, () => {});
+  expect(isDamage(await disk.wait(found))).toBe(true);
 });
 
 it('has few rings in memory while all replicas of a device are opened at once', async () => {
