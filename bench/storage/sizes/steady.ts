@@ -1,5 +1,5 @@
-// Flushed small writes over a thin 1 TiB in the steady state. A new disk is faster: its holes are marked in advance, and its
-// checksum log is empty. So Holdfast is measured only when its files show that both have ended, and it is never left idle.
+// Flushed small writes over a thin 1 TiB in the steady state. A new disk is faster, because its checksum log is
+// empty. So Holdfast is measured only when its files show that the log has filled, and it is never left idle.
 
 import { closeSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -24,7 +24,7 @@ export const steadyTitle = 'Commits of 16 writes over a thin 1 TiB, in the stead
 const turnMs = Number(options.seconds ?? (options.quick ? 0.2 : 15)) * 1000;
 /** The warm-up makes larger commits, which fill the marks and the log sooner. */
 const writesPerWarmUpCommit = 256;
-const maxWarmUpMs = 600_000;
+const maxWarmUpMs = 1_800_000;
 /** Less than `bitmapClear`, after which a disk counts as idle, and ends its checkpoint. */
 const keepBusyEveryMs = 1000;
 
@@ -116,7 +116,7 @@ function watchFiles({ name, proof }: System): (phase: string, writes: number) =>
   };
 }
 
-/** The log is full after about 100,000 writes, and the holes' marks after 65,000 at most. */
+/** The log is full after about 830,000 writes. */
 async function warmUp(system: System, all: readonly System[]): Promise<string[][]> {
   const { proof } = system;
   const phase = async (title: string, goesOn: (ms: number) => boolean, writes: number) => {
