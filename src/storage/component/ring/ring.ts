@@ -15,6 +15,8 @@ const { blockBytes } = limits;
 /** A drain begins when the current half is so full, or its first record so old. */
 const drainAt = { fullness: 0.6, ageMs: 1000 };
 const retryMs = 5000;
+/** A file that has had no record for so long is removed. After a crash it would have to be read, and be whole. */
+const maxUnusedMs = 600_000;
 /** After its file could not be written, a component does without a ring for so long. */
 const pauseMs = 60_000;
 /** The free space that a ring needs, in multiples of its size. */
@@ -42,6 +44,7 @@ export class Ring {
   /** Held while the file is created, drained or removed. */
   readonly #changes = new Mutex();
   #timer: Timer | null = null;
+  #unusedTimer: Timer | undefined;
   #pausedUntilMs = 0;
   #removals = 0;
   #isClosed = false;
@@ -85,6 +88,7 @@ export class Ring {
     void this.#changes.run(async () => {
       try {
         if (!this.#isClosed) this.file = await RingFile.create(this.#parts, this.#bytes);
+        this.#removeWhenUnused();
       } catch {
         this.#pause();
         // A header whose change has failed may name the file all the same.
@@ -143,6 +147,7 @@ export class Ring {
     this.#isClosed = true;
     this.#timer?.cancel();
     await this.#changes.idle();
+    this.#unusedTimer?.cancel();
     await this.file?.close();
   }
 
@@ -165,7 +170,15 @@ export class Ring {
       throw this.failure;
     } finally {
       if (this.file !== null && (file.hasRecords || file.isEnding)) this.#drainSoon(this.#isFilled);
+      this.#removeWhenUnused();
     }
+  }
+
+  #removeWhenUnused(): void {
+    this.#unusedTimer?.cancel();
+    if (this.file === null) return;
+    const remove = (): void => void this.without(async () => {});
+    this.#unusedTimer = this.#parts.timeout?.clock.after(maxUnusedMs, remove);
   }
 
   async #drainHalf(file: RingFile): Promise<void> {

@@ -197,6 +197,16 @@ it('leaves no ring after a clean stop, or an audit', async () => {
   }
 });
 
+it('removes a ring after ten minutes without use', async () => {
+  const { disk } = await withLiveBlocks();
+  await disk.run(500_000);
+  await disk.writeAndFlush(3, 0, block);
+  await disk.run(500_000);
+  expect(hasRing(disk)).toBe(true);
+  await disk.run(110_000);
+  expect([hasRing(disk), await readAll(disk)]).toEqual([false, [3, 2, 2, 2]]);
+});
+
 it("takes no block of a guest's for a record", async () => {
   const { disk } = await withLiveBlocks();
   const ring = copyOf(disk, 'ring');
