@@ -13,7 +13,7 @@ import type { ObjectRecord, Voter } from '../model/record.ts';
 
 export interface Probe {
   reached(point: Point): void;
-  /** Small writes go through the smallest ring whether or not they gain from it. A simulated guest is too slow to gain. */
+  /** Small writes go through the smallest ring whether or not they gain from it. A test's guest is too slow to gain. */
   readonly forcesRings?: boolean;
 }
 
