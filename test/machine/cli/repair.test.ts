@@ -13,7 +13,7 @@ it('shows the delay and then the time left, and applies a priority to the runnin
   });
   cluster.hideHoles();
   const { run, json, crash, manager } = await served(cluster);
-  await cluster.makeWeb({ disks: [{ sizeBytes: 48 * MiB }] });
+  await cluster.makeWeb({ disks: [{ sizeBytes: 192 * MiB }] });
   const requests = vi.spyOn(DeviceQueues.prototype, 'queueFor');
   onTestFinished(() => requests.mockRestore());
   const shares = () => [...new Set(requests.mock.calls.flatMap(([, percent]) => percent ?? []))];

@@ -177,6 +177,7 @@ describe("QEMU's lock on an image", { timeout: patience }, () => {
         process.kill(guard, 'SIGSTOP'); // or it would replace the holder
         if (end !== 'crash') process.kill(holderOf(guard), 'SIGKILL');
         process.kill(pid, 'SIGKILL');
+        await until(() => stateOf(pid) === null);
         process.kill(guard, 'SIGCONT');
         await exit;
       } else await guest[end]();

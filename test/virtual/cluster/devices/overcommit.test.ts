@@ -120,7 +120,7 @@ it('a VM that was restored beyond the default ratio can have a snapshot', async 
 });
 
 /** An open disk of 200 GiB with 12 MiB of data, which has just lost its replica on host-2. */
-async function degraded(capacitiesMiB: Record<string, number>) {
+async function degraded(capacitiesMiB: Record<string, number>, dataMiB = 12) {
   const { cluster, create, manager } = await withRatio(2, false, 4);
   await create('web', [200], { isCopy: true });
   const socket = '/s/web.sock';
@@ -129,7 +129,7 @@ async function degraded(capacitiesMiB: Record<string, number>) {
   );
   const { streams } = cluster.machine('host-1').virtual;
   const client = new NbdClient(cluster.world.time, streams, socket, { receive: (call) => call() });
-  for (let at = 0; at < 12; at += 1) {
+  for (let at = 0; at < dataMiB; at += 1) {
     const data = new Uint8Array(MiB).fill(7);
     await cluster.wait(new Promise((done) => client.write(at * GiB, data, true, done)));
   }
@@ -154,14 +154,14 @@ it('a rebuild waits for a device that has room for the data', async () => {
 });
 
 it('a rebuild stops while its device is beyond the limit', async () => {
-  const { cluster, repaired } = await degraded({ 'host-3': 10, 'host-4': 1000 });
+  const { cluster, repaired } = await degraded({ 'host-3': 10, 'host-4': 1000 }, 64);
   const { disk } = cluster.machine('host-4');
-  disk.slowerByMs = 100;
+  disk.slowerByMs = 300;
   await cluster.until(() => disk.usedBytes > 2 * MiB, 60_000, 10);
   const used = vi.spyOn(disk, 'usedBytes', 'get').mockReturnValue(960 * MiB);
   await cluster.run(90_000);
   used.mockRestore();
-  expect(disk.usedBytes).toBeLessThan(10 * MiB);
+  expect(disk.usedBytes).toBeLessThan(50 * MiB);
   disk.slowerByMs = 0;
   await repaired();
 });

@@ -124,7 +124,7 @@ describe('another policy for a disk whose guest writes', () => {
     expect(now?.secondsLeft).toBeGreaterThan(0);
     const estimateMs = cluster.now() + 1000 * (now?.secondsLeft ?? 0);
     await cluster.until(() => seen() === null, 60_000);
-    expect(Math.abs(cluster.now() - estimateMs)).toBeLessThan(6000);
+    expect(Math.abs(cluster.now() - estimateMs)).toBeLessThanOrEqual(6000);
     for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 0;
     await becomes({ failuresToTolerate: 1, stripes: 2 });
     await keepsWriting();

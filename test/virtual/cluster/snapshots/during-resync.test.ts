@@ -10,12 +10,18 @@ import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 const sizeBytes = 32 * MiB;
 const busy = { blocks: 96, intervalMs: 20 };
 
+/** While it is set, each copy stops after 16 regions, and its further turns wait here. */
+let held: (() => void)[] | null = null;
+
 // With its reserved share, the resync of so small a disk would be over before any operation. Here it gives way to the guest.
 beforeEach(() => {
   const addJob = Reflect.get(RepairBudget.prototype, 'addJob');
   const spy = vi.spyOn(RepairBudget.prototype, 'addJob');
   spy.mockImplementation(function (this: RepairBudget, options) {
-    return addJob.call(this, { ...options, isRestoring: () => false });
+    const turn = addJob.call(this, { ...options, isRestoring: () => false });
+    let turns = 0;
+    return (...request) =>
+      held !== null && ++turns > 16 ? void held.push(() => turn(...request)) : turn(...request);
   });
   return () => spy.mockRestore();
 });
@@ -38,11 +44,15 @@ async function web() {
     away.killDaemon();
     Object.assign(cluster.workload, busy);
     await cluster.run(8000);
+    held = endsFirst ? [] : null;
     await away.boot();
     away.disk.slowerByMs = 150;
     await cluster.until(isResyncing, 20_000, 10);
     await operation();
     expect(isResyncing()).toBe(endsFirst);
+    const waiting = held ?? [];
+    held = null;
+    for (const resume of waiting) resume();
     // The guest has written one piece in three places of each region.
     expect(owner.events.map(({ text }) => text).join()).toMatch(/\(32 regions, [56](\.\d)? MiB\)/);
     away.disk.slowerByMs = 0;
