@@ -100,7 +100,7 @@ export class FormerWriters {
     );
   }
 
-  /** Gives up if none of the host's VMs `isWaiting` any more when the hosts have agreed. Never rejects. */
+  /** Fences the host, and marks its writers as off. The agent runs only if one of its VMs still `isWaiting` by then. Never rejects. */
   async switchOff(host: HostId, isWaiting: (vm: VmId) => boolean): Promise<void> {
     const { fenceAgents, log } = this.#options;
     if (this.#switchingOff.has(host)) return;

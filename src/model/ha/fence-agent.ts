@@ -60,7 +60,7 @@ export type FenceFault = {
   readonly text: string;
   /** The agent has reported "off" while the host was up, so its "off" proves nothing. */
   readonly isOtherMachine?: true;
-  /** It was found in an attempt to switch the host off. */
+  /** The fault was found in an attempt to switch the host off. */
   readonly wasSwitchingOff?: true;
   /** The agent reads the power state but has not switched it, so no check can show that this is over. */
   readonly cannotSwitch?: true;

@@ -224,7 +224,7 @@ export class BlockChecksums {
     return digests;
   }
 
-  /** A copy of the page that begins with this block, and must be loaded. Unsettled blocks count as bad in it, unless `isRaw`. */
+  /** Copies the loaded page of checksums that begins with this block. Unless `isRaw`, unsettled blocks get the entry of a bad block. */
   pageOf(first: number, isRaw = false): Uint32Array {
     const { entries } = this.loadedPage(first);
     if (isRaw || !this.isUnsettled) return entries.slice();

@@ -45,7 +45,7 @@ export function dataFileBytes({ log }: Pick<ComponentMeta, 'log'>, sizeBytes: nu
 /** No segment of a release before 0.9.0 is longer. */
 export const shortSegmentBytes = 2 * mebibyte;
 
-/** Up to 1 TiB, a segment takes several changes for each page of the table, so that a checkpoint writes much less than the guest did. */
+/** Sizes the log of checksums. A longer segment lets a checkpoint apply several of the guest's writes with one write of a table page. */
 export function logAreaFor(sizeBytes: number, maxBytes = 16 * mebibyte): LogArea {
   const wanted = Math.max(Math.min(shortSegmentBytes, sizeBytes / 4096), sizeBytes / 65_536);
   const segmentBytes = Math.min(maxBytes, Math.max(4 * blockBytes, inBlocks(wanted)));

@@ -54,7 +54,7 @@ const newHalf = (firstPage: number, blocks: Blocks = new Map()): Half => ({
 export class RingFile {
   /** It takes nothing new, and is to be removed. */
   isEnding = false;
-  /** That of the last record in the file. */
+  /** The versions in the newest record that was written. */
   stamp = noStamp;
   readonly #parts: Parts;
   readonly #file: DiskFile;

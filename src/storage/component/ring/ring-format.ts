@@ -116,7 +116,7 @@ export function decodeRecord(
 export interface StoredRing {
   /** The live blocks. */
   readonly blocks: Blocks;
-  /** The stamps of the whole records that follow the start without a gap. */
+  /** The stamp of each live record, oldest first, up to the first record that is missing or torn. */
   readonly stamps: readonly RingStamp[];
   /** A sequence number beyond all records, also beyond one that cannot be read now. */
   readonly next: number;

@@ -17,7 +17,7 @@ const drainAt = { fullness: 0.6, ageMs: 1000 };
 const retryMs = 5000;
 /** A file that has had no record for so long is removed. After a crash it would have to be read, and be whole. */
 const maxUnusedMs = 600_000;
-/** After its file could not be written, a component does without a ring for so long. */
+/** How long a component makes no new ring after its ring's file could not be written. */
 const pauseMs = 60_000;
 /** The free space that a ring needs, in multiples of its size. */
 const minFreeRings = 64;

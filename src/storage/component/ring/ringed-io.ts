@@ -20,7 +20,8 @@ import { type Blocks, looksLikeHeader, type RingStamp } from './ring-format.ts';
 
 const { blockBytes } = limits;
 const largeBytes = 16 * blockBytes;
-/** A ring that is no longer wanted takes writes to its live blocks only while it has more than this. They then wait for a short drain. */
+/** Once the demand for the ring has ended, a write to a live block waits for a drain if at most so many blocks are live.
+ * Otherwise a block that is rewritten all the time would keep the ring from ever becoming empty. */
 const maxBlocksToWaitFor = 64;
 
 interface Parts extends Pick<Assembly, 'intent' | 'sums' | 'syncs' | 'logged'> {
