@@ -7,6 +7,7 @@ export const features = {
   relayReconnect: { level: 8, subject: 'Changing a storage whose disks the daemon relays' },
   pathIdentity: { level: 8, subject: 'Recording what the path of a disk names' },
   ring: { level: 8, subject: 'The ring of a replica' },
+  overlays: { level: 8, subject: 'An overlay of a snapshot' },
   partialChange: {
     level: 8,
     subject: 'Changing a part of a setting through a host that cannot reach the VM',

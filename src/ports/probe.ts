@@ -15,6 +15,8 @@ export interface Probe {
   reached(point: Point): void;
   /** Small writes go through the smallest ring whether or not they gain from it. A test's guest is too slow to gain. */
   readonly forcesRings?: boolean;
+  /** Snapshots get qcow2 layers, as they do before an upgrade from 0.8.0 is finished. */
+  readonly forcesQcow2?: boolean;
 }
 
 /** How a change of a record ended. `changed`: it is committed, and `record` is what it wrote, made from `read`. If the

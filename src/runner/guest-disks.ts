@@ -2,7 +2,13 @@
 
 import type { HoldfastError } from '../model/errors.ts';
 import { operationRules } from '../model/operations/conflicts.ts';
-import { chainOf, deviceDisks, isSnapshotPart, layersOf } from '../model/snapshots/chain.ts';
+import {
+  chainOf,
+  deviceDisks,
+  isSnapshotPart,
+  layersOf,
+  overlaysOf,
+} from '../model/snapshots/chain.ts';
 import { dormantObjects } from '../model/snapshots/dependence.ts';
 import { movedAt } from '../model/storage/disk-move.ts';
 import { isSwap } from '../model/vm/swap.ts';
@@ -155,7 +161,8 @@ export class GuestDisks {
       await changeHardware(entry, plug());
       return true;
     }
-    const [opened, ...layers] = await openAll(disks, names);
+    const [opened, ...parts] = await openAll(disks, names);
+    const layers = overlaysOf({ disks: this.#recorded(entry) }, name).length === 0 ? parts : [];
     if (opened === undefined || mustWait() || guest.state !== 'running') return false;
     // An operation may have come and gone meanwhile.
     if (chainNow().join() !== names.join()) return false;

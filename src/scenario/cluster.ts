@@ -58,6 +58,8 @@ export interface ScenarioWorkload {
   readonly ignoresReadErrors?: boolean;
   /** See `Probe.forcesRings`. */
   readonly forcesRings?: boolean;
+  /** See `Probe.forcesQcow2`. */
+  readonly forcesQcow2?: boolean;
 }
 
 export interface ScenarioCluster {

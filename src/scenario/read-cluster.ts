@@ -179,6 +179,7 @@ const workloadEntry: Field<ScenarioWorkload> = (place) => {
     hotBlocks: orNull(integer(1, 256)),
     ignoresReadErrors: optional(boolean, false),
     forcesRings: optional(boolean, false),
+    forcesQcow2: optional(boolean, false),
   })(place);
   if (read === undefined) return undefined;
   const { interval: intervalMs, blocks, hotBlocks, ignoresReadErrors, forcesRings } = read;
@@ -190,6 +191,7 @@ const workloadEntry: Field<ScenarioWorkload> = (place) => {
     ...present({ hotBlocks }),
     ...(ignoresReadErrors && { ignoresReadErrors }),
     ...(forcesRings && { forcesRings }),
+    ...(read.forcesQcow2 && { forcesQcow2: true }),
   };
 };
 

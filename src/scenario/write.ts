@@ -114,6 +114,7 @@ function writeWorkload(workload: ScenarioWorkload): Plain {
     hotBlocks,
     ignoresReadErrors,
     forcesRings,
+    forcesQcow2: workload.forcesQcow2,
   });
 }
 

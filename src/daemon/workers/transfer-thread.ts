@@ -1,7 +1,7 @@
 // The program of a transfer thread. scripts/bundle.mjs makes one file of it.
 
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { LayerGaps } from '../../model/storage/layer-tables.ts';
+import { LayerGaps } from '../../model/qcow2/layer-tables.ts';
 import { createScratchFiles } from '../../platform/capture/scratch-files.ts';
 import type { ScratchLayout } from '../../platform/capture/scratch-space.ts';
 import { Ceph } from '../../platform/ceph/provider.ts';

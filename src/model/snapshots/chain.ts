@@ -55,6 +55,16 @@ export function layersOf(
     .sort((a, b) => (a.snapshot ?? 0) - (b.snapshot ?? 0));
 }
 
+/** Those of `layersOf` that the store lays over the disk. A disk has layers of one kind. */
+export function overlaysOf(spec: Disks, disk: string, at?: number): ObjectDisk[] {
+  return layersOf(spec, disk, at).filter(({ overlay }) => overlay === true);
+}
+
+/** Those of `layersOf` that the hypervisor opens. */
+export function qcow2LayersOf(spec: Disks, disk: string, at?: number): ObjectDisk[] {
+  return layersOf(spec, disk, at).filter(({ overlay }) => overlay !== true);
+}
+
 /** The RBD images that have a layer. Only a live restore gives them one. */
 export function layeredImages(spec: Disks): RbdDisk[] {
   return rbdDisks(spec.disks).filter(({ name }) => layersOf(spec, name).length > 0);

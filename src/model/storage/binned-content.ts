@@ -3,7 +3,7 @@
 import { HoldfastError } from '../errors.ts';
 import type { Epoch, ObjectId } from '../ids.ts';
 import type { NamespaceRecord } from '../record.ts';
-import { assertNotReverting, chainOf, layersOf } from '../snapshots/chain.ts';
+import { assertNotReverting, chainOf, layersOf, overlaysOf } from '../snapshots/chain.ts';
 import { presentSizes } from '../snapshots/disk-history.ts';
 import { rbdSnapshotName } from '../vm/snapshot.ts';
 import { type DiskSpec, diskName, isRbdDisk, specOf, type VmSpec } from '../vm/vm.ts';
@@ -12,7 +12,10 @@ import type { DiskItem } from './disk-move.ts';
 import { assertItem } from './recycle-bin.ts';
 
 export type BinnedContent =
-  | { readonly objects: readonly { readonly name: string; readonly id: ObjectId }[] }
+  | {
+      readonly objects: readonly { readonly name: string; readonly id: ObjectId }[];
+      readonly hasOverlays: boolean;
+    }
   | { readonly storage: string; readonly image: string; readonly snapshot?: string };
 
 export function sizesIn(item: DiskItem): Record<string, number> {
@@ -78,6 +81,7 @@ function chainIn(
   if (base && isRbdDisk(base) && names.length === 1)
     return { storage: base.storage, image: base.image };
   const chain = names.flatMap((name) => objects.find((one) => one.name === name) ?? []);
-  if (chain.length === names.length) return { objects: chain };
+  if (chain.length === names.length)
+    return { objects: chain, hasOverlays: overlaysOf({ disks }, disk).length > 0 };
   throw new HoldfastError('conflict', `its ${disk} is still being merged into Ceph`, { hint: '' });
 }

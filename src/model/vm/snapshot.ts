@@ -104,7 +104,7 @@ export function hasWork({ state, stopped }: Snapshot<unknown>): boolean {
   return state !== 'ready' && stopped === undefined;
 }
 
-/** Disk objects that the guest does not see as disks. `layer`: a qcow2 overlay with what was written to a disk since a
+/** Disk objects that the guest does not see as disks. `layer`: what was written to a disk since a
  * snapshot. `saved`: a snapshot's copy of `efivars` or `tpm`. `memory`: the guest's saved memory. `removed`: a
  * former hard disk, which only snapshots have. */
 export const snapshotMedia = ['layer', 'saved', 'memory', 'removed'] as const;
@@ -116,8 +116,17 @@ export interface SnapshotPart {
   readonly snapshot?: number;
   /** The disk that it is a layer or a copy of. */
   readonly of?: string;
+  /** The layer is an overlay. Absent: it is a qcow2 image. */
+  readonly overlay?: true;
   /** The layer has left its chain, because the one below has all its data. It is served until the guest has closed it. */
   readonly merged?: true;
+}
+
+/** The store lays an `overlay` over its disk, and the hypervisor a `qcow2` image. */
+export type LayerKind = 'overlay' | 'qcow2';
+
+export function layerKindOf({ overlay }: SnapshotPart): LayerKind {
+  return overlay === true ? 'overlay' : 'qcow2';
 }
 
 /** The name of a snapshot's object: `of` is a disk, `efivars`, `tpm` or `memory`. */

@@ -1,8 +1,8 @@
 // The hypervisor's part of snapshots. See docs/internals/protocols/snapshots.md.
 
 import type { HoldfastError } from '../../model/errors.ts';
-import type { ImageReader, LayerGaps } from '../../model/storage/layer-tables.ts';
-import { type MergeObjects } from '../../model/storage/merge-estimate.ts';
+import type { ImageReader, LayerGaps } from '../../model/qcow2/layer-tables.ts';
+import { type MergeObjects } from '../../model/qcow2/merge-estimate.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 
 /** A disk object at the NBD socket of this host. Its export has the same name. */

@@ -1,6 +1,6 @@
 // The block nodes of a chain of layers. Every link is given to QEMU, which never follows a name in an image's header.
 
-import { layerTableBytes } from '../../model/storage/layer-image.ts';
+import { layerTableBytes } from '../../model/qcow2/layer-image.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { deviceId } from '../qmp/queries.ts';
 

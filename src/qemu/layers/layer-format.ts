@@ -1,9 +1,9 @@
 // Layers apart from any guest: merging those of a VM that is off, and serving a chain as one disk.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { emptyLayerImage, layerObjectBytes } from '../../model/storage/layer-image.ts';
-import { LayerGaps } from '../../model/storage/layer-tables.ts';
-import { estimateMergeBytes } from '../../model/storage/merge-estimate.ts';
+import { emptyLayerImage, layerObjectBytes } from '../../model/qcow2/layer-image.ts';
+import { LayerGaps } from '../../model/qcow2/layer-tables.ts';
+import { estimateMergeBytes } from '../../model/qcow2/merge-estimate.ts';
 import { pause } from '../../ports/clock.ts';
 import type {
   ChainExport,

@@ -7,7 +7,7 @@ import { lstat, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { installHint } from '../../model/debian-packages.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
-import { clusterBytes } from '../../model/storage/layer-image.ts';
+import { clusterBytes } from '../../model/qcow2/layer-image.ts';
 import { answers } from '../../platform/linux/socket-probe.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';

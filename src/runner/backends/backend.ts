@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import { type LinkParent } from '../../model/storage/links.ts';
-import type { DiskSpec } from '../../model/vm/vm.ts';
+import type { DiskSpec, VmSpec } from '../../model/vm/vm.ts';
 import type { Guest, GuestDisk, ServedDisk } from '../../ports/guests.ts';
 import type { BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
@@ -45,7 +45,7 @@ export interface DiskBackend {
   /** Like `fence`, but checks first that the disk still belongs to the VM, and records the result. */
   takeOver?(locked: LockedVm): Promise<void>;
 
-  /** Makes it readable, beside its guest if it has one. `chain` has its objects in the store, the raw base first. */
+  /** Makes it readable, beside its guest if it has one. `chain` is from `openChain`. */
   source(scope: ReadScope, chain: readonly ServedObject[]): Promise<DiskSource>;
   /** Serves it read-only as a snapshot has it, at `socket` if that is given. Absent: it is in no snapshot. */
   serveSnapshot?(scope: ReadScope, snapshot: number, socket?: string): Promise<ExportAddress>;
@@ -74,7 +74,9 @@ export interface DiskBackend {
 export interface HeldObjects extends LockedVm {
   readonly running: ServedGuest | null;
   readonly objects: {
+    readonly spec: VmSpec;
     openChain(disk: string, snapshot?: number): Promise<ServedObject[]>;
+    serveView(disk: string, snapshot: number, at: ExportAddress): Promise<{ close(): unknown }>;
     io(name: string): Promise<{ flush(): Promise<void> }>;
     growable(name: string): Promise<GrowableDisk>;
   };

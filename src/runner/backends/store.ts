@@ -1,6 +1,7 @@
 // Disks in the built-in store. It creates an object when the record names it, and each opening fences the one before.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { chainOf } from '../../model/snapshots/chain.ts';
 import type {
   ChainExport,
   ChainExportRequest,
@@ -16,16 +17,20 @@ export function storeBackend(context: RunnerContext, name: string): DiskBackend 
     forLaunch: (opened) => opened.filter((one) => one.name === name),
     remove: (vm, spare) => storage.spareDisks.removeObject(vm, spare),
     async source(scope, chain) {
-      const address = await serveChain(scope, name, chain, (request) =>
-        serveLayers(context, request),
-      );
-      return chain.length === 1 ? { kind: 'export', address } : chainSource(address, chain);
+      const [{ socket }] = chain as [ServedObject];
+      if (chain.length === 1) return { kind: 'export', address: { socket, exportName: name } };
+      const address = { socket: scope.newSocket(), exportName: name };
+      watched(scope, await serveLayers(context, { ...address, chain, readOnly: true }));
+      return chainSource(address, chain);
     },
     async serveSnapshot(scope, snapshot, socket) {
-      const chain = await scope.held.objects.openChain(name, snapshot);
-      const serve = (request: ChainExportRequest) =>
-        serveLayers(context, request, () => scope.newSocket());
-      return serveChain(scope, name, chain, serve, socket);
+      const { objects } = scope.held;
+      const chain = await objects.openChain(name, snapshot);
+      const address = { socket: socket ?? scope.newSocket(), exportName: name };
+      const request = { ...address, chain, readOnly: true };
+      if (chain.length === 1) scope.own(await objects.serveView(name, snapshot, address));
+      else watched(scope, await serveLayers(context, request, () => scope.newSocket()));
+      return address;
     },
     openInPlace: (held) => openInPlace(context, held, name),
     async openTarget({ vm, epoch }, target, fail, ofGuest) {
@@ -71,20 +76,8 @@ export function storeBackend(context: RunnerContext, name: string): DiskBackend 
   };
 }
 
-/** The base's own export saves a process. It would take writes, so a user's `socket` never gets it. */
-async function serveChain(
-  scope: ReadScope,
-  exportName: string,
-  chain: readonly ServedObject[],
-  serve: (request: ChainExportRequest) => Promise<ChainExport>,
-  socket?: string,
-) {
-  const [base] = chain as [ServedObject];
-  if (chain.length === 1 && !socket) return { socket: base.socket, exportName: base.name };
-  const address = { socket: socket ?? scope.newSocket(), exportName };
-  const served = await serve({ ...address, chain, readOnly: true });
+function watched(scope: ReadScope, served: ChainExport): void {
   void scope.own(served).ended.then((error) => scope.fail(error));
-  return address;
 }
 
 async function openInPlace(
@@ -93,11 +86,16 @@ async function openInPlace(
   name: string,
 ): Promise<OpenTarget> {
   const chain = await objects.openChain(name);
-  const top = chain.at(-1) as ServedObject;
-  const object = await objects.growable(top.name);
+  const top = chainOf(objects.spec, name).at(-1) as string;
+  const object = await objects.growable(top);
   if (chain.length === 1) {
-    const io = await objects.io(name);
-    return { served: top, object, flush: () => io.flush(), close: async () => {} };
+    const io = await objects.io(top);
+    return {
+      served: chain[0] as ServedObject,
+      object,
+      flush: () => io.flush(),
+      close: async () => {},
+    };
   }
   const socket = context.socketPath(vm, `w${name}`);
   const layers = await serveLayers(context, { chain, readOnly: false, socket, exportName: name });

@@ -3,7 +3,7 @@
 import type { CapturedDisk, ConsistencyReport, VmCapture } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
-import { chainOf, withoutSnapshots } from '../../model/snapshots/chain.ts';
+import { withoutSnapshots } from '../../model/snapshots/chain.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import {
   type DiskSpec,
@@ -118,11 +118,7 @@ export class OpenCapture extends CaptureScope {
     const chains = new Map<string, ServedObject[]>();
     for (const disk of objectDisks(disks).filter((one): boolean => !isScratch(one))) {
       try {
-        const chain: ServedObject[] = [];
-        for (const name of chainOf(objects.spec, disk.name)) {
-          chain.push(await objects.open(name));
-        }
-        chains.set(disk.name, chain);
+        chains.set(disk.name, await objects.openChain(disk.name));
       } catch (error) {
         if (disk.required !== false || !isError(error, 'inaccessible')) throw error;
       }

@@ -72,7 +72,7 @@ export class GapFill {
 
   /** An optional disk or an image that is away does not hold up the others. */
   async #copy(): Promise<void> {
-    const { objects } = this.#held;
+    const { vm, objects } = this.#held;
     const targets: UnfilledDisk[] = [];
     let away: HoldfastError | null = null;
     for (const [name, sizeBytes] of Object.entries(this.#source.disks)) {
@@ -80,7 +80,8 @@ export class GapFill {
       const loss = gaps.length === 0 ? null : objects.lossOf([name]);
       away ??= loss;
       if (gaps.length === 0 || loss !== null) continue;
-      const { socket: socketPath } = await objects.open(name);
+      const image = await objects.base(name);
+      const socketPath = image?.served.socket ?? this.#context.socketPath(vm, `w${name}`);
       targets.push({ name, sizeBytes, gaps, socketPath, exportName: name });
     }
     const filled = targets.length === 0 ? null : await this.#fill(targets);
@@ -97,9 +98,11 @@ export class GapFill {
     // The guest only reads these objects, so none of its writes is metered.
     const images = layeredImages(objects.spec).map(({ name }) => name);
     const inStore = targets.filter(({ name }) => !images.includes(name));
-    const openings = inStore.map(({ name }) => async () => ({
-      object: await objects.growable(name),
-    }));
+    const openings = inStore.map(({ name, socketPath: socket }) => async () => {
+      const object = await objects.growable(name);
+      const view = await objects.serveView(name, 0, { socket, exportName: name });
+      return { object, close: () => view.close() };
+    });
     const onShort = (error: HoldfastError): void => void (latest.shortage = error);
     return writeMetered(this.#context, openings, onShort, async () => {
       const job = repositoriesOf(this.#context).fill(at, { backup, vm }, targets, (filled) => {

@@ -19,10 +19,10 @@ import { fillTarget } from '../disk-changes/fill.ts';
 import type { DiskParts } from '../disk-changes/parts.ts';
 import { explainedChange } from '../operations/explained.ts';
 import { pendingResize } from '../operations/readiness.ts';
-import { layerFormatOf } from '../snapshots/guest-chains.ts';
+import { newLayer, stepsFor } from '../snapshots/layers/new-layer.ts';
+import { layerFormatOf } from '../snapshots/layers/qcow2-steps.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
-import { layerOf, withLayerPolicy } from '../snapshots/steps.ts';
 
 interface Parts extends Pick<DiskParts, 'diskSets' | 'backendOf'> {
   readonly snapshots: Pick<Snapshots, 'hold'>;
@@ -96,11 +96,9 @@ export class LiveReplacements implements LiveReplacer {
     const growing = pendingResize(context.storage, held.vm)?.disk;
     if (growing !== undefined)
       throw new HoldfastError('conflict', `its ${growing} is being resized`);
-    const format = layerFormatOf(context);
+    layerFormatOf(context); // only such hosts finish the restore
     const bases = hardDisks(replacement.disks).flatMap((disk) => (isPathDisk(disk) ? [] : [disk]));
-    const layers = bases.map((disk) =>
-      layerOf(withLayerPolicy(context, held.vm, disk), id, format),
-    );
+    const layers = bases.map((disk) => newLayer(context, held.vm, replacement, disk, id));
     const disks = Object.fromEntries(bases.map(({ name, sizeBytes }) => [name, sizeBytes]));
     const restore = { ...source, disks, replaces: replacement.disks.map(({ name }) => name) };
     await diskSets.change(held, {
@@ -124,10 +122,12 @@ export class LiveReplacements implements LiveReplacer {
       placement: { isCopy: true },
       async prepare(target) {
         const { disk } = target;
-        const base = bases[layers.findIndex(({ name }) => name === disk.name)];
-        if (base !== undefined)
-          await held.objects.writeSpare(target, format.emptyHeader(base.sizeBytes));
-        else if (isFirmwareState(disk))
+        const at = layers.findIndex(({ name }) => name === disk.name);
+        const [base, layer] = [bases[at], layers[at]];
+        if (base !== undefined && layer !== undefined) {
+          const header = stepsFor(context, layer).emptyHeader(base.sizeBytes);
+          await held.objects.writeSpare(target, header);
+        } else if (isFirmwareState(disk))
           await fillTarget(context, { backendOf, disks: null }, held, target, fill);
         if (disk.name === layers.at(-1)?.name) held.commit();
       },

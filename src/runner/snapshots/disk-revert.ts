@@ -8,7 +8,7 @@ import { problemText } from '../../model/storage-problem.ts';
 import { imagesOf, objectDisks, type VmSnapshot, type VmSpec } from '../../model/vm/vm.ts';
 import { pathWritersOf } from '../../storage/api/path-writer-lists.ts';
 import type { RunnerContext } from '../context.ts';
-import { layerFormatOf } from './guest-chains.ts';
+import { stepsFor } from './layers/new-layer.ts';
 import type { SnapshotVm } from './participant.ts';
 
 /** A revert that has begun keeps the VM from starting, so it begins only if all that it reads is there. */
@@ -57,7 +57,7 @@ export async function revertDisks(
     const { name, of: disk = '' } = layer;
     const sizeBytes = sizeAt(objects.spec, snapshot, disk);
     if (sizeBytes === null || away.includes(disk)) continue;
-    const header = layerFormatOf(context).emptyHeader(sizeBytes);
+    const header = stepsFor(context, layer).emptyHeader(sizeBytes);
     if (objects.lossOf([name]) === null) await objects.overwrite(layer, header);
     else await objects.add(layer, disk, header);
     context.probe.reached({ at: 'snapshot.layerEmptied', vm, snapshot: id });

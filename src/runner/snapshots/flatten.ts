@@ -1,5 +1,5 @@
 // Copies a chain of layers whose objects cannot be opened, for a recovery. Their readers are served over NBD, so that the
-// hypervisor reads the layers as it always does.
+// hypervisor reads qcow2 layers as it always does.
 
 import type { VmId } from '../../model/ids.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
@@ -21,7 +21,8 @@ export async function flatten(
   const newSocket = (): string => socketPath(vm, `v${servers.length}`);
   try {
     const chain: ServedObject[] = [];
-    for (const object of objects) {
+    const hasOverlays = objects.some(({ overlay }) => overlay !== undefined);
+    for (const object of hasOverlays ? [{ name, reader: nbd.overlaid(objects) }] : objects) {
       const address = { socket: newSocket(), exportName: object.name };
       servers.push(await nbd.serve(address, object.reader));
       chain.push({ name: object.name, socket: address.socket });

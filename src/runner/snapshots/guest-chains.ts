@@ -2,10 +2,11 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { KeyedMutex } from '../../model/primitives/mutex.ts';
+import { succeeds } from '../../model/primitives/succeeds.ts';
 import { layersOf } from '../../model/snapshots/chain.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
-import { pause } from '../../ports/clock.ts';
-import type { GuestLayers, LayerFormat } from '../../ports/hypervisor/disk-layers.ts';
+import { pause, unlessObstacle } from '../../ports/clock.ts';
+import type { GuestLayers } from '../../ports/hypervisor/disk-layers.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import { killUnable } from '../kills.ts';
@@ -31,11 +32,13 @@ export class GuestChains {
   async reopen(entry: LocalVm, open: () => Promise<OpenDisks>): Promise<OpenDisks> {
     const { storage } = this.#context;
     const layers = entry.guest?.layers;
+    // The store takes the overlays of each disk from this host's copy of the record, which must therefore be the newest.
+    await storage.spareDisks.abandon(entry.vm);
     if (layers === undefined) return open();
-    if (layers.wasChanged) await storage.spareDisks.abandon(entry.vm);
     const disks = await open();
     const all = objectDisks(storage.vm(entry.vm)?.spec.disks ?? []);
-    const isLayer = (name: string) => all.some((it) => it.name === name && it.media === 'layer');
+    const isLayer = (name: string) =>
+      all.some((it) => it.name === name && it.media === 'layer' && it.overlay !== true);
     const served = disks.disks.filter(({ name }) => isLayer(name));
     try {
       if (served.length > 0) await layers.reconnect(served);
@@ -56,16 +59,29 @@ export class GuestChains {
     return this.#settling.run(entry, () => this.#settle(entry, layers, isRecordKnown));
   }
 
+  /** Runs `end` as soon as no commit can be on its way. Never rejects. False: as for `settle`. */
+  async whenKnown(entry: LocalVm, isKnown: boolean, end: () => Promise<void>): Promise<boolean> {
+    if (!isKnown) await this.#untilRecordKnown(entry);
+    if (!this.#isThere(entry)) return false;
+    const gone = () => (this.#isThere(entry) ? null : new HoldfastError('not-running', 'it ended'));
+    return succeeds(unlessObstacle(this.#context.clock, pollMs, end(), gone));
+  }
+
+  async #untilRecordKnown(entry: LocalVm): Promise<void> {
+    const { storage, clock } = this.#context;
+    while (this.#isThere(entry) && !(await succeeds(storage.spareDisks.abandon(entry.vm))))
+      await pause(clock, pollMs);
+  }
+
+  #isThere({ isLost, guest }: LocalVm): boolean {
+    return !this.#vms.isClosed && !isLost && (guest?.state ?? 'exited') !== 'exited';
+  }
+
   async #settle(entry: LocalVm, layers: GuestLayers, isRecordKnown: boolean): Promise<boolean> {
     const { storage, clock } = this.#context;
-    const isThere = () =>
-      !this.#vms.isClosed && !entry.isLost && (entry.guest?.state ?? 'exited') !== 'exited';
-    for (let isKnown = isRecordKnown; !isKnown && isThere();) {
-      isKnown = (await storage.spareDisks.abandon(entry.vm).catch(() => null)) !== null;
-      if (!isKnown) await pause(clock, pollMs);
-    }
+    if (!isRecordKnown) await this.#untilRecordKnown(entry);
     const hasTimedOut = settleTimeout(this.#context, entry);
-    while (isThere()) {
+    while (this.#isThere(entry)) {
       const work = layers.unsettled;
       const spec = storage.vm(entry.vm)?.spec;
       if (work === null) return true;
@@ -108,10 +124,4 @@ export class GuestChains {
 export function layersOfGuest({ guest }: LocalVm): GuestLayers {
   if (guest?.layers === undefined) throw new HoldfastError('not-running', 'its guest stopped');
   return guest.layers;
-}
-
-export function layerFormatOf({ self, guests }: RunnerContext): LayerFormat {
-  if (guests.layerFormat !== undefined) return guests.layerFormat;
-  const text = `the guests of ${self} do not support snapshots`;
-  throw new HoldfastError('conflict', text, { hint: '' });
 }

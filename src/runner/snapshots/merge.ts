@@ -1,21 +1,21 @@
-// Merges one layer into the element below it: in the guest if that has the disk, and otherwise with a tool. See
-// docs/internals/protocols/snapshots.md.
+// Merges one layer into the element below it. See docs/internals/protocols/snapshots.md.
 
-import { HoldfastError, ifError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import { chainOf, layeredImages, partsOf } from '../../model/snapshots/chain.ts';
 import { sizeAbove, sizeAt } from '../../model/snapshots/disk-history.ts';
 import { withMerged } from '../../model/snapshots/edits.ts';
 import { namesText } from '../../model/text/names-text.ts';
-import type { VmSnapshot } from '../../model/vm/vm.ts';
+import type { ObjectDisk, VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { GuestLayers, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
+import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
 import type { SnapshotStep } from '../../ports/probe.ts';
 import type { MissingCopy } from '../../storage/api/second-copies.ts';
 import type { SpaceDemand } from '../../storage/api/space.ts';
 import type { RunnerContext } from '../context.ts';
-import type { LocalVm } from '../local-vms.ts';
-import { type GuestChains, layerFormatOf, layersOfGuest } from './guest-chains.ts';
+import type { GuestChains } from './guest-chains.ts';
+import type { LayerSteps, MergePlan } from './layers/layer-steps.ts';
+import { stepsFor } from './layers/new-layer.ts';
 import type { SnapshotVm } from './participant.ts';
 import { untilSecondCopy } from './second-copy.ts';
 
@@ -23,20 +23,13 @@ const pollMs = 100;
 /** The space of a layer that has just been deleted is reported within this time. */
 const freeingMs = 5000;
 
-interface Plan {
-  readonly snapshot: VmSnapshot;
-  readonly disk: string;
-  readonly layer: string;
-  /** The size of the disk above the layer. */
-  readonly sizeBytes: number;
-}
-
 /** For those of the snapshot's layers that somebody still reads. */
 export function mergesOf(context: RunnerContext, held: SnapshotVm, snapshot: VmSnapshot): Merge[] {
   const { spec } = held.objects;
-  return partsOf(spec, snapshot.id).flatMap(({ name: layer, media, merged, of: disk = '' }) => {
+  return partsOf(spec, snapshot.id).flatMap((layer) => {
+    const { media, merged, of: disk = '' } = layer;
     const sizeBytes = media === 'layer' && !merged ? sizeAbove(spec, disk, snapshot.id) : null;
-    return sizeBytes === null ? [] : new Merge(context, held, { snapshot, disk, layer, sizeBytes });
+    return sizeBytes === null ? [] : new Merge(context, held, snapshot, layer, sizeBytes);
   });
 }
 
@@ -44,26 +37,32 @@ class Merge {
   readonly layer: string;
   readonly #context: RunnerContext;
   readonly #held: SnapshotVm;
-  readonly #plan: Plan;
-  /** From the base up to the layer. */
-  readonly #chain: readonly string[];
+  readonly #snapshot: VmSnapshot;
+  readonly #plan: MergePlan;
+  readonly #steps: LayerSteps;
   readonly #below: string;
-  /** Null unless a guest has the disk. */
-  readonly #entry: LocalVm | null;
   /** The element below is an RBD image, which takes no space in the store, and has not grown. */
   readonly #isIntoImage: boolean;
   #shortage: HoldfastError | null = null;
 
-  constructor(context: RunnerContext, held: SnapshotVm, plan: Plan) {
-    const { objects, running } = held;
-    this.layer = plan.layer;
+  constructor(
+    context: RunnerContext,
+    held: SnapshotVm,
+    snapshot: VmSnapshot,
+    layer: ObjectDisk,
+    sizeBytes: number,
+  ) {
+    const { spec } = held.objects;
+    const { name, of: disk = '' } = layer;
+    const chain = chainOf(spec, disk, snapshot.id + 1);
+    this.layer = name;
     this.#context = context;
     this.#held = held;
-    this.#plan = plan;
-    this.#chain = chainOf(objects.spec, plan.disk, plan.snapshot.id + 1);
-    this.#below = this.#chain.at(-2) ?? plan.disk;
-    this.#isIntoImage = layeredImages(objects.spec).some(({ name }) => name === this.#below);
-    this.#entry = running !== null && objects.isInGuest(plan.disk) ? running.entry : null;
+    this.#snapshot = snapshot;
+    this.#steps = stepsFor(context, layer);
+    this.#below = chain.at(-2) ?? disk;
+    this.#plan = { disk, layer: name, below: this.#below, chain, sizeBytes };
+    this.#isIntoImage = layeredImages(spec).some((one) => one.name === this.#below);
   }
 
   /** Throws if it could not succeed now. Changes nothing. */
@@ -86,8 +85,7 @@ class Merge {
     try {
       const hasGrown = await this.#growBelow();
       await this.#untilSecondCopy();
-      if (this.#entry === null) await this.#withTool();
-      else await this.#inGuest(this.#entry, chains, hasGrown);
+      await this.#copyAndCommit(chains, hasGrown);
     } finally {
       release();
     }
@@ -96,8 +94,7 @@ class Merge {
   async #intoImage(chains: GuestChains): Promise<void> {
     const { objects } = this.#held;
     await objects.open(this.#below); // that takes the last gaps from its export
-    if (this.#entry === null) await this.#withTool();
-    else await this.#inGuest(this.#entry, chains, false);
+    await this.#copyAndCommit(chains, false);
     await objects.closeBase(this.#below);
   }
 
@@ -106,16 +103,9 @@ class Merge {
     return { objects: [object], bytes, freesSpace: true };
   }
 
-  async #estimate(): Promise<number> {
-    const { objects } = this.#held;
-    const { disk, layer } = this.#plan;
-    const estimate = layerFormatOf(this.#context).mergeBytes({
-      layer: await objects.io(layer),
-      below: await objects.io(this.#below),
-      baseBytes: this.#below === disk ? (await objects.growable(disk)).sizeBytes : null,
-      isTop: this.#entry === null || chainOf(objects.spec, disk).at(-1) === layer,
-    });
-    return objects.unlessOver(estimate, () => this.#obstacle());
+  #estimate(): Promise<number> {
+    const estimate = this.#steps.mergeBytes(this.#held, this.#plan);
+    return this.#held.objects.unlessOver(estimate, () => this.#obstacle());
   }
 
   /** Waits for as long as other reservations are in the way. */
@@ -135,57 +125,44 @@ class Merge {
   /** False: the disk has not grown since the snapshot. */
   async #growBelow(): Promise<boolean> {
     const { objects } = this.#held;
-    const { snapshot, disk, sizeBytes } = this.#plan;
-    if (sizeAt(objects.spec, snapshot, disk) === sizeBytes) return false;
-    const layerBytes = layerFormatOf(this.#context).objectBytes(sizeBytes);
+    const { disk, sizeBytes } = this.#plan;
+    if (sizeAt(objects.spec, this.#snapshot, disk) === sizeBytes) return false;
+    const layerBytes = this.#steps.objectBytes(sizeBytes);
     await objects.grow(this.#below, this.#below === disk ? sizeBytes : layerBytes);
     return true;
   }
 
-  async #withTool(): Promise<void> {
-    const { objects, report } = this.#held;
-    const chain: ServedObject[] = [];
-    for (const name of this.#chain) chain.push(await objects.open(name));
-    this.#reached('merging');
-    const isCancelled = (): boolean => this.#obstacle() !== null;
-    await layerFormatOf(this.#context)
-      .merge({ chain, sizeBytes: this.#plan.sizeBytes, onProgress: report, isCancelled })
-      .catch((error: unknown) => {
-        throw this.#obstacle() ?? error;
-      });
-    await this.#untilSecondCopy();
-    await this.#commit();
-  }
-
-  async #inGuest(entry: LocalVm, chains: GuestChains, hasGrown: boolean): Promise<void> {
-    const layers = layersOfGuest(entry);
+  async #copyAndCommit(chains: GuestChains, hasGrown: boolean): Promise<void> {
+    const copy = this.#steps.merge(this.#held, this.#plan, {
+      chains,
+      hasGrown,
+      obstacle: () => this.#obstacle(),
+      onStarted: () => this.#reached('merging'),
+      untilReady: (poll) => this.#untilReady(poll),
+    });
     let isRecordKnown = true;
     let isSettled = false;
     try {
-      await layers.startMerge(this.#plan.disk, this.layer, hasGrown);
-      this.#reached('merging');
-      await this.#untilCopied(layers);
+      await copy.copy();
       await this.#untilSecondCopy();
-      await this.#held.objects.unlessOver(layers.holdMerge());
+      await this.#held.objects.unlessOver(copy.complete());
       this.#assertNotMissing(this.#missingCopy());
       isRecordKnown = false;
       await this.#commit();
       isRecordKnown = true;
     } finally {
-      isSettled = await chains.settle(entry, layers, isRecordKnown);
+      isSettled = await copy.settle(isRecordKnown);
     }
     if (!isSettled) throw new HoldfastError('not-running', 'its guest or daemon stopped');
   }
 
-  async #untilCopied(layers: GuestLayers): Promise<void> {
+  async #untilReady(poll: () => Promise<MergeProgress | null>): Promise<void> {
     for (let isReady = false; !isReady;) {
       await pause(this.#context.clock, pollMs);
       this.#assertWanted();
-      const progress = await layers.mergeProgress().catch(ifError('timeout', null)); // QEMU is busy
+      const progress = await poll();
       if (progress !== null) this.#held.report(progress.copiedBytes, progress.totalBytes);
-      // The guest is about to be held, and would stay so until Ceph takes writes again.
-      const isStalled = this.#isIntoImage && this.#held.objects.lossOf([this.#below]) !== null;
-      isReady = progress?.isReady === true && !isStalled;
+      isReady = progress?.isReady === true;
     }
   }
 
@@ -238,13 +215,15 @@ class Merge {
   }
 
   #obstacle(): HoldfastError | null {
-    const { objects, vm } = this.#held;
+    const { objects, vm, running } = this.#held;
     const snapshots = this.#context.storage.vm(vm)?.spec.snapshots;
-    const stopped = snapshots?.find(({ id }) => id === this.#plan.snapshot.id)?.stopped;
+    const stopped = snapshots?.find(({ id }) => id === this.#snapshot.id)?.stopped;
     if (stopped !== undefined) return new HoldfastError('stopped', stopped);
     // A guest cannot end a merge whose requests are waiting, so it is left to wait.
-    const isInGuest = this.#entry?.guest?.layers?.unsettled;
-    return objects.obstacle ?? this.#shortage ?? (isInGuest ? null : objects.lossOf(this.#chain));
+    const isInGuest = running?.entry.guest?.layers?.unsettled;
+    return (
+      objects.obstacle ?? this.#shortage ?? (isInGuest ? null : objects.lossOf(this.#plan.chain))
+    );
   }
 
   #assertWanted(): void {
@@ -254,6 +233,6 @@ class Merge {
 
   #reached(step: SnapshotStep): void {
     const { vm } = this.#held;
-    this.#context.probe.reached({ at: `snapshot.${step}`, vm, snapshot: this.#plan.snapshot.id });
+    this.#context.probe.reached({ at: `snapshot.${step}`, vm, snapshot: this.#snapshot.id });
   }
 }

@@ -3,7 +3,8 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { type HostId } from '../../model/ids.ts';
-import { chainOf, layeredImages } from '../../model/snapshots/chain.ts';
+import { chainOf, layeredImages, overlaysOf } from '../../model/snapshots/chain.ts';
+import { sizeAt } from '../../model/snapshots/disk-history.ts';
 import { withObject, withSize } from '../../model/snapshots/edits.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import {
@@ -18,6 +19,8 @@ import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SpecEditor } from '../../storage/api/catalog.ts';
 import { type GrowableDisk } from '../../storage/api/disk-sizes.ts';
 import type { ObjectIo } from '../../storage/api/disks.ts';
+import type { ExportAddress } from '../../storage/api/export-copy.ts';
+import type { Overlays } from '../../storage/api/overlays.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import { baseOfGuest, serveToGuest } from '../backends/guest-bases.ts';
 import { ImageBase, imageOutage } from '../backends/image-base.ts';
@@ -157,11 +160,45 @@ export class VmObjects {
     return running === null ? this.#bases.get(name) : baseOfGuest(running.entry, name);
   }
 
-  /** Opens the disk's objects as they are now, or as the snapshot has them, the raw base first. */
+  /** Opens the disk's objects as they are now, or as the snapshot has them. Resolves with those that a hypervisor would open: the disk's
+   * export, which has its present overlays, and then the qcow2 layers. */
   async openChain(disk: string, snapshot?: number): Promise<ServedObject[]> {
     const chain: ServedObject[] = [];
     for (const name of chainOf(this.spec, disk, snapshot)) chain.push(await this.open(name));
-    return chain;
+    const overlays = overlaysOf(this.spec, disk).map(({ name }) => name);
+    if (snapshot === undefined && !this.isInGuest(disk)) await this.follow(disk);
+    return chain.filter(({ name }) => !overlays.includes(name));
+  }
+
+  /** Serves the disk as a snapshot without qcow2 layers has it. With the id 0 that is the disk's own object, and takes writes. */
+  async serveView(
+    disk: string,
+    id: number,
+    address: ExportAddress,
+  ): Promise<{ close(): Promise<void> }> {
+    const { spec } = this;
+    const objects = chainOf(spec, disk, id);
+    const snapshot = spec.snapshots?.find((one) => one.id === id);
+    const sizeBytes = (snapshot && sizeAt(spec, snapshot, disk)) ?? 0;
+    return (await this.overlays(objects)).serveView({
+      objects,
+      sizeBytes,
+      address,
+      readOnly: id > 0,
+    });
+  }
+
+  /** See `Overlays.follow`. A guest's disk never waits for an overlay because of this. */
+  async follow(disk: string): Promise<void> {
+    const overlays = this.isInGuest(disk) ? overlaysOf(this.spec, disk) : [];
+    const store = await this.overlays(overlays.map(({ name }) => name));
+    await this.unlessOver(store.follow(disk));
+  }
+
+  /** Opens these objects first. */
+  async overlays(names: readonly string[]): Promise<Overlays> {
+    for (const name of names) await this.open(name);
+    return (await this.#disks()).overlays;
   }
 
   async growable(name: string): Promise<GrowableDisk> {
@@ -198,7 +235,7 @@ export class VmObjects {
   }
 
   /** Afterwards the object has these bytes at its start, durably, and reads as zeros behind them. */
-  async overwrite({ name }: ObjectDisk, bytes: Uint8Array): Promise<void> {
+  async overwrite({ name, overlay }: ObjectDisk, bytes: Uint8Array): Promise<void> {
     const io = await this.io(name);
     const { sizeBytes } = await this.growable(name);
     for (let at = 0; at < sizeBytes;) {
@@ -208,6 +245,8 @@ export class VmObjects {
       at += Math.max(emptyBytes, length);
     }
     await this.#write(io, bytes);
+    // Its export remembers what the overlay held.
+    if (overlay === true) await (await this.#disks()).closeDisk(name);
   }
 
   /** Creates a thin object that begins with `content`, on the hosts of the disk `near`. It replaces one of its name. */
@@ -239,6 +278,7 @@ export class VmObjects {
 
   /** Makes a new target begin with `content`, durably. */
   async writeSpare(target: SpareDisk, content: Uint8Array): Promise<void> {
+    if (content.length === 0) return;
     const { name } = target.disk;
     const disks = await this.#disks();
     try {

@@ -1,31 +1,35 @@
 // The steps that create, revert to and remove snapshots, for the holder of the VM's lock. The safety argument is in
 // docs/internals/protocols/snapshots.md.
 
+import { partition } from 'es-toolkit/array';
 import { HoldfastError } from '../../model/errors.ts';
-import { type VmId } from '../../model/ids.ts';
 import { coveredDisks, partsOf } from '../../model/snapshots/chain.ts';
 import { snapshotsWith, withDiskDeleted } from '../../model/snapshots/disk-history.ts';
 import { withNewSnapshot, withoutSnapshot, withState } from '../../model/snapshots/edits.ts';
-import { memoryPolicy } from '../../model/snapshots/saved-memory.ts';
-import { type RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { partName } from '../../model/vm/snapshot.ts';
 import {
-  isRbdDisk,
   isRemovedDisk,
   type ObjectDisk,
   objectDisks,
   rbdDisks,
   type VmSnapshot,
 } from '../../model/vm/vm.ts';
-import type { LayerFormat, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SnapshotStep } from '../../ports/probe.ts';
-import { namespaceOf, type RunnerContext, viewOf } from '../context.ts';
+import type { RunnerContext } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
 import { revertDisks } from './disk-revert.ts';
 import { whileFrozen } from './freeze.ts';
-import { type GuestChains, layerFormatOf, layersOfGuest } from './guest-chains.ts';
+import { type GuestChains, layersOfGuest } from './guest-chains.ts';
+import { newLayer, stepsFor } from './layers/new-layer.ts';
+import { layerFormatOf } from './layers/qcow2-steps.ts';
 import { mergesOf } from './merge.ts';
 import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
+
+interface NewLayer {
+  readonly disk: string;
+  readonly layer: ObjectDisk;
+  readonly served: ServedObject;
+}
 
 export class SnapshotSteps {
   readonly #context: RunnerContext;
@@ -46,18 +50,23 @@ export class SnapshotSteps {
   async create(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
     const { objects, running } = held;
     const { id } = snapshot;
-    const format = layerFormatOf(this.#context);
+    layerFormatOf(this.#context); // only such hosts finish interrupted work
     await objects.edit((spec) => withNewSnapshot(spec, snapshot));
     this.#reached(held, 'begun', id);
-    const layers: Record<string, ServedObject> = {};
+    const layers: NewLayer[] = [];
     const covered = coveredDisks(objects.spec);
     const images = snapshot.restore === undefined ? [] : rbdDisks(covered);
     for (const disk of [...objectDisks(covered), ...images]) {
       if (snapshot.disks?.[disk.name] === null) continue;
-      const layer = layerOf(withLayerPolicy(this.#context, held.vm, disk), id, format);
-      await objects.add(layer, disk.name, format.emptyHeader(disk.sizeBytes));
+      const layer = newLayer(this.#context, held.vm, objects.spec, disk, id);
+      await objects.add(
+        layer,
+        disk.name,
+        stepsFor(this.#context, layer).emptyHeader(disk.sizeBytes),
+      );
       this.#reached(held, 'layerAdded', id);
-      if (running !== null) layers[disk.name] = await objects.open(layer.name);
+      if (running !== null)
+        layers.push({ disk: disk.name, layer, served: await objects.open(layer.name) });
     }
     let isFrozen = false;
     try {
@@ -85,10 +94,12 @@ export class SnapshotSteps {
     }
     for (const { id, state } of objects.spec.snapshots ?? []) {
       if (state !== 'creating') continue;
-      if (layers !== undefined) {
+      if (running !== null && layers !== undefined) {
         const used = Object.values(await layers.chains()).flat();
         // Nothing was ever written to a layer that the guest has not switched to.
-        await objects.drop(partsOf(objects.spec, id).filter(({ name }) => !used.includes(name)));
+        const isUnused = ({ name, overlay }: ObjectDisk): boolean =>
+          overlay === true ? running.disks.overlays.isUnused(name) : !used.includes(name);
+        await objects.drop(partsOf(objects.spec, id).filter(isUnused));
       }
       await objects.edit((spec) => withState(spec, id, 'creating', { state: 'removing' }));
     }
@@ -143,15 +154,17 @@ export class SnapshotSteps {
     held: SnapshotVm,
     entry: LocalVm,
     snapshot: VmSnapshot,
-    served: Readonly<Record<string, ServedObject>>,
+    added: readonly NewLayer[],
   ): Promise<boolean> {
     const layers = layersOfGuest(entry);
+    const [overlays, images] = partition(added, ({ layer }) => layer.overlay === true);
     const release = () => this.#chains.settle(entry, layers, true);
     const instant = async (): Promise<void> => {
       try {
         await held.objects.unlessOver(layers.hold());
         this.#reached(held, 'held', snapshot.id);
         await layers.switchOver();
+        await Promise.all(overlays.map(({ disk }) => held.objects.follow(disk)));
         this.#reached(held, 'switched', snapshot.id);
         await this.#capture(held, snapshot);
         // A guest that has ended during the hold may have lost what the participants have read.
@@ -161,7 +174,7 @@ export class SnapshotSteps {
       }
     };
     try {
-      await layers.prepare(served);
+      await layers.prepare(Object.fromEntries(images.map(({ disk, served }) => [disk, served])));
       // A guest that resumed from memory with frozen file systems would have nobody to thaw them.
       const guest = snapshot.hasMemory === true ? {} : (entry.guest ?? {});
       return (await whileFrozen(guest, held.objects.spec, instant)).consistency === 'filesystem';
@@ -180,24 +193,4 @@ export class SnapshotSteps {
   #reached({ vm }: SnapshotVm, step: SnapshotStep, snapshot: number): void {
     this.#context.probe.reached({ at: `snapshot.${step}`, vm, snapshot });
   }
-}
-
-type Base = Pick<ObjectDisk, 'name' | 'sizeBytes' | 'policy'>;
-
-/** An RBD image has no policy, so its layer gets that of saved memory. */
-export function withLayerPolicy(
-  context: RunnerContext,
-  vm: VmId,
-  disk: ObjectDisk | RbdDisk,
-): Base {
-  if (!isRbdDisk(disk)) return disk;
-  const { disks } = viewOf(context, vm).spec;
-  return { ...disk, policy: memoryPolicy([...disks, disk], namespaceOf(context, vm).policy) };
-}
-
-export function layerOf(disk: Base, snapshot: number, format: LayerFormat): ObjectDisk {
-  const { thick: _, ...policy } = disk.policy;
-  const name = partName(disk.name, snapshot);
-  const sizeBytes = format.objectBytes(disk.sizeBytes);
-  return { name, sizeBytes, policy, media: 'layer', of: disk.name, snapshot };
 }

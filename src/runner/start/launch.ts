@@ -1,7 +1,13 @@
 // Turns a VM's specification and its open disks into what the guest driver starts.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { chainOf, deviceDisks, layeredImages, layersOf } from '../../model/snapshots/chain.ts';
+import {
+  chainOf,
+  deviceDisks,
+  layeredImages,
+  layersOf,
+  qcow2LayersOf,
+} from '../../model/snapshots/chain.ts';
 import { attachmentsByDisk } from '../../model/vm/disk-settings.ts';
 import { hasDrive } from '../../model/vm/drives.ts';
 import { limitsByDisk } from '../../model/vm/effective-limits.ts';
@@ -97,7 +103,7 @@ function servedLayers(
   const served = (layer: DiskSpec) => servedAs(opened, layer);
   const chains = hardDisks(spec.disks)
     .filter(({ name }) => !absent.includes(name))
-    .map(({ name }) => [name, layersOf(spec, name).map(served)] as const)
+    .map(({ name }) => [name, qcow2LayersOf(spec, name).map(served)] as const)
     .filter(([, layers]) => layers.length > 0);
   return chains.length === 0 ? {} : { layers: Object.fromEntries(chains) };
 }

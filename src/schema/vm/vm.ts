@@ -88,6 +88,7 @@ const DiskSpec = Type.Union([
     ),
     snapshot: optional(Type.Integer(), 'The id of the snapshot that the object is deleted with.'),
     of: optional(Type.String(), 'The disk that the object is a layer or a copy of.'),
+    overlay: optional(Type.Literal(true), 'The layer is an overlay, and not a qcow2 image.'),
     merged: optional(Type.Literal(true), 'The layer is merged, and about to be deleted.'),
     checkpoint: optional(
       closed({

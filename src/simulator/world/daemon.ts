@@ -117,6 +117,9 @@ function threadPorts({ world, machine }: DaemonSite, thread: Process) {
     probe: {
       reached: (point: Point) => void (thread.isAlive && world.notify('reached', machine, point)),
       forcesRings: world.options.workload.forcesRings === true,
+      get forcesQcow2() {
+        return world.options.workload.forcesQcow2 === true;
+      },
     },
     streams: machine.streams.attach(thread),
   };

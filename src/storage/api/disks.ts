@@ -7,6 +7,7 @@ import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { DiskActivity } from '../../ports/guests.ts';
 import type { SpareDisks } from './disk-moves.ts';
 import type { DiskSizes, GrowableDisk } from './disk-sizes.ts';
+import type { Overlays } from './overlays.ts';
 import type { SecondCopies } from './second-copies.ts';
 import { type StorageSpace } from './space.ts';
 
@@ -37,6 +38,7 @@ export interface OpenDisks {
   /** Opens one more of the VM's disks that its guest has not had so far, if that is possible now. Returns the socket of
    * a disk that is already open. Either way the export then has the gaps of a live restore as the record has them. */
   openLate(name: string): Promise<{ readonly socket: string } | { readonly reason: string }>;
+  readonly overlays: Overlays;
   /** Opens the target of a move, whose disk is not in the store. `onWritesLost` replaces that of the other disks. */
   openSpare(target: SpareDisk, onWritesLost: () => void): Promise<OpenDisks['disks'][number]>;
   /** Makes the acknowledged writes of one open disk durable. Never resolves if that fails. */
@@ -74,7 +76,7 @@ export interface OpenDisksOptions {
   readonly onWritesLost: () => void;
   /** Disks to leave closed: the guest that resumes was started without them. */
   readonly without?: readonly string[];
-  /** Open only this one of the VM's disks, at a socket where no guest looks for it. */
+  /** Open only this one of the VM's disks, with its overlays, at a socket where no guest looks for it. */
   readonly only?: { readonly disk: string; readonly socket: string; readonly readOnly: boolean };
 }
 

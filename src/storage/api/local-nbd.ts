@@ -5,6 +5,7 @@ import { type OpenImage } from '../../ports/disk-provider.ts';
 import { type DiskActivity } from '../../ports/guests.ts';
 import type { NbdOptions } from '../../ports/nbd/client.ts';
 import type { CopyExport, DiskReader, ExportAddress } from './export-copy.ts';
+import type { ReadChain } from './salvage.ts';
 
 export type { DiskReader };
 
@@ -28,6 +29,8 @@ export interface LocalNbd {
     address: ExportAddress,
     options?: Pick<NbdOptions, 'isUnfragmented'>,
   ): Promise<DiskReader & { close(): void }>;
+  /** Reads a disk through its overlays. */
+  overlaid(chain: ReadChain): DiskReader;
   serve(address: ExportAddress, device: PlainDevice): Promise<{ close(): Promise<void> }>;
 }
 

@@ -58,7 +58,12 @@ export interface VmSurvey {
 }
 
 /** The objects of a disk with snapshots, the raw base first. */
-export type ReadChain = readonly { readonly name: string; readonly reader: DiskReader }[];
+export type ReadChain = readonly {
+  readonly name: string;
+  readonly reader: DiskReader;
+  /** Set for an overlay: its id, and the size of its disk. */
+  readonly overlay?: { readonly object: ObjectId; readonly diskBytes: number } | undefined;
+}[];
 
 export interface StorageSalvage {
   /** Reads a library image that is ready, from in-sync replicas. It needs the disk's quorum, but no lock. */

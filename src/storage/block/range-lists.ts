@@ -1,9 +1,16 @@
 // Lists of ranges as sets of bytes. Unless a function says otherwise, the ranges of a list ascend and do not overlap.
 
+import { inBlocks, limits } from '../../model/limits.ts';
 import type { Range } from './piece-map.ts';
 
 export function endOf({ offset, length }: Range): number {
   return offset + length;
+}
+
+/** The blocks that the range touches. */
+export function wholeBlocks(range: Range): Range {
+  const offset = range.offset - (range.offset % limits.blockBytes);
+  return { offset, length: inBlocks(endOf(range)) - offset };
 }
 
 /** From the first byte to the last. */

@@ -1,6 +1,8 @@
 // Maps the bytes of a disk to its stripes: chunks of `stripeBytes` go to the stripes in turn (RAID 0). One stripe is
 // enough for most disks; then a disk's bytes are its component's bytes.
 
+import type { Range } from './piece-map.ts';
+
 export interface Segment {
   readonly stripe: number;
   /** Offset within the stripe's components. */
@@ -45,6 +47,23 @@ export function diskOffset(
 ): number {
   const row = Math.floor(offset / stripeBytes);
   return (row * stripes + stripe) * stripeBytes + (offset % stripeBytes);
+}
+
+/** The places on the disk of a range within a stripe. */
+export function diskRanges(
+  stripes: number,
+  stripeBytes: number,
+  stripe: number,
+  range: Range,
+): Range[] {
+  if (stripes === 1) return [range];
+  const ranges: Range[] = [];
+  for (let at = range.offset; at < range.offset + range.length;) {
+    const length = Math.min(stripeBytes - (at % stripeBytes), range.offset + range.length - at);
+    ranges.push({ offset: diskOffset(stripes, stripeBytes, stripe, at), length });
+    at += length;
+  }
+  return ranges;
 }
 
 /** The same range as one piece per stripe, for requests without data. This is possible because bytes that follow each

@@ -3,7 +3,7 @@
 // checksum is lost data, so it counts as used and is left to a read, which repairs or reports it.
 // docs/internals/protocols/disk.md, "Skipping holes".
 
-import { inBlocks, limits } from '../../model/limits.ts';
+import { limits } from '../../model/limits.ts';
 import { pageSpanBytes } from '../block/entries.ts';
 import type { Range } from '../block/piece-map.ts';
 import {
@@ -14,6 +14,7 @@ import {
   type Survey,
   spanOf,
   unionOf,
+  wholeBlocks,
 } from '../block/range-lists.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { ReadTimeout } from './block-reads.ts';
@@ -137,9 +138,4 @@ export class EmptyRanges {
     const untilMs = timeout.clock.now() + timeout.ms / 2;
     return () => timeout.clock.now() > untilMs;
   }
-}
-
-function wholeBlocks(range: Range): Range {
-  const offset = range.offset - (range.offset % blockBytes);
-  return { offset, length: inBlocks(endOf(range)) - offset };
 }

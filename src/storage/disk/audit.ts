@@ -11,6 +11,7 @@ import { diskOffset } from '../block/stripe-map.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { toAll } from '../mirror/to-all.ts';
+import { asWrittenIn } from './accepted-overlay.ts';
 import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 import type { RecordChanges } from './record-changes.ts';
@@ -105,7 +106,8 @@ export class DiskAudit {
       const mirror = state.mirror(piece.stripe);
       const source = mirror.replicas.find((one) => one.component.host === host && isServing(one));
       await acceptFromRetired(state, kept, piece, source ? null : host);
-      if (source !== undefined && state.target === null) await mirror.accept(source, piece);
+      if (source !== undefined && state.target === null)
+        await mirror.accept(source, piece, asWrittenIn(state, piece));
     }
     await this.#endAcceptance(host);
   }

@@ -133,7 +133,7 @@ export class LayoutBuilder {
     }
     if (!unreadable.add(offsetOnDisk(layout, stripe, offset))) return;
     const at =
-      options.isLayer === true
+      options.layer !== undefined
         ? 'a block of this layer'
         : `the block at offset ${offsetOnDisk(layout, stripe, offset)}`;
     options.onEvent(

@@ -22,6 +22,8 @@ import { sumProgress } from '../api/progress.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { isDamage } from '../block/messages.ts';
 import { nameSuffix } from '../block/orphans.ts';
+import type { Range } from '../block/piece-map.ts';
+import { type Survey, unsurveyed } from '../block/range-lists.ts';
 import { type OpenedReplicas, openReplicas } from '../mirror/open-replicas.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
 import type { Replica } from '../mirror/replica.ts';
@@ -222,6 +224,13 @@ class Disk implements OpenDisk {
     state.io.emptyBytes(offset, length, (bytes) => {
       if (!state.isSuspended) done(bytes);
     });
+  }
+
+  async survey(range: Range): Promise<Survey> {
+    const { state } = this;
+    if (state.isClosed || this.quiesce.isActive) return unsurveyed;
+    const found = await new Promise<Survey>((done) => state.io.survey(range, done));
+    return state.isSuspended ? unsurveyed : found;
   }
 
   write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {

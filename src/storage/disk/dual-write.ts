@@ -9,6 +9,7 @@ import { limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import type { Range } from '../block/piece-map.ts';
+import type { Survey } from '../block/range-lists.ts';
 import { copyGrainBytes, zeroRuns } from '../block/zero-runs.ts';
 import { zeroPieceBytes } from '../mirror/mirror.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
@@ -54,6 +55,14 @@ export class DualWriteIo implements DiskIo {
     this.inFlight.began();
     this.from.emptyBytes(offset, length, (bytes) => {
       done(bytes);
+      this.inFlight.ended();
+    });
+  }
+
+  survey(range: Range, done: (survey: Survey) => void): void {
+    this.inFlight.began();
+    this.from.survey(range, (found) => {
+      done(found);
       this.inFlight.ended();
     });
   }

@@ -9,9 +9,12 @@ import type {
   Fence,
   PartialReplica,
 } from '../../model/record.ts';
+import type { LayerKind } from '../../model/vm/snapshot.ts';
 import type { Environment } from '../../peer/environment.ts';
 import type { Progress } from '../api/progress.ts';
 import type { BlockDevice } from '../block/block-device.ts';
+import type { Range } from '../block/piece-map.ts';
+import type { Survey } from '../block/range-lists.ts';
 import type { OwnLink } from '../link/path-probes.ts';
 import type { RepairBudget } from '../mirror/copy/repair-budget.ts';
 import type { Gate } from '../mirror/mirror.ts';
@@ -52,7 +55,9 @@ export interface DiskOptions extends OpenContext, Pick<Environment, 'peer' | 'lo
   readonly object: ObjectId;
   readonly epoch: Epoch;
   /** It is a snapshot's layer, so its offsets are not the guest's. */
-  readonly isLayer?: boolean;
+  readonly layer?: LayerKind | undefined;
+  /** For an overlay: the base of its chain, on whose thread it is opened. */
+  readonly beside?: ObjectId | undefined;
   /** No client reads or writes during this opening, and the record may say so: see `UpToDate`. */
   readonly isOnlyRepair?: boolean;
   /** Called when acknowledged writes that were not flushed are lost. The disk answers no request any more: the guest
@@ -73,6 +78,8 @@ export type DiskRequest = Omit<DiskOptions, 'gate' | 'budget'>;
 export interface OpenDisk extends BlockDevice {
   readonly object: ObjectId;
   readonly fence: Fence;
+  /** Finds the blocks of the range that may have data, without reading them. It never waits for a replica, and may cover nothing. */
+  survey(range: Range): Promise<Survey>;
   /** Checks a block that was reported as bad in this component, and replaces it from another replica if it is. */
   verify(component: ComponentId, offset: number): void;
   /** Checks the files of the in-sync replicas, and compares them. It gives them format 2 first, and rejects

@@ -8,11 +8,12 @@ import { limits } from '../../model/limits.ts';
 import { type PlacedPartial, type RetiredReplica } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
+import { laidOver } from '../block/sectors.ts';
 import { type Segment, segments } from '../block/stripe-map.ts';
-import { laidOver } from '../mirror/partial/sectors.ts';
 import { isTransient } from '../mirror/replica-errors.ts';
 import { readBare } from '../salvage/bare-files.ts';
 import type { SalvageMessages } from '../salvage/messages.ts';
+import { asWrittenIn } from './accepted-overlay.ts';
 import type { DiskState } from './disk-state.ts';
 
 const { blockBytes, regionBytes } = limits;
@@ -94,13 +95,17 @@ export async function acceptFromRetired(
     if (source.host === host) chosen.unshift(found);
   }
   if (chosen.length === 0 || !isUsable()) return;
-  await mirror.accept(({ offset, length }) => {
-    const at = offset - piece.offset;
-    const good = chosen.filter(({ bad }) => !bad.includes(at));
-    const blocks = good.map(({ bytes }) => bytes.slice(at, at + length));
-    // An unfinished replica has zeros where its copy had not arrived.
-    return blocks.find((block) => block.some((byte) => byte !== 0)) ?? blocks[0] ?? null;
-  }, piece);
+  await mirror.accept(
+    ({ offset, length }) => {
+      const at = offset - piece.offset;
+      const good = chosen.filter(({ bad }) => !bad.includes(at));
+      const blocks = good.map(({ bytes }) => bytes.slice(at, at + length));
+      // An unfinished replica has zeros where its copy had not arrived.
+      return blocks.find((block) => block.some((byte) => byte !== 0)) ?? blocks[0] ?? null;
+    },
+    piece,
+    asWrittenIn(state, piece),
+  );
 }
 
 interface RetiredBytes {

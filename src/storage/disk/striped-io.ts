@@ -6,7 +6,15 @@ import { InFlight } from '../../model/primitives/in-flight.ts';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import type { Remains } from '../block/entries.ts';
-import { diskOffset, type Segment, segments, stripeRanges } from '../block/stripe-map.ts';
+import type { Range } from '../block/piece-map.ts';
+import { cutAt, endOf, type Survey, unionOf } from '../block/range-lists.ts';
+import {
+  diskOffset,
+  diskRanges,
+  type Segment,
+  segments,
+  stripeRanges,
+} from '../block/stripe-map.ts';
 import type { EmptyScope, Mirror } from '../mirror/mirror.ts';
 
 /** `isRefused`: see `Written`. */
@@ -16,6 +24,8 @@ export interface DiskIo {
   read(offset: number, length: number, done: ReadDone): void;
   /** See `BlockDevice`. */
   emptyBytes(offset: number, length: number, done: (bytes: number) => void): void;
+  /** See `OpenDisk`. */
+  survey(range: Range, done: (survey: Survey) => void): void;
   write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void;
   zero(offset: number, length: number, options: ZeroOptions, done: Done): void;
   flush(done: Done): void;
@@ -82,6 +92,25 @@ export class StripedIo implements DiskIo {
           landed();
         }),
       () => done(end - offset),
+    );
+  }
+
+  survey(range: Range, done: (survey: Survey) => void): void {
+    const { stripeBytes } = this;
+    const stripes = this.mirrors.length;
+    let end = endOf(range);
+    const used: Range[][] = [];
+    this.each(
+      stripeRanges(stripes, stripeBytes, range.offset, range.length),
+      ({ stripe, ...asked }, landed) =>
+        this.mirror(stripe).survey(asked, (found) => {
+          const reached = Math.max(asked.offset, Math.min(found.end, endOf(asked)));
+          end = Math.min(end, diskOffset(stripes, stripeBytes, stripe, reached));
+          for (const one of cutAt(found.used, reached))
+            used.push(diskRanges(stripes, stripeBytes, stripe, one));
+          landed();
+        }),
+      () => done({ end, used: cutAt(unionOf(used.flat()), end) }),
     );
   }
 

@@ -6,8 +6,8 @@ import { isError } from '../../model/errors.ts';
 import type { StoreId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
 import { inBlocks, limits } from '../../model/limits.ts';
+import { guestRanges } from '../../model/qcow2/guest-ranges.ts';
 import type { DiskRecord, Fence, Unreadable } from '../../model/record.ts';
-import { guestRanges } from '../../model/storage/guest-ranges.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { RangeSet } from '../block/range-set.ts';
 import { type Segment, segments } from '../block/stripe-map.ts';
@@ -154,7 +154,7 @@ export class UnreadableBlocks {
   /** Looks up where the guest has the listed blocks of a layer. Resolves with whether that is known now. */
   async #locate(): Promise<boolean> {
     const { options, sizeBytes } = this.#state;
-    if (options.isLayer !== true || this.isEmpty) return false;
+    if (options.layer !== 'qcow2' || this.isEmpty) return false;
     const changes = this.#changes;
     const read = (offset: number, length: number): Promise<Uint8Array> =>
       new Promise((resolve, reject) => {
@@ -215,7 +215,7 @@ export class UnreadableBlocks {
 
   #endRecheck(): void {
     this.#recheck = null;
-    const isUnlocated = this.#state.options.isLayer === true && !this.#inGuest?.length;
+    const isUnlocated = this.#state.options.layer === 'qcow2' && !this.#inGuest?.length;
     if (isUnlocated || this.#maxBytes < this.#blocks.bytes) this.#changed();
     this.#maxBytes = Number.POSITIVE_INFINITY;
   }

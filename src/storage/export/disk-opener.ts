@@ -9,12 +9,13 @@ import { components, type NamespaceRecord } from '../../model/record.ts';
 import { keptName, keptSpare } from '../../model/storage/kept-spares.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { type RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { layerKindOf } from '../../model/vm/snapshot.ts';
 import { diskName, type ObjectDisk, objectDisks, rbdDisks, specOf } from '../../model/vm/vm.ts';
 import type { OpenDisksOptions } from '../api/disks.ts';
 import type { SpaceGrants } from '../api/space.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
-import type { OpenDisk } from '../disk/open-disk.ts';
+import type { DiskRequest, OpenDisk } from '../disk/open-disk.ts';
 import { retaining, retainingPartials } from '../disk/retire-steps.ts';
 import type { EvictionDelays } from '../link/eviction-delays.ts';
 import type { OwnLink } from '../link/path-probes.ts';
@@ -25,6 +26,7 @@ import type { GapSource } from './disk-gaps.ts';
 import { DormantDisks } from './dormant-disks.ts';
 import type { HostPresence } from './host-presence.ts';
 import type { NbdServer } from './nbd/server.ts';
+import { baseObjectOf, layerIn, recordedChain } from './recorded-chain.ts';
 
 export interface DiskOpenerOptions
   extends Pick<
@@ -67,6 +69,8 @@ export interface DiskExport {
   readonly server: NbdServer;
   /** It was opened during a live restore. */
   readonly hadGaps: boolean;
+  /** It was opened as the base of a chain with overlays, and waits until it is linked to them. */
+  readonly hadOverlays: boolean;
 }
 
 export class DiskOpener {
@@ -149,15 +153,17 @@ export class DiskOpener {
   private identityOf(
     record: NamespaceRecord,
     object: ObjectId,
-  ): { name: string; isLayer: boolean } {
+  ): Pick<DiskRequest, 'name' | 'layer' | 'beside'> {
     const kept = record.disks.includes(object) ? undefined : keptSpare(record, object);
     if (kept !== undefined) {
       const isLayer = 'media' in kept.disk && kept.disk.media === 'layer';
-      return { name: `${record.name}/${keptName(kept)}`, isLayer };
+      const layer = isLayer ? layerKindOf(kept.disk) : undefined;
+      return { name: `${record.name}/${keptName(kept)}`, layer };
     }
     const name = diskName(record, object);
-    const isLayer = baseOfLayer(this.current(record), name) !== undefined;
-    return { name: `${record.name}/${name}`, isLayer };
+    const current = this.current(record);
+    const [layer, beside] = [layerIn(current, name), baseObjectOf(current, name)];
+    return { name: `${record.name}/${name}`, layer, beside };
   }
 
   /** Opens and exports a disk. If that fails and the VM can run without the disk, returns the reason instead of
@@ -192,10 +198,11 @@ export class DiskOpener {
     if (disk === null) throw new HoldfastError('inaccessible', `it has no record of ${name}`);
     const access = objectAccessibility(disk, isReachable);
     if (!access.accessible) throw new HoldfastError('inaccessible', access.text);
-    const base = baseOfLayer(record, name);
+    const base = baseOfQcow2(record, name);
     const shape = {
       object: disk.id,
-      sizeBytes: disk.sizeBytes,
+      beside: baseObjectOf(record, name),
+      sizeBytes: recordedChain(record, disk.id)?.sizeBytes ?? disk.sizeBytes,
       canUnmap: disk.blueprint.thick !== true,
       ...(base && { layerOfBytes: base.sizeBytes }),
     };
@@ -230,22 +237,25 @@ export class DiskOpener {
     const disk = await this.open(record, object, request);
     const gaps = this.gapsOf(record, name);
     const hadGaps = gaps !== undefined;
+    const backing = { gaps, chainBytes: recordedChain(this.current(record), object)?.sizeBytes };
+    const hadOverlays = backing.chainBytes !== undefined;
     const parked = request.parked?.get(name);
     if (parked !== undefined) {
-      if (request.isCancelled?.() !== true) parked.attach(disk, gaps);
-      return { name, disk, server: parked.server, hadGaps };
+      if (request.isCancelled?.() !== true) parked.attach(disk, backing);
+      return { name, disk, server: parked.server, hadGaps, hadOverlays };
     }
     try {
-      const path = request.only?.socket ?? socketPath(record.vm, name);
+      const only = request.only?.disk === name ? request.only : undefined;
+      const path = only?.socket ?? socketPath(record.vm, name);
       const server = await dataPlane.serve(
         disk,
         {
-          ...exportOf(this.current(record), name, path, request.only?.readOnly ?? false),
+          ...exportOf(this.current(record), name, path, only?.readOnly ?? false),
           isMetered: space.isMetered(object),
         },
-        gaps,
+        backing,
       );
-      return { name, disk, server, hadGaps };
+      return { name, disk, server, hadGaps, hadOverlays };
     } catch (error) {
       await disk.close();
       throw error;
@@ -270,14 +280,15 @@ export class DiskOpener {
   }
 }
 
-/** The disk of which this object is a layer, if it is one. */
-export function baseOfLayer(
+/** The disk of which this object is a qcow2 layer, if it is one. */
+export function baseOfQcow2(
   record: NamespaceRecord,
   name: string,
 ): ObjectDisk | RbdDisk | undefined {
   const { disks = [] } = specOf(record);
-  const layer = objectDisks(disks).find((one) => one.name === name && one.media === 'layer');
-  return layer && [...objectDisks(disks), ...rbdDisks(disks)].find((one) => one.name === layer.of);
+  const layer = objectDisks(disks).find((one) => one.name === name);
+  if (layer === undefined || layerIn(record, name) !== 'qcow2') return undefined;
+  return [...objectDisks(disks), ...rbdDisks(disks)].find((one) => one.name === layer.of);
 }
 
 function exportOf(
@@ -286,6 +297,8 @@ function exportOf(
   path: string,
   readOnly: boolean,
 ): ExportOptions {
-  const isLayer = baseOfLayer(record, name) !== undefined;
-  return { path, exportName: name, readOnly, isFlash: name === efivarsName, isLayer };
+  const layer = layerIn(record, name);
+  const isFlash = name === efivarsName;
+  // An overlay is written only through its chain.
+  return { path, exportName: name, readOnly: readOnly || layer === 'overlay', isFlash, layer };
 }

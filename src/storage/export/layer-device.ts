@@ -1,9 +1,9 @@
-// The object of a layer, as QEMU writes to it. Whenever a layer has got a new cluster, QEMU's next flush writes a whole
+// The object of a qcow2 layer, as QEMU writes to it. Whenever a layer has got a new cluster, QEMU's next flush writes a whole
 // refcount block of 128 KiB, in which a few bytes have changed. This device remembers the last such write, and passes on only
-// the blocks that differ from it. See docs/internals/protocols/snapshots.md#writes-to-a-layer.
+// the blocks that differ from it. See docs/internals/protocols/qcow2-layers.md#writes-to-a-layer.
 
 import { limits } from '../../model/limits.ts';
-import { clusterBytes, mayBeRefcountBlock } from '../../model/storage/layer-image.ts';
+import { clusterBytes, mayBeRefcountBlock } from '../../model/qcow2/layer-image.ts';
 import type { BlockDevice, Done, ReadDone, ZeroOptions } from '../block/block-device.ts';
 
 const { blockBytes } = limits;

@@ -5,8 +5,11 @@ import type { Log } from '../../ports/log.ts';
 import { NbdClient } from '../../ports/nbd/client.ts';
 import { baseAllocation } from '../../ports/nbd/wire.ts';
 import type { Streams } from '../../ports/streams.ts';
-import type { LocalNbd, PlainDevice } from '../api/local-nbd.ts';
+import type { DiskReader, LocalNbd, PlainDevice } from '../api/local-nbd.ts';
+import type { ReadChain } from '../api/salvage.ts';
 import type { BlockDevice, Extent } from '../block/block-device.ts';
+import { emptyInChain, readChain } from '../overlay/chain-reads.ts';
+import { Overlay } from '../overlay/overlay.ts';
 import { serveNbd } from './nbd/server.ts';
 import { createExportCopier } from './nbd/sparse-copy.ts';
 
@@ -30,10 +33,28 @@ export function createLocalNbd(streams: Streams, log: Log): LocalNbd {
       });
       return client.ready;
     },
+    overlaid,
     serve({ socket: path, exportName }, device) {
       const readOnly = device.write === undefined;
       return serveNbd({ streams, log, path, exportName, readOnly, device: adapted(device) });
     },
+  };
+}
+
+function overlaid(objects: ReadChain): DiskReader {
+  const deviceOf = (reader: DiskReader): BlockDevice => ({
+    ...adapted(reader),
+    emptyBytes: (offset, length, done) =>
+      void reader.zeroBytes(offset, length).then(done, () => done(0)),
+  });
+  const [base] = objects.map(({ reader }) => deviceOf(reader)) as [BlockDevice];
+  const overlays = objects.flatMap(({ reader, overlay }) =>
+    overlay ? new Overlay(deviceOf(reader), overlay) : [],
+  );
+  return {
+    sizeBytes: objects.at(-1)?.overlay?.diskBytes ?? base.sizeBytes,
+    read: (offset, length) => readChain({ base, overlays }, { offset, length }),
+    zeroBytes: (offset, length) => emptyInChain({ base, overlays }, { offset, length }),
   };
 }
 

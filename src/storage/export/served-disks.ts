@@ -13,7 +13,7 @@ import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ObjectResync } from '../objects/resync-progress.ts';
 import type { ParkedExport } from './data-plane.ts';
 import {
-  baseOfLayer,
+  baseOfQcow2,
   DiskOpener,
   type DiskOpenerOptions,
   type OpenRequest,
@@ -74,8 +74,10 @@ export class ServedDisks {
     this.#exported.set(record.vm, vm);
     return {
       get disks() {
-        return vm.exports.map(({ name, server }) => ({ name, socket: server.path }));
+        const asked = vm.exports.filter(({ name }) => name === (wanted.only?.disk ?? name));
+        return asked.map(({ name, server }) => ({ name, socket: server.path }));
       },
+      overlays: vm.chains,
       missing: vm.missing,
       openLate: (name) => vm.openLate(name),
       openSpare: (target, onWritesLost) => vm.openSpare(target, onWritesLost),
@@ -127,7 +129,7 @@ export class ServedDisks {
     return {
       disks: [...parked].map(([name, { server }]) => ({ name, socket: server.path })),
       async holdReads() {
-        for (const [name, one] of parked) if (baseOfLayer(record, name)) await one.holdReads();
+        for (const [name, one] of parked) if (baseOfQcow2(record, name)) await one.holdReads();
       },
       open: (wanted) => {
         this.#closers.delete(close);

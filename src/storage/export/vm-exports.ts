@@ -4,17 +4,20 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { overlaysOf } from '../../model/snapshots/chain.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import { diskName, objectDisks, specOf, withSpec } from '../../model/vm/vm.ts';
 import type { OpenDisks } from '../api/disks.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { DiskExport, DiskOpener, DiskOpenerOptions, OpenRequest } from './disk-opener.ts';
+import { VmChains } from './vm-chains.ts';
 
-type VmExportsOptions = Pick<DiskOpenerOptions, 'clock' | 'timings' | 'log'>;
+type VmExportsOptions = Pick<DiskOpenerOptions, 'clock' | 'timings' | 'log' | 'dataPlane'>;
 
 export class VmExports {
   readonly exports: DiskExport[] = [];
   readonly missing: { name: string; reason: string }[] = [];
+  readonly chains: VmChains;
   private readonly options: VmExportsOptions;
   private readonly opener: DiskOpener;
   private readonly record: NamespaceRecord;
@@ -39,6 +42,7 @@ export class VmExports {
     this.opener = opener;
     this.record = record;
     this.startedAtMs = options.clock.now();
+    this.chains = new VmChains(options, this.exports, () => opener.current(record));
     let areWritesLost = false;
     this.request = {
       ...wanted,
@@ -61,10 +65,12 @@ export class VmExports {
       return;
     }
     const specs = objectDisks(specOf(record).disks ?? []);
+    const overlays = only && overlaysOf({ disks: specs }, only.disk).map(({ name }) => name);
+    const asked = only && [only.disk, ...(overlays ?? [])];
     const layers: ObjectId[] = [];
     for (const [index, object] of record.disks.entries()) {
       const name = diskName(record, object);
-      if ((only !== undefined && name !== only.disk) || without?.includes(name) === true) continue;
+      if (asked?.includes(name) === false || without?.includes(name) === true) continue;
       if (specs[index]?.media === 'layer') layers.push(object);
       else await this.openOne(object);
     }
@@ -151,7 +157,7 @@ export class VmExports {
     this.exports.splice(this.exports.indexOf(one), 1);
     this.lastActivity.delete(one);
     this.closing.add(one.disk.object);
-    await one.server.close();
+    await Promise.all([this.chains.closing(one), one.server.close()]);
     await one.disk.close();
     this.closing.delete(one.disk.object);
   }
@@ -183,10 +189,12 @@ export class VmExports {
 
   /** See `OpenDisks.waits`. */
   waits(): ReturnType<OpenDisks['waits']> {
-    return this.exports.flatMap(({ disk: { object }, server: { inFlight, io } }) =>
-      inFlight === 0 || this.opener.isOptional(this.record, object)
+    return this.exports.flatMap(({ disk, server: { inFlight, io } }) =>
+      inFlight === 0 || this.opener.isOptional(this.record, disk.object)
         ? []
-        : { object, completed: io.reads + io.writes },
+        : this.chains
+            .objectsOf(disk.object)
+            .map((object) => ({ object, completed: io.reads + io.writes })),
     );
   }
 
@@ -194,8 +202,10 @@ export class VmExports {
   async close(unless?: Promise<unknown>): Promise<void> {
     this.isClosed = true;
     this.opener.dormant.closeAllOf(this.record.vm);
-    for (const { server, disk } of this.exports.splice(0)) {
-      await server.close();
+    const exports = this.exports.splice(0);
+    // No client may outlast an object of its chain.
+    await Promise.all([this.chains.closeViews(), ...exports.map(({ server }) => server.close())]);
+    for (const { disk } of exports) {
       if (unless !== undefined) await Promise.race([flushed(disk), unless]);
       await disk.close();
     }
@@ -226,6 +236,7 @@ export class VmExports {
       await one.disk.close();
     } else {
       this.exports.push(one);
+      this.chains.added(one);
       if (one.hadGaps) await this.updateGaps(one);
     }
     return !isCancelled;

@@ -42,12 +42,16 @@ export async function healRange(
 /** An in-sync replica, or the bytes of each block from elsewhere; null if there are none. */
 export type AcceptSource = Replica | ((block: Range) => Uint8Array | null);
 
+/** Changes the accepted bytes of a block whose checksum says that it was not all zeros. */
+export type AsWritten = (offset: number, bytes: Uint8Array) => Uint8Array;
+
 /** Leaves the readable blocks of the range as they are, and those that the replica's drive cannot read. */
 export async function acceptRange(
   stripe: Stripe,
   source: AcceptSource,
   range: Range,
   partial: () => WriteTarget | null,
+  asWritten?: AsWritten,
 ): Promise<void> {
   const release = await new Promise<() => void>((resolve) => stripe.lock(range, resolve));
   const read = (block: Range, done: (bytes: Uint8Array | null) => void): void => {
@@ -56,9 +60,11 @@ export async function acceptRange(
       done(error === null && source.state === 'inSync' ? bytes : null),
     );
   };
+  const written = new Set<number>();
   const accept = ({ offset, length }: Range, landed: () => void): void =>
-    read({ offset, length }, (bytes) => {
-      if (bytes === null || !stripe.gate.isOpen()) return landed();
+    read({ offset, length }, (found) => {
+      if (found === null || !stripe.gate.isOpen()) return landed();
+      const bytes = written.has(offset) ? (asWritten?.(offset, found) ?? found) : found;
       const region = Math.floor(offset / limits.regionBytes);
       const finished = stripe.dirty.write(region, region);
       const whole = stripe.replicas.filter(({ state }) => state !== 'absent');
@@ -71,6 +77,9 @@ export async function acceptRange(
       });
     });
   const blocks = await unreadable(stripe, range);
+  const query = new BadBlockQuery(stripe.replicas);
+  for (const block of asWritten === undefined ? [] : blocks)
+    if (((await query.expected(block)) ?? 0) !== 0) written.add(block.offset);
   await new Promise<void>((resolve) => toAll(blocks, accept, resolve));
   // The read takes them off the list.
   if (blocks.length > 0) await unreadable(stripe, range);

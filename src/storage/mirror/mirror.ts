@@ -12,7 +12,7 @@ import { HoleSkipper } from '../block/hole-skipper.ts';
 import type { Range } from '../block/piece-map.ts';
 import { cutAt, type Survey, spanOf } from '../block/range-lists.ts';
 import type { RegionSet } from '../block/region-set.ts';
-import { type AcceptSource, acceptRange, healRange } from './accept.ts';
+import { type AcceptSource, type AsWritten, acceptRange, healRange } from './accept.ts';
 import { BadBlockQuery, healBlock, type PartialSources } from './bad-blocks.ts';
 import { ClosedRegions } from './closed-regions.ts';
 import { Reconciliation, type ReconciliationOptions } from './copy/reconciliation.ts';
@@ -190,6 +190,11 @@ export class Mirror {
     else this.holeAhead.emptyBytes(offset, length, done);
   }
 
+  /** Finds the blocks of the range that may have data, on the replica that would be read. */
+  survey(range: Range, done: (survey: Survey) => void): void {
+    this.surveyOn(this.withSource(null, []), [range], done);
+  }
+
   /** Checks a block of this replica that was reported as bad, and replaces it from another replica if it is. The block
    * is locked, so no write in flight can make a good block look bad. */
   verify(replica: Replica, offset: number): void {
@@ -326,9 +331,9 @@ export class Mirror {
   }
 
   /** See `acceptRange`. */
-  accept(source: AcceptSource, range: Range): Promise<void> {
+  accept(source: AcceptSource, range: Range, asWritten?: AsWritten): Promise<void> {
     this.versions.advance();
-    return acceptRange(this.stripe, source, range, () => this.partial);
+    return acceptRange(this.stripe, source, range, () => this.partial, asWritten);
   }
 
   /** See `healRange`. */

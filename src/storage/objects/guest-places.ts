@@ -2,6 +2,7 @@
 
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
+import { dependentRange } from '../../model/storage/overlay-layout.ts';
 import type { GuestPlaces } from '../../model/text/unreadable-text.ts';
 import { diskName, objectDisks, specOf } from '../../model/vm/vm.ts';
 
@@ -15,7 +16,10 @@ export function guestPlaces(
     : undefined;
   if (own === undefined) return { disk: name, ranges: [], isUnderSnapshot: false };
   const disk = own.of ?? own.name;
-  const ranges = (own.media === 'layer' ? unreadable?.inGuest : unreadable?.ranges) ?? [];
+  const listed = own.media === 'layer' && !own.overlay ? unreadable?.inGuest : unreadable?.ranges;
+  const ranges = (listed ?? []).map(([at, length]) =>
+    own.overlay ? dependentRange(at, length) : ([at, length] as const),
+  );
   return {
     disk,
     ranges: ranges.map(([offset, length]) => ({ offset, length })),

@@ -6,17 +6,18 @@ import { limits } from '../../model/limits.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import type { DiskReader } from '../api/export-copy.ts';
-import type { SalvagedDisk, SurvivingDisk } from '../api/salvage.ts';
+import type { SalvagedDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
+import { sectorBytes } from '../block/sectors.ts';
 import { diskOffset, type Segment, segments, stripeRanges } from '../block/stripe-map.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
 import { KnownHoles } from './known-holes.ts';
 import type { ComponentFacts, Piece } from './messages.ts';
 import { overlayOf, type Survey, type Survivor } from './survey.ts';
+import { lostSector, type Source } from './survivor-reader.ts';
 import { type ReadPiece, withBlocksOfTwins } from './twins.ts';
 
 const { blockBytes, regionBytes, stripeBytes } = limits;
-const sectorBytes = 512;
 
 /** `open`: no component has given the sector yet. `bad`: and a newer one has lost it. */
 const sectorState = { open: 0, bad: 1, taken: 2 } as const;
@@ -37,17 +38,17 @@ interface Part {
 export class MergedReader implements DiskReader {
   readonly name: string;
   readonly sizeBytes: number;
-  readonly #view: SurvivingDisk;
+  readonly #source: Source;
   readonly #request: ReadPiece;
   /** The newest first. */
   readonly #parts: readonly Part[];
   #unreadableBytes = 0;
   #unverifiedBytes = 0;
 
-  constructor(view: SurvivingDisk, layouts: readonly Survey[], request: ReadPiece) {
-    this.name = view.name;
-    this.sizeBytes = view.sizeBytes;
-    this.#view = view;
+  constructor(source: Source, layouts: readonly Survey[], request: ReadPiece) {
+    this.name = source.view.name;
+    this.sizeBytes = source.view.sizeBytes;
+    this.#source = source;
     this.#request = request;
     const parts: Part[] = [];
     for (const layout of layouts)
@@ -72,7 +73,7 @@ export class MergedReader implements DiskReader {
   /** Counts what has been read so far. A block that only an older component had counts as unverified. */
   outcome(): SalvagedDisk {
     return {
-      ...this.#view,
+      ...this.#source.view,
       unreadableBytes: this.#unreadableBytes,
       unverifiedBytes: this.#unverifiedBytes,
     };
@@ -105,7 +106,11 @@ export class MergedReader implements DiskReader {
       for (const part of this.#parts)
         if (states.some((state) => state !== sectorState.taken))
           await this.#take(part, offset, chunk, states);
-      this.#unreadableBytes += sectorBytes * states.filter((one) => one === sectorState.bad).length;
+      for (const [index, state] of states.entries()) {
+        if (state !== sectorState.bad) continue;
+        this.#unreadableBytes += sectorBytes;
+        chunk.set(lostSector(this.#source, offset + index * sectorBytes), index * sectorBytes);
+      }
       at += chunk.length;
     }
     return bytes.subarray(lead, lead + length);

@@ -5,9 +5,9 @@ import { limits } from '../../model/limits.ts';
 import type { Component, PlacedPartial } from '../../model/record.ts';
 import { pieceBytes } from '../block/piece-map.ts';
 import { RegionSet } from '../block/region-set.ts';
+import { decodeSectors, markerOf } from '../block/sectors.ts';
 import { bitmapsStart } from '../mirror/partial/partial-copy.ts';
 import { pieceBitmapBytes, runsOf } from '../mirror/partial/piece-bitmap.ts';
-import { decodeSectors, markerOf } from '../mirror/partial/sectors.ts';
 import type { Piece } from './messages.ts';
 import { unverifiedBlocks } from './twins.ts';
 

@@ -44,7 +44,8 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
         const stripes = record === null ? [] : await survey(peer, record, 'complete');
         // The definition is behind a disk whose resize is not settled, and the guest may have used the new space.
         const sizeBytes = Math.max(spec.sizeBytes, record?.sizeBytes ?? 0);
-        return { record, stripes, view: describe({ ...spec, sizeBytes }, stripes) };
+        const overlay = spec.overlay === true ? object : undefined;
+        return { record, stripes, overlay, view: describe({ ...spec, sizeBytes }, stripes) };
       },
     );
     return { namespace, peer, sources: await Promise.all(sources) };
@@ -86,7 +87,7 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
         if (!merges || source.record === null) return new SurvivorReader(peer, source, isCancelled);
         const layouts = await surveyLayouts(peer, source.record, 'all');
         const all = await Promise.all(layouts.map((layout) => withBareFiles(peer, layout)));
-        return new MergedReader(source.view, all, pieceReader(peer, isCancelled));
+        return new MergedReader(source, all, pieceReader(peer, isCancelled));
       };
       const salvaged: SalvagedDisk[] = [];
       const copied = sources.filter(({ view }) => targets.includes(view.name));
@@ -104,9 +105,11 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
         const layers = sources.filter(({ view }) => names.includes(view.name));
         const base = await readerOf(source);
         const readers = [base, ...(await Promise.all(layers.map(readerOf)))];
-        const chain = readers
-          .slice(0, 1 + usableCount(layers))
-          .map((reader) => ({ name: reader.name, reader }));
+        const chain = readers.slice(0, 1 + usableCount(layers)).map((reader, at) => {
+          const object = layers[at - 1]?.overlay;
+          const overlay = object && { object, diskBytes: base.sizeBytes };
+          return { name: reader.name, reader, overlay };
+        });
         const hasBackup = liveRestoreOf(specOf(namespace))?.disks[base.name] !== undefined;
         if (chain.length === 1 && !hasBackup) await base.copyTo(targetOf(to, place), report);
         else await flatten(chain, source.view.name, report);

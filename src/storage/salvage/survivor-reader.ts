@@ -1,13 +1,17 @@
 // Reads one disk object from its surviving components. What no component has reads as zeros.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { ObjectId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Component, DiskRecord, PlacedPartial } from '../../model/record.ts';
+import { isBitmapPlace } from '../../model/storage/overlay-layout.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import type { DiskReader } from '../api/export-copy.ts';
 import type { SalvagedDisk, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
+import { markerOf, sectorBytes } from '../block/sectors.ts';
+import { diskOffset } from '../block/stripe-map.ts';
 import { readBare } from './bare-files.ts';
 import { KnownHoles } from './known-holes.ts';
 import type { Piece, SalvageMessages } from './messages.ts';
@@ -28,6 +32,16 @@ export interface Source {
   readonly record: DiskRecord | null;
   readonly stripes: Survey;
   readonly view: SurvivingDisk;
+  /** Its id, if the object is an overlay. */
+  readonly overlay?: ObjectId | undefined;
+}
+
+/** What stands for a sector at this place that no component can give. In an overlay, zeros would show older data. A bitmap is the
+ * exception: without it, only blocks that the guest has zeroed get their older data. */
+export function lostSector({ overlay }: Source, place: number): Uint8Array {
+  return overlay === undefined || isBitmapPlace(place)
+    ? new Uint8Array(sectorBytes)
+    : markerOf(overlay);
 }
 
 type ReadRange = (offset: number, end: number) => Promise<Piece>;
@@ -144,10 +158,23 @@ export class SurvivorReader implements DiskReader {
       for (const at of piece.bad) {
         const block = await this.#goodBlock(spares, at);
         if (block === null) this.#unreadableBytes += blockBytes;
-        else yield block;
+        if (block !== null) yield block;
+        else if (this.#source.overlay !== undefined) yield this.#lostBlock(stripe, at);
       }
       offset = piece.offset + piece.bytes.length;
     }
+  }
+
+  #lostBlock(stripe: number, offset: number): Piece {
+    const { record, stripes } = this.#source;
+    const { stripeBytes } = record?.blueprint ?? limits;
+    const sector = lostSector(
+      this.#source,
+      diskOffset(stripes.length, stripeBytes, stripe, offset),
+    );
+    const bytes = new Uint8Array(blockBytes);
+    for (let at = 0; at < blockBytes; at += sectorBytes) bytes.set(sector, at);
+    return { offset, bytes, bad: [], unverifiedBytes: 0 };
   }
 
   async #goodBlock(from: readonly Survivor[], offset: number): Promise<Piece | null> {

@@ -8,6 +8,7 @@ import type { Timings } from '../../model/limits.ts';
 import type { IoCounters } from '../../model/monitoring/disk-io.ts';
 import type { Blueprint, Component, DiskRecord, Fence } from '../../model/record.ts';
 import type { RepairPriority } from '../../model/settings/repair-priority.ts';
+import type { LayerKind } from '../../model/vm/snapshot.ts';
 import type { SharedDevice } from '../../ports/disk.ts';
 import type { GrantRequest } from '../api/space.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
@@ -19,7 +20,8 @@ import type { Contention } from '../component/scheduling/device-queues.ts';
 import type { DeviceFigures } from '../devices/measured-disk.ts';
 import type { FailureKind } from '../disk/failing-replicas.ts';
 import type { DiskEvent, DiskResync, FillProgress, OpenDisk } from '../disk/open-disk.ts';
-import type { ExportOptions, ParkedShape } from '../export/data-plane.ts';
+import type { ChainCall } from '../export/chain-calls.ts';
+import type { Backing, ExportOptions, ParkedShape } from '../export/data-plane.ts';
 import type { GapSource } from '../export/disk-gaps.ts';
 import type { DetachedClients } from '../export/nbd/server.ts';
 import type { RepairDemand } from '../mirror/copy/repair-demand.ts';
@@ -153,7 +155,7 @@ export interface OpenDiskRequest {
   readonly object: ObjectId;
   readonly name: string;
   readonly epoch: Epoch;
-  readonly isLayer: boolean;
+  readonly layer: LayerKind | undefined;
   readonly guestRuns: boolean;
   readonly isOnlyRepair: boolean;
   readonly timings: Timings;
@@ -167,6 +169,7 @@ export interface OpenDiskRequest {
 /** Methods of an open disk whose arguments and results are plain data. */
 export type DiskMethod = keyof Pick<
   OpenDisk,
+  | 'survey'
   | 'verify'
   | 'audit'
   | 'reviewRetired'
@@ -218,10 +221,11 @@ export interface DiskProcedures {
   /** The lock is lost: blocked requests are dropped. */
   leaseLost(disk: Handle): void;
   forgetFailure(component: ComponentId): void;
-  serve(server: Handle, disk: Handle, options: ExportOptions, gaps?: GapSource): Promise<void>;
+  serve(server: Handle, disk: Handle, options: ExportOptions, backing: Backing): Promise<void>;
   park(server: Handle, shape: ParkedShape, options: ExportOptions): Promise<void>;
   holdReads(server: Handle): Promise<void>;
-  attach(server: Handle, disk: Handle, gaps?: GapSource): void;
+  attach(server: Handle, disk: Handle, backing: Backing): void;
+  callChain(servers: readonly Handle[], name: ChainCall, args: unknown[]): Promise<unknown>;
   dropClients(server: Handle): void;
   setScanned(server: Handle, isScanned: boolean): void;
   setMetered(server: Handle, isMetered: boolean): Promise<void>;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
-import { clusterBytes } from '../../../src/model/storage/layer-image.ts';
+import { clusterBytes } from '../../../src/model/qcow2/layer-image.ts';
 import { LayerDevice } from '../../../src/storage/export/layer-device.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { MemoryDevice } from './memory-device.ts';

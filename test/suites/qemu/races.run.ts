@@ -4,7 +4,7 @@
 import { existsSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, onTestFailed, test } from 'vitest';
-import { emptyLayerImage, layerObjectBytes } from '../../../src/model/storage/layer-image.ts';
+import { emptyLayerImage, layerObjectBytes } from '../../../src/model/qcow2/layer-image.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
 import { qemuDriver } from '../../machine/qemu/hardware-support.ts';
 import { run, tempFolder, until } from '../../machine/qemu/support.ts';

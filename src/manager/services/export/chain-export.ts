@@ -1,9 +1,9 @@
-// Exports a disk of a powered-off VM together with its layers. The disk's own object has only the content of the oldest
+// Exports a disk of a powered-off VM together with its qcow2 layers. The disk's own object has only the content of the oldest
 // snapshot, and a write to it would change all snapshots.
 
 import { assertRestored } from '../../../model/backup/live-restore.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
-import { assertNotReverting, chainOf } from '../../../model/snapshots/chain.ts';
+import { assertNotReverting, chainOf, qcow2LayersOf } from '../../../model/snapshots/chain.ts';
 import type { ChainExport, LayerFormat } from '../../../ports/hypervisor/disk-layers.ts';
 import { serveSparsely } from '../../../runner/backends/chain-reader.ts';
 import type { RunnerContext } from '../../../runner/context.ts';
@@ -15,7 +15,7 @@ interface Context extends Pick<RunnerContext, 'transfers' | 'socketPath'> {
   readonly layerFormat: () => LayerFormat | undefined;
 }
 
-/** `flat` exports the disks that have no layers. */
+/** `flat` exports the disks that have none. */
 export function withChains(flat: ExportDisks, context: Context): ExportDisks {
   const { storage, layerFormat, transfers, socketPath } = context;
   return async (vm, options) => {
@@ -26,7 +26,7 @@ export function withChains(flat: ExportDisks, context: Context): ExportDisks {
     assertNotReverting(spec);
     assertRestored(spec);
     const names = chainOf(spec, only.disk);
-    if (names.length === 1) return flat(vm, options);
+    if (qcow2LayersOf(spec, only.disk).length === 0) return flat(vm, options);
     const format = layerFormat();
     if (format?.serve === undefined) {
       const text = `${spec.name}/${only.disk} has snapshots, which this host cannot read`;

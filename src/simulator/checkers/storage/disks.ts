@@ -4,9 +4,15 @@
 import { mergeablePair } from '../../../model/disk-copies.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../../model/ids.ts';
 import { crc32 } from '../../../model/primitives/crc32.ts';
-import { type Component, compareFences, type DiskRecord } from '../../../model/record.ts';
+import {
+  type Component,
+  compareFences,
+  type DiskRecord,
+  type NamespaceRecord,
+} from '../../../model/record.ts';
+import { placeOf } from '../../../model/storage/overlay-layout.ts';
 import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
-import { pathDisks, rbdDisks, specOf } from '../../../model/vm/vm.ts';
+import { objectDisks, pathDisks, rbdDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import { dataFileBytes, logAreaFor, ownerOf } from '../../../storage/component/layout.ts';
 import { decodeRecord } from '../../../storage/component/ring/ring-format.ts';
@@ -120,7 +126,7 @@ export class Disks {
     this.#numbers.set(guest.vm, stamp.vm);
     const namespace = this.#ledger.namespace(guest.vm);
     const records = namespace?.disks.flatMap((object) => this.#ledger.disk(object) ?? []) ?? [];
-    const layer = guest.topLayer?.(stamp.disk);
+    const layer = guest.topLayer?.(stamp.disk) ?? this.#overlayWith(namespace, records, stamp);
     const record = records.find(({ name }) => name === (layer ?? `disk${stamp.disk}`)) ?? null;
     // A stalled guest may learn of its write only after a later holder of the lock has merged the layer.
     if (layer !== undefined && record === null && guest.epoch < (namespace?.lock.epoch ?? 0))
@@ -158,6 +164,23 @@ export class Disks {
         );
       }
     }
+  }
+
+  /** The highest overlay that has got this write. If none has, the disk's own object must have it. */
+  #overlayWith(
+    namespace: NamespaceRecord | null,
+    records: readonly DiskRecord[],
+    stamp: Stamp,
+  ): string | undefined {
+    const overlays = objectDisks((namespace && specOf(namespace).disks) ?? [])
+      .filter(({ overlay, of }) => overlay === true && of === `disk${stamp.disk}`)
+      .sort((a, b) => (a.snapshot ?? 0) - (b.snapshot ?? 0));
+    const hasIt = (record: DiskRecord): boolean =>
+      copiesOf(record, stripeOf(record, stamp.block)).some(
+        ({ id }) => (this.#copies.given(id, stamp.block)?.highestSerial ?? 0) >= stamp.serial,
+      );
+    return overlays.findLast(({ name }) => records.some((it) => it.name === name && hasIt(it)))
+      ?.name;
   }
 
   /** A partial replica that the record calls complete has each acknowledged write that its base lacks. */
@@ -255,9 +278,9 @@ export class Disks {
   }
 }
 
-/** Where the object has a block of its disk: a layer begins with its header. */
+/** Where the object has a block of its disk. A simulated qcow2 layer has the layout of an overlay. */
 function blockIn(object: string, block: number): number {
-  return object.includes('-') ? block + 1 : block;
+  return object.includes('-') ? placeOf(block * blockBytes) / blockBytes : block;
 }
 
 /** The stripe that has the block: chunks of a disk go to the stripes in turn. */

@@ -4,6 +4,7 @@
 import { layoutComponents } from '../../../model/disk-copies.ts';
 import type { ObjectId } from '../../../model/ids.ts';
 import { type DiskRecord } from '../../../model/record.ts';
+import { placeOf } from '../../../model/storage/overlay-layout.ts';
 import { objectDisks, specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import type { StepKind } from '../../../scenario/scenario.ts';
@@ -123,9 +124,8 @@ export class SpoiledCopies implements Observer {
   isUnreadable({ vm, name, unreadable }: DiskRecord, block: number): boolean {
     if (unreadable === undefined) return false;
     const { disks = [] } = specOf(this.#ledger.namespace(vm) ?? { files: {} });
-    // A layer begins with a header.
     const isLayer = objectDisks(disks).some((one) => one.name === name && one.media === 'layer');
-    const offset = (block + (isLayer ? 1 : 0)) * blockBytes;
+    const offset = isLayer ? placeOf(block * blockBytes) : block * blockBytes;
     return unreadable.ranges.some(([from, bytes]) => offset >= from && offset < from + bytes);
   }
 

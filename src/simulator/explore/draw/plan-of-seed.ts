@@ -327,6 +327,7 @@ function drawWorkload(random: SeededRandom): Workload {
     usesFirstOnly: random.chance(0.25),
     comesUpMs: random.pick([0, 0, 0, 300, 1500, 4000]),
     ...(random.chance(0.5) && { forcesRings: true }),
+    ...(random.stream('layers').chance(0.2) && { forcesQcow2: true }),
   };
 }
 

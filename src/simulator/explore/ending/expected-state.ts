@@ -5,7 +5,7 @@
 import { protectionOf } from '../../../model/ha/protection.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { isQuorum, type NamespaceRecord, type ObjectRecord } from '../../../model/record.ts';
-import { layersOf } from '../../../model/snapshots/chain.ts';
+import { qcow2LayersOf } from '../../../model/snapshots/chain.ts';
 import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts';
 import { isInBin } from '../../../model/storage/kept-spares.ts';
 import { isKept } from '../../../model/storage/recycle-bin.ts';
@@ -138,7 +138,7 @@ export function snapshotProblems(world: World, ledger: Ledger): string[] {
     const orphans = objectDisks(disks).filter(
       ({ snapshot }) => snapshot !== undefined && !snapshots.some(({ id }) => id === snapshot),
     );
-    const wanted = hardDisks(disks).flatMap(({ name }) => layersOf({ disks }, name));
+    const wanted = hardDisks(disks).flatMap(({ name }) => qcow2LayersOf({ disks }, name));
     const names = wanted.map(({ name }) => name).sort();
     const had = world.machines
       .flatMap(({ guests }) => guests.get(record.vm) ?? [])

@@ -1,10 +1,10 @@
 // The sizes that a simulated guest sees. Like QEMU, it learns that of an NBD export only when it connects.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { diskOffsetAt } from '../../../model/storage/overlay-layout.ts';
 import type { GuestDiskSizes } from '../../../ports/guests.ts';
 import { Chain } from '../layers/chain.ts';
 import type { Process } from '../process.ts';
-import { blockBytes } from './disk-truth.ts';
 import { commandsTo, type GuestInside } from './inside.ts';
 import { NbdClient } from './nbd-client.ts';
 import { numberOf } from './program.ts';
@@ -22,9 +22,9 @@ export class VirtualDiskSizes {
   sizeOf(disk: string): number {
     const client = this.#with.program.clientOf(numberOf(disk));
     const top = client instanceof Chain ? client.links.at(-1)?.client : undefined;
-    // A layer has one block more than its disk, which may be larger than the base.
+    // The disk may be larger than its base.
     if (top instanceof NbdClient && top.firstSizeBytes && !this.#grown.has(disk))
-      this.#grown.set(disk, top.firstSizeBytes - blockBytes);
+      this.#grown.set(disk, diskOffsetAt(top.firstSizeBytes));
     const atStart =
       this.#nbd(disk)?.firstSizeBytes ?? this.#with.program.firstSizeOf(numberOf(disk));
     return this.#grown.get(disk) ?? atStart ?? 0;

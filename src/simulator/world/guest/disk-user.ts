@@ -2,7 +2,7 @@
 // pauses it. Its requests under a lost lock must never be answered.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
-import { layersOf } from '../../../model/snapshots/chain.ts';
+import { qcow2LayersOf } from '../../../model/snapshots/chain.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';
 import { type MachineClock, Process } from '../process.ts';
@@ -25,7 +25,7 @@ export class DiskUser implements DiskWriter {
     spec: VmSpec,
   ) {
     this.#isInStore = spec.disks.some((one) => one.name === disk.name && 'policy' in one);
-    this.#topLayer = layersOf(spec, disk.name).at(-1)?.name;
+    this.#topLayer = qcow2LayersOf(spec, disk.name).at(-1)?.name;
     this.vm = of.vm;
     this.name = of.name;
     this.epoch = of.epoch;

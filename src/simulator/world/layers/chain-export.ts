@@ -1,6 +1,7 @@
 // Serves a simulated chain of layers from a process that ends with the daemon.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { diskOffsetAt } from '../../../model/storage/overlay-layout.ts';
 import type { ChainExport, ChainExportRequest } from '../../../ports/hypervisor/disk-layers.ts';
 import type { Log } from '../../../ports/log.ts';
 import { createLocalNbd } from '../../../storage/export/local-nbd.ts';
@@ -25,7 +26,7 @@ export async function serveChain(
   let sizeBytes = 0;
   for (const { name, socket } of request.chain) {
     const connection = await connectOnce(streams, socket, name, daemon);
-    sizeBytes = connection.sizeBytes - (links.length === 0 ? 0 : blockBytes);
+    sizeBytes = links.length === 0 ? connection.sizeBytes : diskOffsetAt(connection.sizeBytes);
     links.push({ name, client: clientOf(connection) });
   }
   const chain = new Chain(links, () => {});

@@ -1,6 +1,7 @@
-// A simulated disk with layers. A layer is a header block, followed by the disk's blocks. A sector that is all zeros is
+// A simulated disk with qcow2 layers. Such a layer has the layout of an overlay, with a header in its first block. A sector that is all zeros is
 // not in the layer, and is read from below: guests never write such a sector.
 
+import { placeOf } from '../../../model/storage/overlay-layout.ts';
 import type { DiskClient } from '../disk/shared-disk.ts';
 import { blockBytes, sectorBytes } from '../guest/disk-truth.ts';
 
@@ -67,7 +68,7 @@ export class Chain implements DiskClient {
   }
 
   #writeTo(index: number, offset: number, data: Uint8Array, fua: boolean, done: Done): void {
-    this.links[index]?.client.write(offset + (index > 0 ? blockBytes : 0), data, fua, done);
+    this.links[index]?.client.write(index > 0 ? placeOf(offset) : offset, data, fua, done);
   }
 
   /** Fills the sectors that `into` lacks. */
@@ -92,7 +93,7 @@ export class Chain implements DiskClient {
   #readLink(index: number, offset: number, done: (data: Uint8Array, error: number) => void): void {
     const link = this.links[index] as Link;
     if (index === 0) return link.client.read(offset, blockBytes, done);
-    if (this.#checked.has(link)) return link.client.read(offset + blockBytes, blockBytes, done);
+    if (this.#checked.has(link)) return link.client.read(placeOf(offset), blockBytes, done);
     link.client.read(0, blockBytes, (header, error) => {
       if (error !== 0) return done(header, error);
       if (magic.some((byte, at) => header[at] !== byte)) {
@@ -100,7 +101,7 @@ export class Chain implements DiskClient {
         return done(header, badLayer);
       }
       this.#checked.add(link);
-      link.client.read(offset + blockBytes, blockBytes, done);
+      link.client.read(placeOf(offset), blockBytes, done);
     });
   }
 }

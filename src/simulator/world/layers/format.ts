@@ -1,6 +1,7 @@
 // Simulated layers apart from any guest. A merge is done by a process that ends with the daemon.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { overlayBytes } from '../../../model/storage/overlay-layout.ts';
 import type { LayerFormat, OfflineMerge } from '../../../ports/hypervisor/disk-layers.ts';
 import { blockBytes } from '../guest/disk-truth.ts';
 import { NbdClient } from '../guest/nbd-client.ts';
@@ -22,7 +23,7 @@ const pollMs = 100;
 
 export function virtualLayerFormat(surroundings: Surroundings, daemon: Process): LayerFormat {
   return {
-    objectBytes: (diskBytes) => diskBytes + blockBytes,
+    objectBytes: overlayBytes,
     emptyHeader: layerHeader,
     // The guests use the first blocks of a disk, all of which count as new.
     mergeBytes: async () => surroundings.usedBlocks(0).length * blockBytes,

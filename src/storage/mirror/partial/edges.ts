@@ -2,10 +2,10 @@
 
 import { limits } from '../../../model/limits.ts';
 import type { Range } from '../../block/piece-map.ts';
+import { sectorBytes } from '../../block/sectors.ts';
 import type { Stripe } from '../copy/stripe.ts';
 import { toAll } from '../to-all.ts';
 import type { Edges } from './partial-copy.ts';
-import { sectorBytes } from './sectors.ts';
 
 export function hasEdges(offset: number, length: number): boolean {
   return offset % sectorBytes !== 0 || length % sectorBytes !== 0;

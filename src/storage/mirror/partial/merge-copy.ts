@@ -6,6 +6,7 @@ import { limits } from '../../../model/limits.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import { PieceMap, type Range, regionRange } from '../../block/piece-map.ts';
+import { decodeSectors } from '../../block/sectors.ts';
 import { askForPieces } from '../copy/written-pieces.ts';
 import type { Marks } from '../marks.ts';
 import { zeroPieceBytes } from '../mirror.ts';
@@ -13,7 +14,6 @@ import type { Replica } from '../replica.ts';
 import { type PartialCopy, type Replay, readFrom } from './partial-copy.ts';
 import { runsOf } from './piece-bitmap.ts';
 import { maxRequests, regionsWithData } from './proof.ts';
-import { decodeSectors } from './sectors.ts';
 
 /** Reads all that a merge would. Like `mergeInto`, it never ends if a block is bad: see `PartialCopy.hasLostBlock`. */
 export async function readAll(partial: PartialCopy): Promise<void> {

@@ -8,13 +8,19 @@ import { promised } from '../../../ports/disk-calls.ts';
 import type { ZeroOptions } from '../../block/block-device.ts';
 import { pieceBytes, type Range } from '../../block/piece-map.ts';
 import { RegionSet } from '../../block/region-set.ts';
+import {
+  decodeSectors,
+  encodeSectors,
+  type HeldBlock,
+  markerOf,
+  sectorBytes,
+} from '../../block/sectors.ts';
 import { ClosedRegions } from '../closed-regions.ts';
 import type { Marks } from '../marks.ts';
 import type { ReadKind, Replica } from '../replica.ts';
 import { isBlockError } from '../replica-errors.ts';
 import { toAll } from '../to-all.ts';
 import { type BitmapStore, PieceBitmap, pieceBitmapBytes } from './piece-bitmap.ts';
-import { decodeSectors, encodeSectors, type HeldBlock, markerOf, sectorBytes } from './sectors.ts';
 import { SkippedBlocks } from './skipped-blocks.ts';
 
 const retryMs = 100;

@@ -97,12 +97,16 @@ export class WorkerBalancer {
   #balance(): void {
     const nowMs = this.#options.clock.now();
     const rested = [...this.#measured.values()].filter(
-      ({ exported }) => nowMs >= (this.#restsUntilMs.get(exported) ?? 0),
+      ({ exported }) => nowMs >= (this.#restsUntilMs.get(exported) ?? 0) && this.#isAlone(exported),
     );
     const { to, disks } = usefulMoves(this.#loads, rested);
     const chosen = disks.find(({ exported }) => this.#candidates.has(exported));
     this.#candidates = new Set(chosen ? [] : disks.map(({ exported }) => exported));
     if (chosen) void this.#move(chosen, to);
+  }
+
+  #isAlone({ disk }: RemoteExport): boolean {
+    return disk !== null && this.#disks.isAlone(disk);
   }
 
   /** See `WorkerThreads.shuffleMs`. */

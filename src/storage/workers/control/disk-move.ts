@@ -32,6 +32,8 @@ export interface DiskMove {
   readonly to: Worker;
   /** Whether this host still has the lock under which the disk was opened. */
   isLocked(): boolean;
+  /** Whether no overlay is open beside it. A chain needs one worker. */
+  isAlone(): boolean;
   open(options: DiskRequest): [Opening, opened: Promise<void>];
   /** From now on the opening has no lease, cannot change the record, and is not heard. */
   revoke(opening: Opening): void;
@@ -46,7 +48,7 @@ export async function moveDisk(move: DiskMove): Promise<number | null> {
   if (!(await settlesWithin(clock, maxPrepareMs, prepared)) || !(await prepared)) return null;
   const seats = [disk.seat, exported.seat];
   const isFree = exported.disk === disk && !disk.isClosing && seats.every(({ isIdle }) => isIdle);
-  if (!isFree || (to.silentMs ?? 0) > 0) return null;
+  if (!isFree || !move.isAlone() || (to.silentMs ?? 0) > 0) return null;
 
   const heldAtMs = clock.now();
   for (const seat of seats) seat.hold();
@@ -64,7 +66,7 @@ export async function moveDisk(move: DiskMove): Promise<number | null> {
     reopen(move),
     parked.then(() => exported.seat.resume({ worker: to, handle })),
   ]);
-  if (opening !== null) to.calls.notify('attach', handle, opening.handle, exported.gaps);
+  if (opening !== null) to.calls.notify('attach', handle, opening.handle, { gaps: exported.gaps });
   disk.seat.resume(opening ?? from);
   return opening && clock.now() - heldAtMs;
 }

@@ -13,6 +13,7 @@ import {
 import { noPayload } from '../../../peer/frame.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../../block/block-device.ts';
 import { nameSuffix, predates } from '../../block/orphans.ts';
+import { unsurveyed } from '../../block/range-lists.ts';
 import type { DiskRequest, DiskResync, FillProgress, OpenDisk } from '../../disk/open-disk.ts';
 import type { LeaseCell } from '../lease-cell.ts';
 import type { DiskMethod, DiskStatus, Handle } from '../procedures.ts';
@@ -39,6 +40,7 @@ export class RemoteDisk implements OpenDisk {
   /** Resolves when `close` is called. */
   readonly closing: Promise<undefined>;
   isClosing = false;
+  readonly survey = this.#method('survey', unsurveyed);
   readonly probeReplicas = this.#method('probeReplicas', false);
   readonly audit = this.#method('audit');
   readonly reviewRetired = this.#method('reviewRetired');

@@ -6,13 +6,14 @@ import type { ObjectId, VmId } from '../../../model/ids.ts';
 import type { WorkerThreads } from '../../../ports/workers.ts';
 import { stopped } from '../../disk/disk-state.ts';
 import type { DiskRequest, OpenDisk } from '../../disk/open-disk.ts';
+import type { CallChain } from '../../export/chain-calls.ts';
 import type {
+  Backing,
   DataPlane,
   ExportOptions,
   ParkedExport,
   ParkedShape,
 } from '../../export/data-plane.ts';
-import type { GapSource } from '../../export/disk-gaps.ts';
 import type { NbdServer } from '../../export/nbd/server.ts';
 import type { LockParts } from '../../lock/parts.ts';
 import { LeaseCell, leaseCellBytes } from '../lease-cell.ts';
@@ -61,6 +62,9 @@ export class RemoteDisks implements DataPlane {
   readonly #entries = new Map<Handle, Opening>();
   readonly #byVm = new Map<VmId, Set<Opening>>();
   readonly #exports = new Map<Handle, RemoteExport>();
+  readonly #byServer = new WeakMap<NbdServer, RemoteExport>();
+  /** The disk that may be between two workers. */
+  #moving: RemoteDisk | null = null;
   readonly #lent = new Map<Handle, () => Promise<void>>();
 
   constructor(options: RemoteDisksOptions) {
@@ -78,7 +82,16 @@ export class RemoteDisks implements DataPlane {
   }
 
   async open(vm: VmId, options: DiskRequest): Promise<OpenDisk> {
-    const [opening, opened] = this.#openIn(this.#workerOf(options.object), vm, options);
+    const open = async () => {
+      // A flat disk that is opened again goes home, where its parked export may be.
+      const others = this.#chainOf(vm, options).filter(
+        (one) => one.options.object !== options.object,
+      );
+      const worker = others[0]?.worker;
+      return this.#openIn(worker ?? this.#workerOf(baseOf(options)), vm, options);
+    };
+    const moving = this.#moving?.object === options.beside ? this.#moving : null;
+    const [opening, opened] = await (moving?.seat.use(open) ?? open());
     await opened;
     return new RemoteDisk({
       opening,
@@ -91,32 +104,41 @@ export class RemoteDisks implements DataPlane {
     });
   }
 
-  async serve(disk: OpenDisk, options: ExportOptions, gaps?: GapSource): Promise<NbdServer> {
+  async serve(disk: OpenDisk, options: ExportOptions, backing: Backing): Promise<NbdServer> {
     const remote = disk as RemoteDisk;
     const { worker, handle: diskHandle } = remote.seat.at;
     const handle = this.#options.pool.newHandle();
-    await worker.calls.call('serve', handle, diskHandle, options, gaps);
+    await worker.calls.call('serve', handle, diskHandle, options, backing);
     const seat = new Seat({ worker, handle });
-    return this.#server({ seat, options, status: unused, disk: remote, gaps });
+    return this.#server({ seat, options, status: unused, disk: remote, gaps: backing.gaps });
   }
 
   async park(shape: ParkedShape, options: ExportOptions): Promise<ParkedExport> {
     const handle = this.#options.pool.newHandle();
-    const seat = new Seat({ worker: this.#workerOf(shape.object), handle });
+    const seat = new Seat({ worker: this.#workerOf(baseOf(shape)), handle });
     const exported: RemoteExport = { seat, options, status: unused, disk: null };
     await seat.call('park', shape, options);
     return {
       server: this.#server(exported),
       holdReads: () => seat.call('holdReads'),
-      attach(disk, gaps) {
-        exported.gaps = gaps;
+      attach(disk, backing) {
+        exported.gaps = backing.gaps;
         exported.disk = disk as RemoteDisk;
-        seat.at.worker.calls.notify('attach', handle, exported.disk.seat.at.handle, gaps);
+        seat.at.worker.calls.notify('attach', handle, exported.disk.seat.at.handle, backing);
       },
     };
   }
 
-  /** The exports that `move` takes. The firmware's variables are never busy. */
+  readonly callChain: CallChain = (servers, name, ...args) => {
+    const all = servers.map((server) => this.#byServer.get(server) as RemoteExport);
+    const handles = all.map(({ seat }) => seat.at.handle);
+    const called = all[0]?.disk?.seat.use(({ worker }) =>
+      worker.calls.call('callChain', handles, name, args),
+    );
+    return (called ?? Promise.reject(stopped())) as never;
+  };
+
+  /** The exports whose load is measured. The firmware's variables are never busy. */
   movable(): RemoteExport[] {
     return [...this.#exports.values()].filter(({ disk, options }) => disk && !options.isFlash);
   }
@@ -124,12 +146,19 @@ export class RemoteDisks implements DataPlane {
   /** See `moveDisk`. */
   move(exported: RemoteExport, disk: RemoteDisk, to: Worker): Promise<number | null> {
     const { vm, options } = disk.seat.at;
+    this.#moving = disk;
     return moveDisk({
       ...{ exported, disk, to },
+      isAlone: () => this.isAlone(disk),
       isLocked: () => this.#options.holder.heldEpoch(vm) === options.epoch,
       open: (request) => this.#openIn(to, vm, request),
       revoke: (opening) => this.#remove(opening),
-    });
+    }).finally(() => (this.#moving = null));
+  }
+
+  /** False for the objects of a chain with overlays, which stay in their worker. */
+  isAlone({ seat: { at } }: RemoteDisk): boolean {
+    return at.options.beside === undefined && this.#chainOf(at.vm, at.options).every(isBase);
   }
 
   openIn(index: number): DiskRequest[] {
@@ -177,7 +206,7 @@ export class RemoteDisks implements DataPlane {
 
   #openIn(worker: Worker, vm: VmId, options: DiskRequest): [Opening, opened: Promise<void>] {
     const { pool, threads, directory, hosts } = this.#options;
-    const { object, name, epoch, guestRuns, timings, isLayer = false } = options;
+    const { object, name, epoch, guestRuns, timings, layer } = options;
     const handle = pool.newHandle();
     const lease = threads.sharedMemory(leaseCellBytes);
     const entry: Opening = {
@@ -192,7 +221,7 @@ export class RemoteDisks implements DataPlane {
     this.#byVm.set(vm, (this.#byVm.get(vm) ?? new Set()).add(entry));
     entry.cell.set(this.#deadlineOf(entry));
     const opened = worker.calls.call('openDisk', handle, {
-      ...{ object, name, epoch, guestRuns, isLayer, lease },
+      ...{ object, name, epoch, guestRuns, layer, lease },
       isOnlyRepair: options.isOnlyRepair === true,
       timings: { ...timings },
       record: directory.disk(object),
@@ -200,6 +229,13 @@ export class RemoteDisks implements DataPlane {
     });
     opened.catch(() => this.#remove(entry));
     return [entry, opened];
+  }
+
+  /** The open objects of the chain to which this one belongs. */
+  #chainOf(vm: VmId, request: DiskRequest): Opening[] {
+    return [...(this.#byVm.get(vm) ?? [])].filter(
+      ({ options }) => options.epoch === request.epoch && baseOf(options) === baseOf(request),
+    );
   }
 
   #workerOf(object: ObjectId): Worker {
@@ -244,7 +280,7 @@ export class RemoteDisks implements DataPlane {
     const { handle } = seat.at;
     this.#exports.set(handle, known);
     let closing: Promise<void> | null = null;
-    return {
+    const server: NbdServer = {
       path: known.options.path,
       get connections() {
         return known.status.connections;
@@ -276,5 +312,15 @@ export class RemoteDisks implements DataPlane {
         return closing;
       },
     };
+    this.#byServer.set(server, known);
+    return server;
   }
+}
+
+function baseOf({ object, beside }: Pick<DiskRequest, 'object' | 'beside'>): ObjectId {
+  return beside ?? object;
+}
+
+function isBase({ options }: Opening): boolean {
+  return options.beside === undefined;
 }

@@ -9,6 +9,7 @@ import { openDisk } from '../../disk/disk.ts';
 import { stopped } from '../../disk/disk-state.ts';
 import { FailingReplicas } from '../../disk/failing-replicas.ts';
 import type { OpenDisk } from '../../disk/open-disk.ts';
+import { callChain, isFlat } from '../../export/chain-calls.ts';
 import { exportsHere, type ParkedExport } from '../../export/data-plane.ts';
 import type { MovableNbdServer, NbdServer } from '../../export/nbd/server.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
@@ -88,7 +89,7 @@ export class WorkerDisks {
         const [disk, server] = [this.#disks.get(handle), this.#servers.get(exported)];
         if (disk === undefined || server === undefined) return null;
         const mayClose = () =>
-          this.#gates.get(handle)?.isOpen() === true && !hasDamaged(disk.object);
+          this.#gates.get(handle)?.isOpen() === true && !hasDamaged(disk.object) && isFlat(server);
         const clients = await depart(this.#ports.clock, disk, server, mayClose);
         if (clients === null) return null;
         for (const table of [this.#disks, this.#gates, this.#reported]) table.delete(handle);
@@ -120,8 +121,8 @@ export class WorkerDisks {
       leaseRegained: (handle) => this.#gates.get(handle)?.resume(),
       leaseLost: (handle) => this.#gates.get(handle)?.dropBlocked(),
       forgetFailure: (component) => this.#failing.apply(component, null),
-      serve: async (handle, disk, options, gaps) => {
-        this.#servers.set(handle, await this.#exports().serve(this.#disk(disk), options, gaps));
+      serve: async (handle, disk, options, backing) => {
+        this.#servers.set(handle, await this.#exports().serve(this.#disk(disk), options, backing));
       },
       park: async (handle, shape, options) => {
         const parked = await this.#exports().park(shape, options);
@@ -133,9 +134,13 @@ export class WorkerDisks {
       setScanned: (handle, isScanned) => this.#servers.get(handle)?.setScanned(isScanned),
       setMetered: async (handle, isMetered) => this.#servers.get(handle)?.setMetered(isMetered),
       setGaps: async (handle, gaps) => this.#servers.get(handle)?.setGaps(gaps),
-      attach: (server, handle, gaps) => {
+      attach: (server, handle, backing) => {
         const disk = this.#disks.get(handle);
-        if (disk !== undefined) this.#parked.get(server)?.attach(disk, gaps);
+        if (disk !== undefined) this.#parked.get(server)?.attach(disk, backing);
+      },
+      callChain: (handles, name, args) => {
+        const servers = handles.map((handle) => this.#servers.get(handle));
+        return callChain(servers, name, args);
       },
       closeExport: async (handle) => {
         await this.#servers.get(handle)?.close();
@@ -147,7 +152,7 @@ export class WorkerDisks {
   async #open(handle: Handle, request: OpenDiskRequest): Promise<void> {
     const { clock, log, probe } = this.#ports;
     const control = this.#control;
-    const { object, name, epoch, guestRuns, isLayer, timings } = request;
+    const { object, name, epoch, guestRuns, layer, timings } = request;
     const gate = new CellGate(request.lease, clock);
     this.hosts = request.hosts;
     this.#gates.set(handle, gate);
@@ -156,7 +161,7 @@ export class WorkerDisks {
         object,
         name,
         epoch,
-        isLayer,
+        layer,
         guestRuns,
         isOnlyRepair: request.isOnlyRepair,
         timings,

@@ -5,9 +5,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
-import { guestRanges } from '../../../../src/model/storage/guest-ranges.ts';
-import { emptyLayerImage } from '../../../../src/model/storage/layer-image.ts';
-import { tableOffsets } from '../../../../src/model/storage/layer-tables.ts';
+import { guestRanges } from '../../../../src/model/qcow2/guest-ranges.ts';
+import { emptyLayerImage } from '../../../../src/model/qcow2/layer-image.ts';
+import { tableOffsets } from '../../../../src/model/qcow2/layer-tables.ts';
 import { UnreadableBlocks } from '../../../../src/storage/disk/unreadable-blocks.ts';
 import { tempFolder } from '../support.ts';
 

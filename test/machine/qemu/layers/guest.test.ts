@@ -4,7 +4,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/storage/layer-image.ts';
+import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/qcow2/layer-image.ts';
 import { newHardware } from '../../../../src/model/vm/hardware.ts';
 import { patience } from '../../../support/guest-conformance.ts';
 import { migrate, twoHosts } from '../../../support/guest-migration.ts';

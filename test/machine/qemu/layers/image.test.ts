@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/storage/layer-image.ts';
-import { estimateMergeBytes } from '../../../../src/model/storage/merge-estimate.ts';
+import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/qcow2/layer-image.ts';
+import { estimateMergeBytes } from '../../../../src/model/qcow2/merge-estimate.ts';
 import { tempFolder } from '../support.ts';
 
 const qemuImg = (...args: string[]) =>

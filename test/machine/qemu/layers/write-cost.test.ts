@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/storage/layer-image.ts';
+import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/qcow2/layer-image.ts';
 import { createStreams } from '../../../../src/platform/net/streams.ts';
 import { nbdNode } from '../../../../src/qemu/devices/disks.ts';
 import { layerNode } from '../../../../src/qemu/devices/layer-nodes.ts';

@@ -68,8 +68,9 @@ async function reading(
   work: (chain: ReadChain) => Promise<void>,
 ): Promise<void> {
   if ('objects' in content) {
-    const open = async ({ name, id }: (typeof content.objects)[number]) => ({
+    const open = async ({ name, id }: (typeof content.objects)[number], at: number) => ({
       name,
+      overlay: content.hasOverlays && at > 0 ? { object: id, diskBytes: sizeBytes } : undefined,
       reader: await storage.readObject(id),
     });
     const chain = await Promise.all(content.objects.map(open));

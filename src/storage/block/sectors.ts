@@ -1,9 +1,9 @@
-// How a partial replica tells the sectors that it holds from those of its base. A sector that it has never got reads as
+// How a partial replica or an overlay tells the sectors that it holds from those below it. A sector that it has never got reads as
 // zeros. So a sector of zeros that it does get is stored as the *marker*, a pattern that no guest knows.
 // docs/internals/protocols/partial-replicas.md, "What a partial replica holds".
 
-import { isSameBytes } from '../../../model/primitives/same-bytes.ts';
-import { isAllZero } from '../../block/zero-runs.ts';
+import { isSameBytes } from '../../model/primitives/same-bytes.ts';
+import { isAllZero } from './zero-runs.ts';
 
 /** The unit that a crash does not tear. */
 export const sectorBytes = 512;
@@ -36,20 +36,34 @@ export function markerOf(salt: string): Uint8Array {
 export function encodeSectors(bytes: Uint8Array, marker: Uint8Array): Uint8Array {
   let stored = bytes;
   for (let at = 0; at < bytes.length; at += sectorBytes) {
-    if (bytes[at] !== 0 || !isAllZero(bytes, at, sectorBytes)) continue;
+    if (!isBlank(bytes, at)) continue;
     if (stored === bytes) stored = new Uint8Array(bytes);
     stored.set(marker, at);
   }
   return stored;
 }
 
+/** Whether all of the sectors were written, and are stored as they are. */
+export function isPlain(stored: Uint8Array, marker: Uint8Array): boolean {
+  for (let at = 0; at < stored.length; at += sectorBytes)
+    if (isBlank(stored, at) || isMarker(stored, at, marker)) return false;
+  return true;
+}
+
+function isBlank(stored: Uint8Array, at: number): boolean {
+  return stored[at] === 0 && isAllZero(stored, at, sectorBytes);
+}
+
+function isMarker(stored: Uint8Array, at: number, marker: Uint8Array): boolean {
+  return stored[at] === marker[0] && isSameBytes(stored.subarray(at, at + sectorBytes), marker);
+}
+
 /** Turns stored sectors back in place, and returns those that were written. */
 export function decodeSectors(stored: Uint8Array, marker: Uint8Array): SectorRun[] {
   const runs: { at: number; length: number }[] = [];
   for (let at = 0; at < stored.length; at += sectorBytes) {
-    if (isAllZero(stored, at, sectorBytes)) continue;
-    if (stored[at] === marker[0] && isSameBytes(stored.subarray(at, at + sectorBytes), marker))
-      stored.fill(0, at, at + sectorBytes);
+    if (isBlank(stored, at)) continue;
+    if (isMarker(stored, at, marker)) stored.fill(0, at, at + sectorBytes);
     const last = runs.at(-1);
     if (last !== undefined && last.at + last.length === at) last.length += sectorBytes;
     else runs.push({ at, length: sectorBytes });

@@ -1,13 +1,12 @@
 // Estimates how much the element below a layer grows when the layer is merged into it. The layer's tables tell which
 // blocks are written, and an even sample of those tells which share of them has no space below yet.
 
+import { BlockSample } from '../storage/block-sample.ts';
 import { clusterBytes, l2EntryBytes } from './layer-image.ts';
 import { clustersPerTable, type ImageReader, tableOffsets, view } from './layer-tables.ts';
 
 const blockBytes = 4096;
 const blocksPerCluster = clusterBytes / blockBytes;
-const maxSamples = 1500;
-const queriesAtOnce = 64;
 
 /** Offsets and lengths are multiples of 4 KiB. */
 interface ObjectReader extends ImageReader {
@@ -26,31 +25,11 @@ export interface MergeObjects {
 export async function estimateMergeBytes(objects: MergeObjects): Promise<number> {
   const sample = await writtenBlocks(objects);
   const hasSpace = await allocationBelow(objects);
-  let lacking = 0;
-  for (let at = 0; at < sample.blocks.length; at += queriesAtOnce) {
-    const found = await Promise.all(sample.blocks.slice(at, at + queriesAtOnce).map(hasSpace));
-    lacking += found.filter((has) => !has).length;
-  }
-  return Math.ceil((sample.count * lacking) / Math.max(1, sample.blocks.length)) * blockBytes;
+  return sample.bytesWhere(async (block) => !(await hasSpace(block)));
 }
 
-/** Every n-th block. The step is odd, so that it visits all places within a cluster. */
-class Sample {
-  count = 0;
-  blocks: number[] = [];
-  #step = 1;
-
-  add(block: number): void {
-    if (this.count % this.#step === 0) this.blocks.push(block);
-    this.count += 1;
-    if (this.blocks.length <= maxSamples) return;
-    this.blocks = this.blocks.filter((_, index) => index % 3 === 0);
-    this.#step *= 3;
-  }
-}
-
-async function writtenBlocks({ layer, isTop }: MergeObjects): Promise<Sample> {
-  const sample = new Sample();
+async function writtenBlocks({ layer, isTop }: MergeObjects): Promise<BlockSample> {
+  const sample = new BlockSample();
   for (const [index, offset] of (await tableOffsets(layer)).entries()) {
     if (offset === 0) continue;
     const table = await view(layer, offset, clusterBytes);
