@@ -56,6 +56,8 @@ export interface ClusterOptions {
   readonly ceph?: true | PoolShape;
   /** The cluster is of the last release, and its hosts run that until a test gives them another build. */
   readonly isLastRelease?: boolean;
+  /** See `Probe.forcesQcow2`. */
+  readonly forcesQcow2?: boolean;
   /** The pause between two writes of a guest. A longer one makes a long test faster. */
   readonly writeIntervalMs?: number;
 }
@@ -73,7 +75,7 @@ export class Cluster {
   readonly #boots = new Map<string, number>();
   readonly #known = new Set<VirtualGuest>();
   /** The workload of all guests. A test may change it at any time. */
-  readonly workload = { intervalMs: 200, blocks: 4 };
+  readonly workload = { intervalMs: 200, blocks: 4, forcesQcow2: false };
 
   /** A cluster whose hosts are up and have a master. */
   static async started(options: ClusterOptions): Promise<Cluster> {
@@ -84,6 +86,7 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     if (options.writeIntervalMs !== undefined) this.workload.intervalMs = options.writeIntervalMs;
+    this.workload.forcesQcow2 = options.forcesQcow2 === true;
     const nameOf = (index: number) => `${options.hostPrefix ?? 'host-'}${index + 1}`;
     this.world = new World({
       seed: options.seed ?? 1,

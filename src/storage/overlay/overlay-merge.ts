@@ -3,8 +3,8 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
-import { BlockSample } from '../../model/storage/block-sample.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
+import { BlockSample } from '../../model/storage/block-sample.ts';
 import { releaseBuffer, retainBuffer } from '../../ports/buffers.ts';
 import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
 import type { Range } from '../block/piece-map.ts';

@@ -87,12 +87,17 @@ export function restoreWorkers(
       const own = streams.attach(daemon);
       const servers = await Promise.all(
         disks.map(({ name, sizeBytes, socketPath: path, exportName }) => {
-          const device = readOnlyDevice(sizeBytes, (block, done) => {
+          const device = readOnlyDevice(sizeBytes, (first, count, done) => {
             open(backup, 1).then(() => {
-              if (!content.damaged.has(`${name}/${block}`))
-                return done(content.blocks.get(name)?.get(block) ?? new Uint8Array(blockBytes));
-              onDamage(damageText(name, block));
-              done(null);
+              const bytes = new Uint8Array(count * blockBytes);
+              for (let block = first; block < first + count; block += 1) {
+                if (content.damaged.has(`${name}/${block}`)) {
+                  onDamage(damageText(name, block));
+                  return done(null);
+                }
+                bytes.set(content.blocks.get(name)?.get(block) ?? [], (block - first) * blockBytes);
+              }
+              done(bytes);
             }, failed.reject);
           });
           return serveNbd({ streams: own, path, exportName, readOnly: true, log, device });
@@ -122,15 +127,15 @@ export function restoreWorkers(
 /** Requests are whole blocks. Null is an I/O error. */
 function readOnlyDevice(
   sizeBytes: number,
-  read: (block: number, done: (bytes: Uint8Array | null) => void) => void,
+  read: (first: number, count: number, done: (bytes: Uint8Array | null) => void) => void,
 ): BlockDevice {
   const refusal = new HoldfastError('disk-error', 'The backup refuses this request');
   return {
     sizeBytes,
     canUnmap: false,
-    read: (offset, _length, done) =>
-      read(offset / blockBytes, (bytes) =>
-        bytes === null ? done(refusal, new Uint8Array(0)) : done(null, bytes.slice()),
+    read: (offset, length, done) =>
+      read(offset / blockBytes, length / blockBytes, (bytes) =>
+        bytes === null ? done(refusal, new Uint8Array(0)) : done(null, bytes),
       ),
     emptyBytes: (_offset, _length, done) => done(0),
     write: (_offset, _bytes, _fua, done) => done(refusal),

@@ -82,7 +82,7 @@ it('reboots, stops and starts, and fills the disk while the VM is off', async ()
 });
 
 it('keeps the gaps of a disk that moves between workers', async () => {
-  const web = await RestoredWeb.restoring({}, { workers: [2, 2, 2] });
+  const web = await RestoredWeb.restoring({}, { workers: [2, 2, 2], forcesQcow2: true });
   const { cluster } = web;
   web.home.virtual.threads!.shuffleMs = 300;
   await web.until(() => cluster.points.filter(({ at }) => at === 'disk.leftWorker').length > 7);

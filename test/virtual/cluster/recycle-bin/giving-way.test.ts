@@ -218,7 +218,10 @@ it('purges a removed disk that cannot leave a drained device', async () => {
 });
 
 it('frees the space of an item that went with its snapshot, while the merge goes on', async () => {
-  const web = await webWithSnapshots(true, {}, undefined, { diskBytes: 200 * MiB });
+  const web = await webWithSnapshots(true, {}, undefined, {
+    diskBytes: 200 * MiB,
+    forcesQcow2: true,
+  });
   const { cluster, owner } = web;
   const large = { sizeBytes: 120 * MiB, policy: thick };
   await web.create('one');

@@ -4,7 +4,7 @@
 import { expect, it } from 'vitest';
 import { snapshotSteps } from '../../../../src/ports/probe.ts';
 import { isLongRun } from '../../../support/effort.ts';
-import { interrupter, MiB, webWithSnapshots } from './web-with-snapshots.ts';
+import { interrupter, webWithSnapshots } from './web-with-snapshots.ts';
 
 const onlyForGuests: readonly string[] = ['held', 'switched'];
 
@@ -20,10 +20,18 @@ const cases = (['create', 'revert', 'remove'] as const).flatMap(
 /** Each operation and each kind of fault once. */
 const diagonal = cases.filter((_, index) => index % 4 === 0);
 
-it.each(isLongRun ? cases : diagonal)(
-  '$operation, VM $power: $fault at each step',
-  async ({ operation, fault, power }) => {
-    const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }, { sizeBytes: MiB }] });
+/** The kinds differ most in what a daemon leaves in a guest. */
+const inGuest = cases.filter(
+  ({ operation, fault }) => operation !== 'revert' && fault === 'killDaemon',
+);
+
+it.each([
+  ...(isLongRun ? cases : [...diagonal, ...inGuest]).map((one) => ({ ...one, kind: 'overlay' })),
+  ...(isLongRun ? cases : inGuest).map((one) => ({ ...one, kind: 'qcow2' })),
+])(
+  '$operation, $kind, VM $power: $fault at each step',
+  async ({ operation, fault, power, kind }) => {
+    const web = await webWithSnapshots(true, {}, undefined, { forcesQcow2: kind === 'qcow2' });
     const { cluster } = web;
     await web.create('a');
     const interrupt = interrupter(web, fault);

@@ -13,11 +13,12 @@ const guestOf = ({ owner }: Awaited<ReturnType<typeof webWithSnapshots>>) =>
   [...owner.guests.values()][0];
 
 /** It is off, has the snapshots `a` and `b`, and the only host of its disk1 is down. */
-async function withLostDisk() {
-  const web = await webWithSnapshots(true, {
+async function withLostDisk(forcesQcow2 = false) {
+  const request = {
     disks: [{ sizeBytes: MiB }, { sizeBytes: MiB, policy: single }],
     objectHosts: { disk1: ['host-2'] },
-  });
+  };
+  const web = await webWithSnapshots(true, request, undefined, { forcesQcow2 });
   for (const name of ['a', 'b']) {
     await web.create(name);
     await web.writes();
@@ -48,32 +49,42 @@ it('starts without a disk that is made optional, and plugs in its whole chain la
   await web.writes();
 });
 
-it('resumes a guest that was suspended without the disk, and plugs in its whole chain then', async () => {
-  const web = await withLostDisk();
-  const { cluster, manager } = web;
-  await cluster.wait(manager.setRequired('web', 'disk1', false));
-  await web.start();
-  expect(await web.outcome(manager.suspendVm('web', null))).toBeNull();
-  await web.lost.boot();
-  await cluster.run(10_000);
-  await cluster.wait(manager.startVm('web', { on: web.owner.name, onlyIfSuspended: true }));
-  await cluster.until(() => guestOf(web).diskNames.includes('disk1'), 20_000);
-  expect(guestOf(web).layers.names.disk1).toHaveLength(2);
-  await web.writes();
-});
+it.each([false, true])(
+  'resumes a guest that was suspended without the disk, and plugs in its whole chain then (qcow2: %s)',
+  async (isQcow2) => {
+    const web = await withLostDisk(isQcow2);
+    const { cluster, manager } = web;
+    await cluster.wait(manager.setRequired('web', 'disk1', false));
+    await web.start();
+    expect(await web.outcome(manager.suspendVm('web', null))).toBeNull();
+    await web.lost.boot();
+    await cluster.run(10_000);
+    await cluster.wait(manager.startVm('web', { on: web.owner.name, onlyIfSuspended: true }));
+    await cluster.until(() => guestOf(web).diskNames.includes('disk1'), 20_000);
+    expect(guestOf(web).layers.names.disk1 ?? []).toHaveLength(isQcow2 ? 2 : 0);
+    await web.writes();
+  },
+);
 
-it('takes no snapshot of a guest that has just let go of a required disk', async () => {
-  const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }, { sizeBytes: MiB }] });
-  guestOf(web).os.keepDisks(Number.POSITIVE_INFINITY);
-  expect(await web.outcome(web.owner.manager.removeDisk('web', 'disk1', null))).not.toBeNull();
-  guestOf(web).os.endDelays();
-  await web.cluster.until(() => !guestOf(web).diskNames.includes('disk1'), 5000, 1);
-  const snapshot = web.snapshots().create('web', { name: 'a' }, null);
-  expect(await web.outcome(snapshot)).toContain('the guest does not have disk1');
-  await web.cluster.until(() => guestOf(web).diskNames.includes('disk1'), 20_000);
-  await web.create('a');
-  await web.writes();
-});
+it.each([false, true])(
+  'takes a snapshot of a disk that the guest has just let go of only with overlays (qcow2: %s)',
+  async (forcesQcow2) => {
+    const web = await webWithSnapshots(true, {}, undefined, { forcesQcow2 });
+    guestOf(web).os.keepDisks(Number.POSITIVE_INFINITY);
+    expect(await web.outcome(web.owner.manager.removeDisk('web', 'disk1', null))).not.toBeNull();
+    guestOf(web).os.endDelays();
+    await web.cluster.until(() => !guestOf(web).diskNames.includes('disk1'), 5000, 1);
+    const snapshot = web.snapshots().create('web', { name: 'a' }, null);
+    expect(await web.outcome(snapshot)).toEqual(
+      forcesQcow2 ? expect.stringContaining('does not have disk1') : null,
+    );
+    await web.cluster.until(() => guestOf(web).diskNames.includes('disk1'), 20_000);
+    if (forcesQcow2) await web.create('a');
+    await web.writes();
+    await web.revert('a');
+    await web.writes();
+  },
+);
 
 it('starts after the lost disk is removed, and reverts once the snapshots have given it up', async () => {
   const web = await withLostDisk();

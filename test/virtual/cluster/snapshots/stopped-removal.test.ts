@@ -3,8 +3,9 @@
 import { expect, it } from 'vitest';
 import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
-async function merging() {
-  const web = await webWithSnapshots(true);
+/** A simulated merge of qcow2 layers takes half a second. */
+async function merging(forcesQcow2 = false) {
+  const web = await webWithSnapshots(true, {}, undefined, { forcesQcow2 });
   const { cluster } = web;
   await web.create('a');
   await web.writes();
@@ -14,8 +15,9 @@ async function merging() {
 }
 
 it('keeps a snapshot whose merge would not fit, but merges beyond the limit for new objects', async () => {
-  const web = await webWithSnapshots(true);
+  const web = await webWithSnapshots(false);
   await web.create('a');
+  await web.start();
   await web.leaveRoom(-40 * MiB);
   expect(await web.outcome(web.snapshots().remove('web', 'a', null))).toContain(
     'which has room for',
@@ -26,7 +28,7 @@ it('keeps a snapshot whose merge would not fit, but merges beyond the limit for 
 });
 
 it('stops a merge that runs short of space, and resumes it on request', async () => {
-  const web = await merging();
+  const web = await merging(true);
   await web.leaveRoom(-40 * MiB);
   expect(await web.outcome(web.removal)).toContain('is stopped');
   await web.writes();

@@ -1,4 +1,4 @@
-// Another host's sweep, begun while the VM's lock was free, takes the new layer of a snapshot. Writes to it wait forever.
+// Another host's sweep, begun while the VM's lock was free, takes the new qcow2 layer of a snapshot. Writes to it wait forever.
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createHa } from '../../../../src/ha/ha.ts';
@@ -32,7 +32,7 @@ it('gives up a snapshot whose new layer was swept, and lets the VM start', async
       return createHa(context);
     },
   });
-  const web = await webWithSnapshots(false, {}, undefined, { parts });
+  const web = await webWithSnapshots(false, {}, undefined, { parts, forcesQcow2: true });
   const { cluster, other } = web;
   const components = web.components();
   sweepNextSpare(stores.get('host-2') as Storage, other().vm('web').id);

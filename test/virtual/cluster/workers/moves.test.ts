@@ -70,9 +70,13 @@ it.each(firstOf(1, [2, 0]))(
     await goesOn();
     await leaves();
     await cluster.wait(manager.snapshots.create('web', { name: 'one' }, null));
-    await cluster.run(2000);
-    await leaves();
     threads.shuffleMs = 500;
+    await cluster.run(3000);
+    expect(moves()).toBe(2); // a chain stays where its base is
+    await cluster.wait(manager.snapshots.remove('web', 'one', null));
+    await leaves();
+    await cluster.wait(manager.snapshots.create('web', { name: 'two' }, null));
+    await cluster.run(2000);
     await cluster.wait(manager.migrations.start('web', { to: hostId('host-3') }));
     await cluster.until(() => cluster.running('web').join() === 'host-3', 20_000);
     await goesOn();
