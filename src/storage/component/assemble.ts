@@ -120,10 +120,10 @@ async function assembleFrom(
     );
   if (logged !== null) intent.vouch = () => logged.vouch();
   const table = logged ?? new PlainTable(data, reads, sizeBytes);
-  const badList = new BadBlockList(header);
+  const inFlight = new InFlight();
+  const badList = new BadBlockList(header, inFlight);
   const sums = new BlockChecksums(table, sizeBytes, maker, intent, options.cache, badList.blocks);
   sums.unsettle(intent.unsynced());
-  const inFlight = new InFlight();
   const failed = options.onFailedSync;
   const syncs = new ComponentSyncs({ disk, header, data, intent, sums, inFlight, timeout, failed });
   const blocks = new CheckedBlocks(meta, data, reads, sums, syncs);

@@ -2,6 +2,7 @@
 // turns up later can be verified. Being listed, it never passes for a write that a crash has torn.
 // docs/internals/protocols/checksums.md, "Bad blocks".
 
+import type { InFlight } from '../../model/primitives/in-flight.ts';
 import { batched } from '../../model/primitives/mutex.ts';
 import type { ComponentHeader } from './header.ts';
 
@@ -13,8 +14,10 @@ export class BadBlockList {
   /** Blocks that a read has found bad, and that are not listed yet. */
   readonly #found = new Set<number>();
   readonly #save: () => Promise<void>;
+  readonly #inFlight: InFlight;
 
-  constructor(header: ComponentHeader) {
+  constructor(header: ComponentHeader, inFlight: InFlight) {
+    this.#inFlight = inFlight;
     this.blocks = new Set(header.meta.badBlocks);
     this.#save = batched(() => header.change({ badBlocks: [...this.blocks] }));
   }
@@ -36,10 +39,11 @@ export class BadBlockList {
   }
 
   /** Lists the found blocks as far as they fit, except for those from `first` up to `end`, which are being written. */
-  async listFound(first: number, end: number): Promise<void> {
+  listFound(first: number, end: number): void {
     const others = [...this.#found].filter((block) => block < first || block >= end);
     this.#found.clear();
-    await Promise.allSettled(others.map((block) => this.add(block)));
+    this.#inFlight.began();
+    void Promise.allSettled(others.map((one) => this.add(one))).then(() => this.#inFlight.ended());
   }
 
   async remove(blocks: readonly number[]): Promise<void> {

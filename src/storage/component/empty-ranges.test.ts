@@ -33,7 +33,7 @@ const errorAt = (offset: number) =>
 async function surveyAll(): Promise<Range[]> {
   const used: Range[] = [];
   for (let rest = all; rest.length > 0;) {
-    const found = await clock.wait(component.survey('t', rest));
+    const found = await clock.wait(component.queries.survey('t', rest));
     used.push(...found.used);
     rest = differenceOf(rest, cutAt(rest, found.end));
   }
@@ -71,7 +71,7 @@ it('does not settle a block whose write fails meanwhile', async () => {
   await clock.wait(new Promise((done) => component.mark('t', 0, MiB, done)));
   const offset = 64 * 4096;
   device.latencyMs = ({ kind }) => (kind === 'seek' ? 100 : 0.1);
-  const survey = component.survey('t', all);
+  const survey = component.queries.survey('t', all);
   await clock.run(50);
   device.fitting = (_file, at, length) => (at === offset ? 0 : length);
   expect(await clock.wait(write(offset, 1))).toMatchObject({ code: 'disk-full' });

@@ -4,6 +4,7 @@
 // docs/internals/protocols/disk.md, "Skipping holes".
 
 import { limits } from '../../model/limits.ts';
+import type { DiskFile } from '../../ports/disk.ts';
 import { pageSpanBytes } from '../block/entries.ts';
 import type { Range } from '../block/piece-map.ts';
 import {
@@ -26,16 +27,21 @@ const pagesAtOnce = 4;
 /** A hole of this length between data is read faster than it is skipped. */
 const shortHoleBytes = 32 * 1024;
 
-/** Resolves to the first offset from this one on at which the content may not be zeros; Infinity if there is none. */
-export type NextData = (offset: number) => Promise<number>;
-
 export class EmptyRanges {
-  readonly #nextData: NextData;
+  readonly #data: Pick<DiskFile, 'nextData'>;
+  /** Those of the ring, which are never empty. */
+  readonly #liveBlocks: () => Iterable<number>;
   readonly #sums: BlockChecksums;
   readonly #timeout: ReadTimeout | null;
 
-  constructor(nextData: NextData, sums: BlockChecksums, timeout: ReadTimeout | null) {
-    this.#nextData = nextData;
+  constructor(
+    data: Pick<DiskFile, 'nextData'>,
+    liveBlocks: () => Iterable<number>,
+    sums: BlockChecksums,
+    timeout: ReadTimeout | null,
+  ) {
+    this.#data = data;
+    this.#liveBlocks = liveBlocks;
     this.#sums = sums;
     this.#timeout = timeout;
   }
@@ -127,8 +133,14 @@ export class EmptyRanges {
     return { end: Number.POSITIVE_INFINITY, used };
   }
 
+  /** The offset of the first block from this one on whose content may not be zeros; Infinity if there is none. */
   async #nextBlock(offset: number): Promise<number> {
-    return Math.floor((await this.#nextData(offset)) / blockBytes) * blockBytes;
+    const first = offset / blockBytes;
+    let next = Number.POSITIVE_INFINITY;
+    // Before the seek, because a live block may go home meanwhile.
+    for (const block of this.#liveBlocks()) if (block >= first && block < next) next = block;
+    const stored = await new Promise<number>((resolve) => this.#data.nextData(offset, resolve));
+    return Math.max(first, Math.min(next, Math.floor(stored / blockBytes))) * blockBytes;
   }
 
   /** Each of a survey's two steps has half of the time for which its caller waits. */

@@ -96,13 +96,13 @@ export class ComponentServer {
     peer.on('component.digests', (_from, { component, token, first, count }, _payload, reply) =>
       this.whileOpen(component, reply, async (one) => [
         null,
-        bytesOf(await one.digests(token, first, Math.min(count, maxQueriedPages))),
+        bytesOf(await one.queries.digests(token, first, Math.min(count, maxQueriedPages))),
       ]),
     );
     peer.on('component.entries', (_from, { component, token, page }, _payload, reply) =>
       this.whileOpen(component, reply, async (one) => [
         null,
-        bytesOf(await one.entries(token, page)),
+        bytesOf(await one.queries.entries(token, page)),
       ]),
     );
     peer.on('component.convert', (_from, request, _payload, reply) =>
@@ -140,7 +140,7 @@ export class ComponentServer {
   private pieces({ component, token, first, count }: QueryPieces, reply: Reply): void {
     try {
       const usable = this.usable(component, reply);
-      const masks = usable?.pieces(token, first, Math.min(count, maxQueriedRegions));
+      const masks = usable?.queries.pieces(token, first, Math.min(count, maxQueriedRegions));
       if (masks !== undefined) reply.ok(null, encodePieces(masks));
     } catch (error) {
       reply.fail(asHoldfastError(error));
@@ -164,7 +164,7 @@ export class ComponentServer {
     const accepted = new GrainHashes(new Uint8Array(payload));
     releaseBuffer(payload);
     this.inTurn(request, 'read', request.length, reply, (component, ended) => {
-      component.hashes(request.token, request, accepted).then(
+      component.queries.hashes(request.token, request, accepted).then(
         ({ bytes }) => {
           ended(true);
           reply.ok(null, bytes);
@@ -189,7 +189,7 @@ export class ComponentServer {
     const { scheduler, pool } = this.options;
     const ended = scheduler.began(pool.holding(component).disk, reply.working);
     const endsAtData = parts.length === 0;
-    usable.survey(token, endsAtData ? [{ offset, length }] : parts, endsAtData).then(
+    usable.queries.survey(token, endsAtData ? [{ offset, length }] : parts, endsAtData).then(
       (found) => {
         ended(true);
         reply.ok(coveredBytes(found, request), encodeRanges(found.used));

@@ -4,6 +4,7 @@
 
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import { afterAll } from '../../model/primitives/after-all.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import type { DiskError, Done, FileRange } from '../../ports/disk.ts';
 import type { Remains } from '../block/entries.ts';
@@ -176,16 +177,11 @@ export class WritePath {
   /** Returns the function to call when the data of a FUA write has landed. */
   private thenSync(isLogged: boolean, done: WriteDone): Done {
     const { syncs } = this.parts;
-    let missing = isLogged ? 2 : 1;
-    let failure: DiskError | null = null;
-    const landed = (error: DiskError | null = null): void => {
-      failure ??= error;
-      missing -= 1;
-      if (missing > 0) return;
-      if (failure !== null) done(failure);
+    const landed = afterAll<DiskError>(isLogged ? 2 : 1, (error) => {
+      if (error !== null) done(error);
       else syncs.syncData((syncError) => done(syncError, syncFailed));
-    };
-    if (isLogged) syncs.writeOutWithData(landed);
+    });
+    if (isLogged) syncs.writeOutWithData(() => landed(null));
     return landed;
   }
 

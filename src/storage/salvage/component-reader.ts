@@ -12,7 +12,7 @@ import { BlockChecksums } from '../component/block-checksums.ts';
 import { BlockReads, UnreadableError } from '../component/block-reads.ts';
 import { PageCache } from '../component/checksum-cache.ts';
 import { damaged } from '../component/damage.ts';
-import { EmptyRanges, type NextData } from '../component/empty-ranges.ts';
+import { EmptyRanges } from '../component/empty-ranges.ts';
 import { type ComponentFiles, withFiles } from '../component/files.ts';
 import type { WriteIntent } from '../component/intent/write-intent.ts';
 import { contentBytes, dataPath } from '../component/layout.ts';
@@ -148,16 +148,9 @@ class ComponentReader {
     const limit = Math.min(end, this.#meta.sizeBytes);
     const { blocks, damage } = this.#ring;
     if (isFlushed && damage !== null) throw damage;
-    const live = Math.min(
-      ...blocks
-        .keys()
-        .map((block) => block * blockBytes)
-        .filter((at) => at >= from),
-    );
-    const nextData: NextData = (at) =>
-      new Promise((done) => this.#data.nextData(at, (stored) => done(Math.min(live, stored))));
+    const empty = new EmptyRanges(this.#data, () => blocks.keys(), this.#sums, null);
     const rest = { offset: from, length: limit - from };
-    const hole = await new EmptyRanges(nextData, this.#sums, null).survey([rest], true);
+    const hole = await empty.survey([rest], true);
     const offset = from + coveredBytes(hole, rest);
     const length = Math.max(0, Math.min(maxPieceBytes, limit - offset));
     // What a pooled buffer held before cannot pass where each block must match its checksum.

@@ -228,7 +228,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'take-over that skips the disks epoch',
     why: 'a component lets an older epoch in again',
-    file: 'storage/component/component.ts',
+    file: 'storage/component/fencing.ts',
     find: 'if (compareFences(fence, header.meta.fence) < 0) {',
     replace: 'if (fence.epoch < 0) {',
     foundBy: ['no-stale-write'],
@@ -282,7 +282,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'a read does not verify its checksum',
     why: 'what a device makes of the data is passed on as what was written',
-    file: 'storage/component/component.ts',
+    file: 'storage/component/read-path.ts',
     find: 'done(mismatch, bytes);',
     replace: 'done(null, bytes);',
     foundBy: durability,

@@ -3,7 +3,8 @@
 // and the log, so nothing above it knows of growth. See docs/internals/protocols/disk-resize.md.
 
 import { limits } from '../../../model/limits.ts';
-import { type DiskError, type DiskFile, type Done, type FileRange } from '../../../ports/disk.ts';
+import { afterAll } from '../../../model/primitives/after-all.ts';
+import { type DiskFile, type Done, type FileRange } from '../../../ports/disk.ts';
 import { beforeBatch } from '../../../ports/disk-calls.ts';
 import { contentBytes } from '../layout.ts';
 import type { ComponentMeta, LogArea } from '../meta.ts';
@@ -158,15 +159,10 @@ class ExtentFile implements DiskFile {
     const touched = this.#extents.filter(
       ({ start, end }) => start < offset + total && end > offset,
     );
-    let missing = touched.length;
-    let failure: DiskError | null = null;
+    const landed = afterAll(touched.length, done);
     for (const { start, end, stored } of touched) {
       const from = Math.max(start, offset);
-      call(stored + from - start, from - offset, Math.min(end, offset + total) - from, (error) => {
-        failure ??= error;
-        missing -= 1;
-        if (missing === 0) done(failure);
-      });
+      call(stored + from - start, from - offset, Math.min(end, offset + total) - from, landed);
     }
   }
 }

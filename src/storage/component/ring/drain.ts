@@ -2,7 +2,8 @@
 
 import { chunk } from 'es-toolkit/array';
 import { limits } from '../../../model/limits.ts';
-import type { DiskError, Done } from '../../../ports/disk.ts';
+import { afterAll } from '../../../model/primitives/after-all.ts';
+import type { Done } from '../../../ports/disk.ts';
 import { promised } from '../../../ports/disk-calls.ts';
 import type { Versions } from '../../block/messages.ts';
 import { RegionSet } from '../../block/region-set.ts';
@@ -46,8 +47,7 @@ function writeAll(
   blocks: readonly (readonly [number, Uint8Array])[],
   done: Done,
 ): void {
-  let missing = blocks.length;
-  let failure: DiskError | null = null;
+  const landed = afterAll(blocks.length, done);
   for (const [block, bytes] of blocks) {
     const offset = block * blockBytes;
     const request = { offset, length: blockBytes, bytes, unmap: false, fua: false };
@@ -55,9 +55,7 @@ function writeAll(
     writePath.writeMarked(request, (error) => {
       writes.ended(request);
       if (error?.kind === 'failed') syncs.doubt();
-      failure ??= error;
-      missing -= 1;
-      if (missing === 0) done(failure);
+      landed(error);
     });
   }
 }

@@ -144,25 +144,20 @@ export class RingFile {
 
   /** The live blocks from `first` up to `end`, in ascending order. */
   within(first: number, end: number): number[] {
+    if (end - first >= this.size)
+      return this.liveBlocks()
+        .filter((block) => block >= first && block < end)
+        .sort((a, b) => a - b);
     const found: number[] = [];
-    if (end - first < this.size) {
-      for (let block = first; block < end; block += 1) if (this.get(block)) found.push(block);
-      return found;
-    }
-    for (const block of this.#current.blocks.keys())
-      if (block >= first && block < end) found.push(block);
-    for (const block of this.#sealed?.blocks.keys() ?? [])
-      if (block >= first && block < end && !this.#current.blocks.has(block)) found.push(block);
-    return found.sort((a, b) => a - b);
+    for (let block = first; block < end; block += 1) if (this.get(block)) found.push(block);
+    return found;
   }
 
-  /** The first live block from this one on; Infinity if there is none. */
-  next(first: number): number {
-    let next = Number.POSITIVE_INFINITY;
-    for (const half of [this.#current, this.#sealed])
-      for (const block of half?.blocks.keys() ?? [])
-        if (block >= first && block < next) next = block;
-    return next;
+  /** In no order. */
+  liveBlocks(): number[] {
+    const { blocks } = this.#current;
+    const older = this.#sealed?.blocks.keys().filter((block) => !blocks.has(block)) ?? [];
+    return [...blocks.keys(), ...older];
   }
 
   /** The caller has checked that there is room. After an error the blocks are live all the same: the file may have them. */

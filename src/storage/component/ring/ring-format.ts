@@ -210,12 +210,13 @@ export function versionsWith(
   stamps: readonly RingStamp[],
   log: Versions & { readonly end: LogPosition },
 ): Versions {
-  const last = stamps.findLast(({ logEnd }) => !isBefore(log.end, logEnd)) ?? log;
-  return {
-    version: Math.max(last.version, log.version),
-    confirmed: Math.max(last.confirmed, log.confirmed),
-  };
+  return highest(stamps.findLast(({ logEnd }) => !isBefore(log.end, logEnd)) ?? log, log);
 }
+
+export const highest = (a: Versions, b: Versions): Versions => ({
+  version: Math.max(a.version, b.version),
+  confirmed: Math.max(a.confirmed, b.confirmed),
+});
 
 /** Puts the live blocks into bytes that were read from the data file, at an offset of a block. */
 export function layOver(blocks: Blocks, offset: number, bytes: Uint8Array): void {

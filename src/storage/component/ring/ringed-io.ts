@@ -3,11 +3,13 @@
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { limits } from '../../../model/limits.ts';
+import { afterAll } from '../../../model/primitives/after-all.ts';
 import { releaseBuffer, takeBuffer } from '../../../ports/buffers.ts';
 import type { DiskError } from '../../../ports/disk.ts';
 import type { ReadDone } from '../../block/block-device.ts';
 import type { Versions } from '../../block/messages.ts';
 import type { Range } from '../../block/piece-map.ts';
+import { differenceOf } from '../../block/range-lists.ts';
 import type { Assembly } from '../assemble.ts';
 import type { ReadTimeout } from '../block-reads.ts';
 import { syncFailed } from '../errors.ts';
@@ -16,7 +18,7 @@ import type { WriteDone, WritePath, WriteRequest } from '../write-path.ts';
 import { RingDemand } from './demand.ts';
 import type { Ring } from './ring.ts';
 import type { RingFile } from './ring-file.ts';
-import { type Blocks, looksLikeHeader, type RingStamp } from './ring-format.ts';
+import { type Blocks, highest, looksLikeHeader, type RingStamp } from './ring-format.ts';
 
 const { blockBytes } = limits;
 const largeBytes = 16 * blockBytes;
@@ -50,13 +52,17 @@ export class RingedIo {
     return logged && Math.max(logged.durable.version, this.#durableInRing);
   }
 
+  /** Those that an opening would find now. Null: format 1. */
+  get versions(): Versions | null {
+    const { ring, logged } = this.#parts;
+    const { version = 0, confirmed = 0 } = ring.file?.stamp ?? {};
+    return logged && highest(logged.versions, { version, confirmed: Math.min(confirmed, version) });
+  }
+
   /** The next flush or FUA write stores these. */
   note({ version = 0, confirmed = 0 }: Partial<Versions>): void {
     const { ring, logged } = this.#parts;
-    ring.versions = {
-      version: Math.max(ring.versions.version, version),
-      confirmed: Math.max(ring.versions.confirmed, confirmed),
-    };
+    ring.versions = highest(ring.versions, { version, confirmed });
     logged?.note(ring.isEmpty ? ring.versions : { confirmed });
   }
 
@@ -247,20 +253,6 @@ export class RingedIo {
   }
 }
 
-/** Returns a callback. After so many calls of it, `done` gets the first error. */
-function afterAll<Failure, Rest extends unknown[] = []>(
-  count: number,
-  done: (error: Failure | null, ...rest: Rest) => void,
-): (error: Failure | null, ...rest: Rest) => void {
-  let missing = count;
-  let first: [Failure | null, ...Rest] | null = null;
-  return (...result) => {
-    if (first === null || first[0] === null) first = result;
-    missing -= 1;
-    if (missing === 0) done(...first);
-  };
-}
-
 const blocksIn = ({ offset, length }: Range): number[] =>
   Array.from({ length: length / blockBytes }, (_, index) => offset / blockBytes + index);
 
@@ -271,10 +263,7 @@ function partIn({ offset, length }: Range, block: number): Range {
 }
 
 /** The parts of the range outside these blocks, which are in ascending order. */
-function between({ offset, length }: Range, blocks: readonly number[]): Range[] {
-  const starts = [offset, ...blocks.map((block) => (block + 1) * blockBytes)];
-  const ends = [...blocks.map((block) => block * blockBytes), offset + length];
-  return starts
-    .map((start, index) => ({ offset: start, length: (ends[index] as number) - start }))
-    .filter((gap) => gap.length > 0);
+function between(range: Range, blocks: readonly number[]): Range[] {
+  const taken = blocks.map((block) => ({ offset: block * blockBytes, length: blockBytes }));
+  return differenceOf([range], taken);
 }

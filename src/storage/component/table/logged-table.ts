@@ -3,6 +3,7 @@
 // shorter is noticed. A *checkpoint* applies a full segment to the table, and so frees it (`checkpoint.ts`).
 // docs/internals/protocols/checksums.md, "The chain of checksums".
 
+import { allEnded } from '../../../model/primitives/all-ended.ts';
 import { InFlight } from '../../../model/primitives/in-flight.ts';
 import { batched, Mutex } from '../../../model/primitives/mutex.ts';
 import { DiskError, type DiskFile, type Done, type LocalDisk } from '../../../ports/disk.ts';
@@ -270,10 +271,4 @@ export class LoggedTable implements ChecksumTable {
     this.#inFlight.began();
     await change().finally(() => this.#inFlight.ended());
   }
-}
-
-/** Like `Promise.all`, but rejects only when nothing is in flight any more. */
-async function allEnded(writes: readonly Promise<void>[]): Promise<void> {
-  await Promise.allSettled(writes);
-  await Promise.all(writes);
 }

@@ -2,7 +2,8 @@
 // page that it reads or writes, so a conversion has the summary once all pages have been read.
 
 import { limits } from '../../../model/limits.ts';
-import type { DiskError, DiskFile, Done } from '../../../ports/disk.ts';
+import { afterAll } from '../../../model/primitives/after-all.ts';
+import type { DiskFile, Done } from '../../../ports/disk.ts';
 import { bytesOf, digestOf } from '../../block/entries.ts';
 import type { BlockReads } from '../block-reads.ts';
 import { tableOffset } from '../layout.ts';
@@ -32,15 +33,9 @@ export class PlainTable implements ChecksumTable {
   }
 
   write(changes: readonly PageChange[], done: Done): void {
-    let missing = 1;
-    let failure: DiskError | null = null;
-    const landed = (error: DiskError | null): void => {
-      failure ??= error;
-      missing -= 1;
-      if (missing === 0) done(failure);
-    };
-    for (const run of adjoining(changes)) {
-      missing += 1;
+    const runs = adjoining(changes);
+    const landed = afterAll(runs.length + 1, done);
+    for (const run of runs) {
       for (const { index, digest } of run) this.summary.set(index, digest);
       const images = run.map(({ entries }) => bytesOf(entries.slice()));
       const at = this.#start + (run[0] as PageChange).index * blockBytes;
