@@ -9,7 +9,7 @@ import { withFiles } from './files.ts';
 import { inUsualLayout } from './growth/extents.ts';
 import { contentBytes, dataFileBytes, dataPath, logAreaFor, shortSegmentBytes } from './layout.ts';
 import type { ComponentMeta, ProvenMeta } from './meta.ts';
-import { LogReader, readSegments } from './table/replay.ts';
+import { withLog } from './table/replay.ts';
 
 export interface BareData {
   /** Null: it is lost. */
@@ -51,8 +51,8 @@ export async function withBareData<Result>(
     const leastBytes = header === null ? contentBytes(sizeBytes) : 1;
     if (data.sizeBytes < leastBytes || data.sizeBytes > dataFileBytes(layout, sizeBytes))
       return null;
-    const beginnings = await readSegments(reads, layout, shortSegmentBytes);
-    if (new LogReader(beginnings, id, disk.crc32).isForeign) return null;
+    if (await withLog(disk, reads, { ...layout, component: id }, (log) => log.isForeign))
+      return null;
     return await use({ header, layout, data, reads });
   } finally {
     await data.close();

@@ -3,6 +3,7 @@
 // condemn the whole component.
 
 import { inBlocks, limits } from '../../model/limits.ts';
+import { Semaphore } from '../../model/primitives/semaphore.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { promised, readFrom } from '../../ports/disk-calls.ts';
@@ -160,6 +161,14 @@ export class BlockReads {
       return false;
     }
   }
+}
+
+const wholeReads = new WeakMap<LocalDisk, Semaphore>();
+const maxWholeReads = 4;
+
+/** Runs work that has a whole ring or log in memory. After a power cut all replicas of a device are opened at once, so they take turns. */
+export function inTurnOn<Result>(disk: LocalDisk, work: () => Promise<Result>): Promise<Result> {
+  return wholeReads.getOrInsertComputed(disk, () => new Semaphore(maxWholeReads)).run(work);
 }
 
 /** A block that a working device cannot read counts as zeros. */

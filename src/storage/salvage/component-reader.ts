@@ -60,7 +60,7 @@ export function withReader<T>(
     known.delete(id);
     known.set(id, { sequence, found });
     for (const oldest of known.keys()) if (known.size > maxExaminations) known.delete(oldest);
-    if (found.damage !== null && found.log?.reader.isForeign === true) throw found.damage;
+    if (found.damage !== null && found.log?.isForeign === true) throw found.damage;
     return use(new ComponentReader(disk, files, found));
   });
 }

@@ -19,7 +19,7 @@ import {
 } from '../layout.ts';
 import { isProven, type ProvenMeta } from '../meta.ts';
 import type { LogState } from '../table/logged-table.ts';
-import { enterDigests, LogReader, type ReplayedLog, readSegments } from '../table/replay.ts';
+import { enterDigests, type LogReader, type ReplayedLog, withLog } from '../table/replay.ts';
 import { Summary } from '../table/summary.ts';
 
 export interface Examined {
@@ -30,8 +30,10 @@ export interface Examined {
   readonly damage: HoldfastError | null;
 }
 
-export interface ExaminedLog extends LogState, ReplayedLog {
-  readonly reader: LogReader;
+export interface ExaminedLog
+  extends LogState,
+    ReplayedLog,
+    Pick<LogReader, 'isForeign' | 'newestGeneration'> {
   /** What the summary must add up to. */
   readonly root: number;
   readonly isHeadOlder: boolean;
@@ -47,28 +49,29 @@ export async function examine(
   const readBitmap = (): Promise<StoredBitmap> =>
     new BitmapFormat(meta).read(header, meta.sizeBytes);
   if (!isProven(meta)) return { bitmap: await readBitmap(), log: null, damage: cutFile(files) };
-  const { component, proof } = meta;
+  const { proof } = meta;
   const reads = new BlockReads(disk, data, limits.blockBytes, null);
-  const reading = readSegments(reads, meta);
+  const reading = withLog(disk, reads, meta, (reader) => {
+    const { isForeign, newestGeneration } = reader;
+    return { ...reader.replay(proof), isForeign, newestGeneration };
+  });
   // The bitmap must not seem older than the log.
   if (isOpen) await reading;
-  const [segments, stored, summary] = await Promise.all([
+  const [replayed, stored, summary] = await Promise.all([
     reading,
     readBitmap(),
     Summary.read(header, meta.sizeBytes),
   ]);
-  const reader = new LogReader(segments, component, disk.crc32);
-  const replayed = reader.replay(proof);
   for (const { sections } of replayed.newer ?? []) enterDigests(summary, sections);
   const last = replayed.newer?.at(-1);
   const { root, version, confirmed, marksSequence } = last ?? proof;
   const isHeadOlder =
-    (last?.headSequence ?? 0) > sequence || reader.newestGeneration > proof.start.generation + 1;
+    (last?.headSequence ?? 0) > sequence || replayed.newestGeneration > proof.start.generation + 1;
   const hasLostMarks = stored.sequences.reduce((sum, one) => sum + one, 0) < marksSequence;
   const bitmap = { ...stored, isDamaged: stored.isDamaged || hasLostMarks || isHeadOlder };
   const log = {
     ...replayed,
-    ...{ reader, summary, root, isHeadOlder, version },
+    ...{ summary, root, isHeadOlder, version },
     confirmed: Math.max(confirmed, proof.confirmed),
   };
   return { bitmap, log, damage: cutFile(files) ?? brokenLink(meta, log, bitmap) };
@@ -80,7 +83,7 @@ function brokenLink(
   bitmap: StoredBitmap,
 ): HoldfastError | null {
   const [head, data] = [headerPath(component), dataPath(component)];
-  if (log.reader.isForeign) return damaged(data, 'it belongs to another replica');
+  if (log.isForeign) return damaged(data, 'it belongs to another replica');
   if (isMending === true) return damaged(data, 'it has lost blocks');
   if (log.isHeadOlder) return damaged(head, 'it is older than the data file');
   if (log.newer === null)

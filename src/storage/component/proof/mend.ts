@@ -23,7 +23,7 @@ import { isProven, nextSlot, type ProvenMeta, proofOf } from '../meta.ts';
 import { examineRing } from '../ring/ring-format.ts';
 import { LoggedChanges } from '../table/logged-changes.ts';
 import { PlainTable } from '../table/plain-table.ts';
-import { enterDigests } from '../table/replay.ts';
+import { enterDigests, withLog } from '../table/replay.ts';
 import { StoredPages } from '../table/stored-pages.ts';
 import { Summary } from '../table/summary.ts';
 import { type ExaminedLog, examine } from './examine.ts';
@@ -53,11 +53,11 @@ export function mend(
     const damage = elsewhere ?? inRing;
     if (damage === null) return null;
     const isAllowed = compareFences(fence, meta.fence) >= 0;
-    if (!isAllowed || !isProven(meta) || log === null || log.reader.isForeign) throw damage;
+    if (!isAllowed || !isProven(meta) || log === null || log.isForeign) throw damage;
     const mending = new Mending(disk, { ...files, meta });
     // Only a new replica gets the space back that the disk was promised.
     if (role === 'thick' && mending.isCut) throw damage;
-    const source = log.isHeadOlder ? mending.withoutHeader(log) : log;
+    const source = log.isHeadOlder ? await mending.withoutHeader(log) : log;
     // A header from before a growth would cut the disk.
     const pages = tablePages(meta.sizeBytes);
     if (source.changes.some((one) => one.pages().some((index) => index >= pages))) throw damage;
@@ -78,7 +78,7 @@ export function mend(
     await mending.store(source, summary, hasLost ? intent.unsynced() : null);
     // Only a real mark lets a block that fails its checksum pass for a torn write.
     if (bitmap.isDamaged) intent.assumeSynced(intent.marked().without(new RegionSet(bitmap.bits)));
-    const generation = Math.max(log.reader.newestGeneration, meta.proof.start.generation) + 2;
+    const generation = Math.max(log.newestGeneration, meta.proof.start.generation) + 2;
     const proof = proofOf(summary.root, generation, source);
     // Without its mark, an unflushed write is a bad block, which its older content may heal.
     const next = {
@@ -94,6 +94,7 @@ export function mend(
 }
 
 class Mending {
+  readonly #disk: LocalDisk;
   readonly #files: ComponentFiles & { readonly meta: ProvenMeta };
   readonly #reads: BlockReads;
   readonly #pages: StoredPages;
@@ -104,6 +105,7 @@ class Mending {
     const { data, meta } = files;
     const reads = new BlockReads(disk, data, blockBytes, null);
     const maker = new EntryMaker(disk);
+    this.#disk = disk;
     this.#files = files;
     this.#reads = reads;
     this.#pages = new StoredPages({ data, reads, maker, sizeBytes: meta.sizeBytes });
@@ -127,9 +129,10 @@ class Mending {
   }
 
   /** The log as the data file alone describes it. A checkpoint may have applied its older segment, which does no harm. */
-  withoutHeader(log: ExaminedLog): ExaminedLog {
-    const start = log.reader.oldestStart;
-    const replayed = log.reader.replay({ start, end: start });
+  async withoutHeader(log: ExaminedLog): Promise<ExaminedLog> {
+    const replayed = await withLog(this.#disk, this.#reads, this.#files.meta, (reader) =>
+      reader.replay({ start: reader.oldestStart, end: reader.oldestStart }),
+    );
     const { root, version, confirmed } = replayed.newer?.at(-1) ?? log;
     return { ...log, ...replayed, root, version, confirmed };
   }
@@ -175,9 +178,12 @@ class Mending {
   /** The log ends before the position that the header vouches for. Finds out whether only records are lost (`current`), or
    * the whole file has gone back (`older`), or has nothing to do with the header (`unknown`). */
   async judgeFile(log: ExaminedLog, marked: RegionSet): Promise<'current' | 'older' | 'unknown'> {
-    const { reader, summary } = log;
-    const { proof } = this.#files.meta;
-    const records = reader.recordsBeyond(proof);
+    const { summary } = log;
+    const { meta } = this.#files;
+    const { records, breaksOff } = await withLog(this.#disk, this.#reads, meta, (reader) => ({
+      records: reader.recordsBeyond(meta.proof),
+      breaksOff: reader.breaksOff(log.end, meta.proof.end),
+    }));
     const [laterChanges, laterSummary] = [new LoggedChanges(), new Summary()];
     for (const { sections } of records) {
       laterChanges.add(sections);
@@ -185,8 +191,7 @@ class Mending {
     }
     const later = { ...log, changes: [...log.changes, laterChanges] };
     const laterPages = new Set(laterChanges.pages());
-    const breaksOff = reader.breaksOff(log.end, proof.end);
-    let isOurs = reader.newestGeneration >= 0 || records.length > 0;
+    let isOurs = log.newestGeneration >= 0 || records.length > 0;
     let isOlder = false;
     let lost = 0;
     for (const index of await this.#usedPages(later)) {

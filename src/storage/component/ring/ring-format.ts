@@ -3,13 +3,12 @@
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { limits } from '../../../model/limits.ts';
-import { Semaphore } from '../../../model/primitives/semaphore.ts';
 import { withFile } from '../../../model/primitives/with-file.ts';
 import { takeBuffer } from '../../../ports/buffers.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../../ports/disk.ts';
 import { digestOf } from '../../block/entries.ts';
 import type { Versions } from '../../block/messages.ts';
-import { BlockReads, readOrZeros } from '../block-reads.ts';
+import { BlockReads, inTurnOn, readOrZeros } from '../block-reads.ts';
 import { damaged } from '../damage.ts';
 import { maxRingBytes, ownerOf, ringPath } from '../layout.ts';
 import type { ComponentMeta, LogPosition } from '../meta.ts';
@@ -124,7 +123,7 @@ export interface StoredRing {
   readonly damage: HoldfastError | null;
 }
 
-type RingMeta = Pick<ComponentMeta, 'sizeBytes' | 'ring'> & { readonly component: string };
+export type RingMeta = Pick<ComponentMeta, 'sizeBytes' | 'ring'> & { readonly component: string };
 
 /** Null: there is no file. */
 export function openRing(disk: LocalDisk, component: string): Promise<DiskFile | null> {
@@ -141,18 +140,13 @@ export async function examineRing(disk: LocalDisk, meta: RingMeta): Promise<Stor
   return withFile(Promise.resolve(file), () => readRing(disk, file, meta));
 }
 
-/** After a power cut all replicas of a device are opened at once, and each file is read into memory as a whole. */
-const readers = new WeakMap<LocalDisk, Semaphore>();
-const maxReaders = 4;
-
 export async function readRing(
   disk: LocalDisk,
   file: DiskFile | null,
   meta: RingMeta,
 ): Promise<StoredRing> {
   if (file === null) return decodeRing(new Uint8Array(0), meta, disk.crc32);
-  const turns = readers.getOrInsertComputed(disk, () => new Semaphore(maxReaders));
-  return turns.run(async () => {
+  return inTurnOn(disk, async () => {
     const bytes = new Uint8Array(Math.min(file.sizeBytes, maxRingBytes));
     await readOrZeros(new BlockReads(disk, file, blockBytes, null), 0, bytes);
     return decodeRing(bytes, meta, disk.crc32);

@@ -128,6 +128,12 @@ export function hasRecordStart(
   return isLinked || (word(at.owner) === owner && word(at.generation) === generation);
 }
 
+/** The byte up to which `decodeRecord` looks, even if the segment ends before. */
+export function recordEnd(segment: Uint32Array, offset: number): number {
+  const length = segment[offset / 4] === magic ? (segment[offset / 4 + at.words] ?? 0) : 0;
+  return offset + 4 * Math.max(recordHeaderWords, length);
+}
+
 /** The record at this byte of a segment, if a whole one is there. */
 export function decodeRecord(
   segment: Uint32Array,

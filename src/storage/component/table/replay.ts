@@ -4,7 +4,7 @@
 import { inBlocks, limits } from '../../../model/limits.ts';
 import type { LocalDisk } from '../../../ports/disk.ts';
 import { bytesOf } from '../../block/entries.ts';
-import { type BlockReads, readOrZeros } from '../block-reads.ts';
+import { type BlockReads, inTurnOn, readOrZeros } from '../block-reads.ts';
 import { contentBytes, ownerOf } from '../layout.ts';
 import type { LogPosition, Proof, ProvenMeta } from '../meta.ts';
 import {
@@ -13,6 +13,7 @@ import {
   hasRecordStart,
   type LogRecord,
   pageOf,
+  recordEnd,
   recordHeaderWords,
   wordsOf,
 } from './log-record.ts';
@@ -39,19 +40,36 @@ export function segmentOffset({ sizeBytes, log }: LogPlace, generation: number):
   return contentBytes(sizeBytes) + (generation % 2) * log.segmentBytes;
 }
 
-/** `maxBytes`: of each. */
-export async function readSegments(
+/** So much of each segment is read first. An idle component's log is shorter. */
+const beginningBytes = 256 * 1024;
+
+/** Resolves to what `use` finds in the log. It is called again with all of the log if it has looked beyond the beginning. Its
+ * result must not refer to the reader, which may have 32 MiB. */
+export async function withLog<Result>(
+  disk: LocalDisk,
   reads: Pick<BlockReads, 'read'>,
-  meta: LogPlace,
-  maxBytes = meta.log.segmentBytes,
-): Promise<Segments> {
-  const read = async (generation: number): Promise<Uint32Array> => {
-    const words = new Uint32Array(Math.min(meta.log.segmentBytes, maxBytes) / 4);
-    await readOrZeros(reads, segmentOffset(meta, generation), bytesOf(words));
-    return words;
+  meta: LogPlace & { readonly component: string },
+  use: (reader: LogReader) => Result,
+): Promise<Result> {
+  const { segmentBytes } = meta.log;
+  const readUpTo = async (bytes: number): Promise<LogReader> => {
+    const segments = [new Uint32Array(bytes / 4), new Uint32Array(bytes / 4)] as const;
+    await Promise.all(
+      segments.map((words, at) => readOrZeros(reads, segmentOffset(meta, at), bytesOf(words))),
+    );
+    return new LogReader(segments, meta.component, disk.crc32);
   };
-  return Promise.all([read(0), read(1)]);
+  const reader = await readUpTo(Math.min(segmentBytes, beginningBytes));
+  const found = use(reader);
+  if (segmentBytes <= beginningBytes || !reader.hasLookedBeyond) return found;
+  return inTurnOn(disk, async () => use(await readUpTo(segmentBytes)));
 }
+
+/** A copy that keeps no segment in memory. */
+const detached = (record: LogRecord): LogRecord => ({
+  ...record,
+  sections: record.sections.slice(),
+});
 
 const isSamePosition = (a: LogPosition, b: LogPosition): boolean =>
   a.generation === b.generation && a.offset === b.offset && a.link === b.link;
@@ -67,6 +85,8 @@ export const nextSegment = ({ generation, link }: LogPosition): LogPosition => (
 });
 
 export class LogReader {
+  /** An answer has depended on bytes beyond those that it was given. */
+  hasLookedBeyond = false;
   readonly #segments: Segments;
   readonly #owner: number;
   readonly #crc32: LocalDisk['crc32'];
@@ -77,7 +97,7 @@ export class LogReader {
     this.#segments = segments;
     this.#owner = ownerOf(component);
     this.#crc32 = crc32;
-    this.#first = segments.flatMap((segment) => decodeRecord(segment, 0, crc32) ?? []);
+    this.#first = segments.flatMap((segment) => this.#decode(segment, 0) ?? []);
   }
 
   get isForeign(): boolean {
@@ -124,7 +144,7 @@ export class LogReader {
         lastStart = place;
       }
       changes.at(-1)?.add(record.sections);
-      newer?.push(record);
+      newer?.push(detached(record));
       end = { generation: place.generation, offset: place.offset + record.bytes, link: record.crc };
     }
   }
@@ -136,7 +156,7 @@ export class LogReader {
     for (let place = this.#nextWhole(end, limit); place !== undefined;) {
       const record = this.#recordAt(place) as LogRecord;
       // An earlier crash may have left a stale record.
-      if (record.version > version) records.push(record);
+      if (record.version > version) records.push(detached(record));
       place = this.#nextWhole({ ...place, offset: place.offset + record.bytes }, limit);
     }
     return records;
@@ -152,12 +172,18 @@ export class LogReader {
     const isBlank = (from: number): boolean =>
       segment.subarray(from / 4, (from + limits.blockBytes) / 4).every((word) => word === 0);
     const next = inBlocks(offset + 4 * recordHeaderWords);
+    this.hasLookedBeyond ||= next >= segment.byteLength;
     return isBlank(next - limits.blockBytes) && (vouched.offset <= next || !isBlank(next));
   }
 
   #recordAt({ generation, offset }: LogPosition): LogRecord | null {
-    const record = decodeRecord(this.#segments[generation % 2] as Uint32Array, offset, this.#crc32);
+    const record = this.#decode(this.#segments[generation % 2] as Uint32Array, offset);
     return record?.owner === this.#owner && record.generation === generation ? record : null;
+  }
+
+  #decode(segment: Uint32Array, offset: number): LogRecord | null {
+    this.hasLookedBeyond ||= recordEnd(segment, offset) > segment.byteLength;
+    return decodeRecord(segment, offset, this.#crc32);
   }
 
   #nextWhole(from: LogPosition, limit: LogPosition): LogPosition | undefined {
