@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import { withFile } from '../../model/primitives/with-file.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import { promised } from '../../ports/disk-calls.ts';
@@ -11,7 +12,13 @@ import { UnreadableError } from '../component/block-reads.ts';
 import { damaged } from '../component/damage.ts';
 import { componentError } from '../component/errors.ts';
 import { dataPath } from '../component/layout.ts';
-import { examineRing, layOver } from '../component/ring/ring-format.ts';
+import {
+  type Blocks,
+  layOver,
+  openRing,
+  type RingMeta,
+  readRing,
+} from '../component/ring/ring-format.ts';
 import { maxPieceBytes, type SalvageMessages, type UncheckedRead } from './messages.ts';
 
 const { blockBytes } = limits;
@@ -29,6 +36,23 @@ export function serveUncheckedReads(
         (error: unknown) =>
           reply.fail(componentError(error, `component ${component} on ${peer.self}`)),
       );
+  });
+}
+
+/** For each device, the ring that was read last. A reader asks for one piece after the other, and a ring is larger than a piece. */
+const lastRings = new WeakMap<LocalDisk, { readonly state: string; readonly blocks: Blocks }>();
+
+async function liveBlocks(disk: LocalDisk, meta: RingMeta): Promise<Blocks> {
+  const file = await openRing(disk, meta.component);
+  if (file === null) return new Map();
+  return withFile(Promise.resolve(file), async () => {
+    const modifiedAt = (await file.modifiedAt?.()) ?? null;
+    const state = JSON.stringify([meta.component, meta.sizeBytes, meta.ring, modifiedAt]);
+    const last = lastRings.get(disk);
+    if (modifiedAt !== null && last?.state === state) return last.blocks;
+    const { blocks } = await readRing(disk, file, meta);
+    lastRings.set(disk, { state, blocks });
+    return blocks;
   });
 }
 
@@ -55,7 +79,7 @@ export async function readUnchecked(
         if (isThere) bytes.set(block.subarray(0, end - at), at - offset);
         else bad.push(at);
       }
-      const { blocks } = await examineRing(disk, { ...header, ...layout, component });
+      const blocks = await liveBlocks(disk, { ...header, ...layout, component });
       layOver(blocks, offset, bytes);
       return { bytes, bad: bad.filter((at) => !blocks.has(at / blockBytes)) };
     },

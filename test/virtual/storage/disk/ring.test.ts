@@ -234,6 +234,32 @@ it('lets a recovery read the live blocks, also of a found replica and without a 
   expect((await disk.wait(readUnchecked(device, request))).bytes[0]).toBe(2);
 });
 
+it('reads a ring once for all pieces of a recovery, and again when it has changed', async () => {
+  const { disk } = await withLiveBlocks();
+  cutPower(disk);
+  const device = driveOf(disk).attach();
+  const open = device.open.bind(device);
+  let [modifiedAt, reads] = [1, 0];
+  device.open = async (name, options) =>
+    Object.assign(await open(name, options), { modifiedAt: async () => modifiedAt });
+  driveOf(disk).latencyMs = ({ kind, file }) => {
+    reads += Number(kind === 'read' && file === nameOf('ring'));
+    return 0;
+  };
+  const firstBytes = async () => {
+    const found: unknown[] = [];
+    for (const offset of places) {
+      const request = { component: id, offset, end: offset + 4096, sizeBytes, isGrown: false };
+      found.push((await disk.wait(readUnchecked(device, request))).bytes[0]);
+    }
+    return found;
+  };
+  expect([await firstBytes(), reads]).toEqual([right, 1]);
+  await disk.wait((await disk.wait(open(nameOf('ring'), { create: false }))).resize(4096));
+  modifiedAt += 1;
+  expect([await firstBytes(), reads]).toEqual([[1, 1, 1, 1], 2]);
+});
+
 it('takes no ring for a component of its own', async () => {
   const { disk } = await withLiveBlocks();
   expect(await disk.wait(componentsOn(driveOf(disk).attach()))).toEqual([id]);
