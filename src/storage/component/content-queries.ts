@@ -1,6 +1,7 @@
 // Answers questions about a component's content without sending the content: where it is empty, which pieces were written,
 // and what its checksums and hashes are. Each answer includes the live blocks of the ring.
 
+import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
@@ -85,9 +86,11 @@ export class ContentQueries {
 
   /** See `hashData`. */
   async hashes(token: string, query: HashQuery, accepted: GrainHashes): Promise<GrainHashes> {
-    const { fencing, ring } = this.#parts;
+    const { name, fencing, ring } = this.#parts;
     const assertValid = () => fencing.assertValid(token, query.offset, query.length);
     assertValid();
+    if (ring.isResting && ring.liveIn(query.offset, query.length).length > 0)
+      throw new HoldfastError('disk-error', `the ring of ${name} is not drained`);
     await promised((done) => ring.whenRetired(query.offset, query.length, done));
     return hashData(this.#parts, query, accepted, assertValid);
   }

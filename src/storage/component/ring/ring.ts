@@ -48,6 +48,8 @@ export class Ring {
   #pausedUntilMs = 0;
   #removals = 0;
   #isClosed = false;
+  /** The file was found after a failed sync, and nothing was written since. */
+  #isSuspect: boolean;
 
   constructor(parts: RingParts) {
     const { version = 0, confirmed = 0 } = parts.ringFile?.stamp ?? {};
@@ -55,7 +57,14 @@ export class Ring {
     this.versions = { version, confirmed };
     this.file = parts.ringFile;
     parts.syncs.writeBack.livePlaces = () => this.file?.size ?? 0;
-    if (this.file !== null) this.#drainSoon(true);
+    this.#isSuspect = this.file !== null && parts.header.meta.incarnation === '';
+    if (this.file !== null && !this.#isSuspect) this.#drainSoon(true);
+  }
+
+  /** A drain may be what has made the last sync fail. Another such failure would keep the last replica from being read and
+   * copied, so only a write begins a drain now. */
+  get isResting(): boolean {
+    return this.#isSuspect && this.use === 'never';
   }
 
   /** No block is live. */
@@ -104,6 +113,7 @@ export class Ring {
   /** Call this when a record was written, or could not be, or the ring is no longer wanted. */
   changed(error: DiskError | null, isWanted: boolean): void {
     if (error !== null) this.#pause();
+    this.#isSuspect = false;
     // A running drain looks at the current half when it ends.
     this.#drainSoon(this.#changes.pending === 0 && (!isWanted || this.#isFilled));
   }
@@ -133,7 +143,7 @@ export class Ring {
     this.#removals += 1;
     try {
       await this.#changes.idle();
-      if (this.file !== null) await this.drain().catch(() => undefined);
+      if (this.file !== null && !this.isResting) await this.drain().catch(() => undefined);
       return await work();
     } finally {
       this.#removals -= 1;
@@ -155,6 +165,7 @@ export class Ring {
     const { file } = this;
     if (this.#isClosed) throw new DiskError('failed', 'the component is closed');
     if (file === null) return;
+    this.#isSuspect = false;
     this.#timer?.cancel();
     this.#timer = null;
     try {

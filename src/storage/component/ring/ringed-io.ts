@@ -174,7 +174,7 @@ export class RingedIo {
     const drain = (): void => void ring.drain().then(sync, sync);
     const { file } = ring;
     if (file === null || stamp === undefined || stamp.version <= file.stamp.version) return sync();
-    if (!file.hasRoomForStamp) return drain();
+    if (!file.hasRoomForStamp) return ring.isResting ? sync() : drain();
     file.append(new Map(), stamp, (error) => {
       ring.changed(error, true);
       if (error === null) sync();

@@ -456,6 +456,53 @@ describe('on a failing device', () => {
     expect(events(disk, 'copyLost')).toHaveLength(1);
   });
 
+  /** Host 2 is gone and has lost its ring. Host 1 has the last replica, whose ring has not been drained. */
+  async function lastReplica() {
+    const { disk } = await withLiveBlocks();
+    disk.world.isDamaged = true;
+    disk.world.record = { ...disk.world.record, inSync: [id] };
+    cutPower(disk);
+    driveOf(disk, 2).substitute(nameOf('ring', 2), null);
+    return disk;
+  }
+  const isAtMiB = ({ kind, file, offset }: { kind: string; file: string; offset: number }) =>
+    kind === 'write' && file === nameOf('data') && offset === MiB;
+
+  it('keeps a last replica in use whose drive refuses one of the live blocks', async () => {
+    const disk = await lastReplica();
+    driveOf(disk).fault = (call) => (isAtMiB(call) ? new DiskError('failed', 'injected') : null);
+    await boot(disk, [1]);
+    await reopen(disk, 1);
+    await disk.writeAndFlush(3, 2 * MiB, block);
+    const waiting = disk.write(4, 5 * MiB, block);
+    await disk.run(10_000);
+    expect([await disk.wait(disk.read(MiB)), await disk.wait(disk.read(2 * MiB))]).toEqual([2, 3]);
+    driveOf(disk).fault = () => null;
+    expect(await disk.wait(waiting)).toBe(null);
+    expect(await readAll(disk)).toEqual([2, 2, 4, 2]);
+  });
+
+  it('copies a last replica on which each drain ends in a failed sync', async () => {
+    const disk = await lastReplica();
+    let isDirty = false;
+    driveOf(disk).fault = (call) => {
+      if (call.file !== nameOf('data')) return null;
+      isDirty = call.kind !== 'open' && (isDirty || isAtMiB(call));
+      return isDirty && call.kind === 'sync' ? new DiskError('failed', 'injected') : null;
+    };
+    await boot(disk, [1]);
+    for (let tries = 0; tries < 3 && !(await reopen(disk, 1)); tries += 1);
+    await disk.run(10_000);
+    expect(await readAll(disk)).toEqual(right);
+    await boot(disk, [2]);
+    const other = componentId('disk.m1.s0');
+    await disk.world.clock.until(() => disk.world.record.inSync.includes(other), 30_000);
+    disk.world.crash(disk.host(1), true);
+    disk.world.record = { ...disk.world.record, inSync: [other] };
+    await reopen(disk, 2);
+    expect(await readAll(disk)).toEqual(right);
+  });
+
   it('does without rings that cannot be written, and loses nothing', async () => {
     const { disk } = await withLiveBlocks();
     fail(disk, 'write', '.ring', 'full', [1, 2]);
