@@ -37,6 +37,7 @@ const commands = {
   removeDisk: '`disk remove`',
   createSnapshot: '`snapshot create`',
   listSnapshots: '`snapshot list`',
+  setSnapshotExpiry: '`snapshot set`',
   revertSnapshot: '`snapshot revert`',
   removeSnapshot: '`snapshot remove`',
   createBackup: '`backup create`',

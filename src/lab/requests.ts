@@ -27,6 +27,12 @@ export function requestsTo(client: ApiClient): Requests {
     prepareRestart: (forMs) => client.call('POST /v1/host/prepare-restart', { body: { forMs } }),
     snapshots: {
       create: (vm, body) => client.call('POST /v1/vms/:vm/snapshots', { vm, body }),
+      setExpiry: (vm, snapshot, expiresInMs) =>
+        client.call('PATCH /v1/vms/:vm/snapshots/:snapshot', {
+          vm,
+          snapshot,
+          body: { expiresInMs },
+        }),
       remove: (vm, snapshot, _user, purge) =>
         client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot, query: { purge } }),
     },

@@ -33,6 +33,7 @@ import { ImportTrials } from './data/import-trial/import-trials.ts';
 import { createGuestConversions } from './data/snapshots/guest-conversions.ts';
 import { createSnapshots } from './data/snapshots/snapshots.ts';
 import { causesOf, clusterStatus, clusterSummary } from './diagnosis/status.ts';
+import { snapshotWarnings } from './diagnosis/warnings/snapshots.ts';
 import { confirmOff } from './hosts/confirm-off.ts';
 import { createDeviceDrains } from './hosts/device-drains.ts';
 import { Drills } from './hosts/drill/drills.ts';
@@ -253,6 +254,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     status: (vms: readonly VmInfo[] = context.views.infos()) => atOnce(clusterStatus(context, vms)),
     summary: clusterSummary.bind(null, context),
     causesOf: causesOf.bind(null, context),
+    snapshotWarnings: snapshotWarnings.bind(null, context),
     hosts: context.hosts,
     address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),

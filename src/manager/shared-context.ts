@@ -13,6 +13,7 @@ import { Forwarding } from './services/forward/forwarding.ts';
 import { createImageSources } from './services/images/sources.ts';
 import { Listings } from './services/repositories/listings.ts';
 import { Rivals } from './services/rivals/rivals.ts';
+import { UsedSpace } from './services/space/used-space.ts';
 import { createVmContext } from './services/vm/context.ts';
 
 export type ManagerContext = ReturnType<typeof createManagerContext>;
@@ -21,9 +22,10 @@ export function createManagerContext(host: HostContext) {
   const context = createVmContext(host);
   const groupCopies = new CopyUpdater(loggingAs(host, 'firewall'));
   const admission = new AdmissionControl(context);
+  const hosts = (): HostInfo[] => hostInfos(context);
   return {
     ...context,
-    hosts: (): HostInfo[] => hostInfos(context),
+    hosts,
     reportedHosts: (): HostInfo[] => hostInfos(context, context.containment),
     groupCopies,
     admission,
@@ -33,6 +35,7 @@ export function createManagerContext(host: HostContext) {
     listings: new Listings(context),
     imageSources: createImageSources(context),
     dispatcher: new TaskDispatcher(context),
+    usedSpace: new UsedSpace(host, hosts),
     rivals: new Rivals(context),
     forwarding: new Forwarding(context),
   };

@@ -241,6 +241,8 @@ export const eventTypes = {
   'snapshot.created': 'A snapshot of a VM was created.',
   'snapshot.failed': 'A snapshot could not be created. What was made of it is removed.',
   'snapshot.reverted': "A VM's disks and hardware were reverted to a snapshot.",
+  'snapshot.expired': 'The time of a snapshot is over, and its removal has begun.',
+  'snapshot.expiryDelayed': 'A snapshot has expired, but cannot be removed yet. That is retried.',
   'snapshot.removalStopped': 'The removal of a snapshot was cancelled, or ran short of space.',
   'snapshot.removed': 'A snapshot is gone, and its layers are merged.',
   'backup.tested': 'A backup has booted in a temporary VM.',

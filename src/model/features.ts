@@ -8,6 +8,8 @@ export const features = {
   pathIdentity: { level: 8, subject: 'Recording what the path of a disk names' },
   ring: { level: 8, subject: 'The ring of a replica' },
   overlays: { level: 8, subject: 'An overlay of a snapshot' },
+  snapshotExpiry: { level: 8, subject: 'The expiry of a snapshot' },
+  snapshotWarning: { level: 8, subject: 'Changing when the status warns of a snapshot' },
   partialChange: {
     level: 8,
     subject: 'Changing a part of a setting through a host that cannot reach the VM',

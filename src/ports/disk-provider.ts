@@ -101,6 +101,14 @@ export interface PoolUsage {
   readonly isNearFull?: boolean;
 }
 
+/** The space of an image, in whole RADOS objects and without what it shares with a parent, as `rbd du` counts it. */
+export interface ImageSpace {
+  /** With its snapshots. */
+  readonly totalBytes: number;
+  /** What was written between each RBD snapshot and the next one. */
+  readonly afterSnapshots: readonly (readonly [snapshot: string, bytes: number])[];
+}
+
 /** One Ceph pool. It connects on first use, and again after a failure or after its own client was blocklisted. */
 export interface ImageProvider {
   /** The new image reads as zeros. */
@@ -139,6 +147,8 @@ export interface ImageProvider {
   /** A text that is equal in two calls only if no client has written to the image between them. Null if that cannot be known:
    * the image has no object map, or a client holds its exclusive lock. */
   stamp(image: string): Promise<string | null>;
+  /** It takes no lock, and lists no object. Null: the image has no valid object map with `fast-diff`. */
+  space(image: string): Promise<ImageSpace | null>;
   /** The image's metadata whose keys begin with `prefix`. */
   getMetadata(image: string, prefix: string): Promise<Record<string, string>>;
   /** Sets keys one by one; null removes a key. It must not take the image's exclusive lock from a running guest. */

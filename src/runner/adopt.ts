@@ -19,7 +19,7 @@ import { closeRelays } from './teardown.ts';
 interface Parts extends SharedParts {
   readonly diskMoves: DiskMoves;
   readonly sweeps: readonly Sweepable[];
-  readonly snapshots: Pick<Snapshots, 'chains'>;
+  readonly snapshots: Pick<Snapshots, 'chains' | 'expiries'>;
   readonly liveRestores: { watch(): void };
   readonly captures: { adopt(entry: LocalVm): void };
   readonly suspensions: Pick<Suspensions, 'settleAdopted'>;
@@ -43,6 +43,7 @@ export class Adopter {
     this.#parts.pathFence.adopted();
     for (const work of this.#parts.sweeps) startSweep(this.#context, work);
     this.#parts.liveRestores.watch();
+    this.#parts.snapshots.expiries.watch();
   }
 
   isAdopting(): boolean {

@@ -16,6 +16,7 @@ import type { Control } from '../model/operations/control.ts';
 import type { PassedDevice } from '../model/passthrough/requests.ts';
 import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
+import type { ExpiryObstacle } from '../model/snapshots/expiry.ts';
 import type { StaticIp } from '../model/snapshots/guest-conversion.ts';
 import type { Demotion } from '../model/standby/demotion.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
@@ -198,7 +199,15 @@ export interface DiskChanger {
 }
 
 /** For a VM that runs on this host, or is off. */
+export interface ExpiryState {
+  /** Negative: the time has been over for so long. */
+  readonly leftMs: number;
+  readonly obstacle: ExpiryObstacle | null;
+}
+
 export interface Snapshotter {
+  /** Null: the snapshot with this id does not expire, or is being created or removed. */
+  readonly expiries: { stateOf(vm: VmId, id: number): ExpiryState | null };
   /** What a failure leaves of the snapshot is removed in the background. */
   create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot>;
   /** A running guest is killed, and the VM started again. */

@@ -223,7 +223,7 @@ it('manages a VM through a migration and a failover', {
     await inspect('backups');
 
     // Take a snapshot of it, and make a template of that.
-    await open('Snapshots');
+    await page.getByRole('main').getByRole('link', { name: 'Snapshots' }).click();
     await button('Take snapshot').click();
     await page.getByLabel('Description').fill(markup);
     await submit();

@@ -104,6 +104,29 @@ export function providerConformance(setUp: () => Promise<ProviderUnderTest>): vo
     expect((await settle(provider.describe(child))).isLinked).toBe(false);
   });
 
+  it('counts the objects of an image, and those written after each snapshot', async () => {
+    const { provider, existing, missing, settle, outcome, using } = await withData();
+    const objectBytes = (await settle(provider.space(existing)))?.totalBytes ?? 0;
+    expect([2 ** 19, 2 ** 22]).toContain(objectBytes);
+    await using(existing, async (image) => {
+      for (const object of [0, 1]) await image.write(object * 2 ** 22, Uint8Array.of(8));
+      await image.createSnapshot('later');
+      await image.write(3 * 2 ** 22, Uint8Array.of(9));
+      await image.flush();
+      // The writer has the exclusive lock.
+      expect(await provider.space(existing)).toEqual({
+        totalBytes: 4 * objectBytes,
+        afterSnapshots: [
+          ['base', 2 * objectBytes],
+          ['later', objectBytes],
+        ],
+      });
+    });
+    await settle(provider.removeSnapshot(existing, 'base'));
+    expect((await settle(provider.space(existing)))?.totalBytes).toBe(3 * objectBytes);
+    expect(await outcome(provider.space(missing))).toBe('unknown-object');
+  });
+
   it('changes the stamp of an image with a write, and not with a read', async () => {
     const { provider, existing, settle, using } = await withData();
     const stamp = await settle(provider.stamp(existing));

@@ -1,4 +1,6 @@
-// Durations and times as people read them.
+// Durations, times and sizes as people read them.
+
+import { roundSize } from '../../src/model/quantities.ts';
 
 /** `350 ms`, `4.2 s`, `3 min 5 s`, `2 h 10 min`, `3 d 4 h`. */
 export function formatDuration(ms: number): string {
@@ -22,6 +24,9 @@ export function formatTime(atMs: number): string {
 }
 
 export const timeOrDash = (atMs: number | null): string => (atMs === null ? '–' : formatTime(atMs));
+
+export const sizeOrDash = (bytes: number | null): string =>
+  bytes === null ? '–' : roundSize(bytes);
 
 /** `1 host`, `3 hosts`. */
 export function plural(count: number, noun: string, nouns = `${noun}s`): string {

@@ -14,7 +14,7 @@ import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { diskCommand, vmCommand } from '../shell/subjects.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { diskEntries, diskTable } from '../tables/disk.ts';
+import { diskEntries, diskTable, withoutParts } from '../tables/disk.ts';
 import { resultOf, waitForTask } from '../tasks/wait-for-task.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 import { addAccept } from './accept-command.ts';
@@ -184,6 +184,7 @@ function addList(disk: Command, session: Session): void {
     .command('list')
     .description('List the disks of VMs, with their replicas and state')
     .argument('[vm]', 'only the disks of this VM')
+    .option('--layers', 'also list the layers and the other objects of snapshots')
     .addOption(new Option('--vm <name>').hideHelp()) // as `object list` has it
     .addOption(watchOption())
     .examples('holdfast disk list', 'holdfast disk list web')
@@ -197,7 +198,9 @@ function addList(disk: Command, session: Session): void {
           const objects = await client.call('GET /v1/objects', { query: { vm } });
           const vms = vm === undefined ? await client.vms() : [await client.vm(vm)];
           const usesCeph = vms.some(({ spec }) => spec.disks.some((one) => 'image' in one));
-          return diskEntries(vms, objects, usesCeph ? await client.call('GET /v1/storages') : []);
+          const storages = usesCeph ? await client.call('GET /v1/storages') : [];
+          const entries = diskEntries(vms, objects, storages);
+          return options.layers ? entries : withoutParts(entries);
         },
         text: (disks) => diskTable(session.io, disks),
       });

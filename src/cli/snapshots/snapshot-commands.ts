@@ -2,14 +2,17 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { maxSnapshots } from '../../model/vm/snapshot.ts';
+import { promiseText, warningText } from '../../model/snapshots/expiry-text.ts';
+import { expiryLimits, maxSnapshots } from '../../model/vm/snapshot.ts';
 import { assertConfirmed, confirmLoss, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
 import { timeText } from '../shell/texts.ts';
 import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { pendingText } from '../tables/pending.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
+import { durationBetween, durationUpTo } from '../values/quantity-arguments.ts';
 import { revertQuestion, snapshotTable } from './snapshot-text.ts';
 
 export function snapshotCommands(session: Session): Command {
@@ -17,9 +20,14 @@ export function snapshotCommands(session: Session): Command {
     .description('Take snapshots of VMs, and revert to them')
     .examples('holdfast snapshot create db before-upgrade');
   addCreateAndList(group, session);
+  addHousekeeping(group, session);
   addRevertAndRemove(group, session);
   return group;
 }
+
+const expiryTime = durationBetween(expiryLimits.minMs, expiryLimits.maxMs);
+const expiryOrNever = (text: string): number | 'never' =>
+  text === 'never' ? text : expiryTime(text);
 
 function addCreateAndList(group: Command, session: Session): void {
   vmCommand(group, 'create', 'vm')
@@ -27,32 +35,83 @@ function addCreateAndList(group: Command, session: Session): void {
     .argument('[name]', 'name of the snapshot (default: snap1, snap2 and so on)')
     .option('--description <text>', 'a note of at most 200 characters, which `snapshot list` shows')
     .option('--memory', "save the running guest's memory too, so that it continues after a revert")
+    .option('--expires <time>', 'remove it after this time, such as 3d or 12h', expiryOrNever)
     .note(
       `A VM has at most ${maxSnapshots} snapshots. They are on the same storage as its disks, so they are no backup.`,
     )
     .examples(
       'holdfast snapshot create db',
       'holdfast snapshot create db before-upgrade --description "PostgreSQL 15"',
-      'holdfast snapshot create db --memory',
+      'holdfast snapshot create db --memory --expires 3d',
     )
-    .action(async (vm, name, options) => {
+    .action(async (vm, name, { expires = 'never', ...options }) => {
+      const expiresInMs = expires === 'never' ? undefined : expires;
       const begun = await session.call('POST /v1/vms/:vm/snapshots', {
         vm,
-        body: { name, ...options },
+        body: { name, expiresInMs, ...options },
       });
       const { snapshot } = await resultOf(session, begun);
-      session.print({ vm, snapshot }, () => `Created snapshot ${snapshot} of VM ${vm}.\n`);
+      const fate = expiresInMs === undefined ? '' : ` It ${promiseText(expiresInMs)}.`;
+      session.print({ vm, snapshot }, () => `Created snapshot ${snapshot} of VM ${vm}.${fate}\n`);
     });
-  vmCommand(group, 'list', 'vm')
-    .description('List the snapshots of a VM, oldest first')
+  group
+    .command('list')
+    .description('List snapshots with their age, space and expiry, oldest first')
+    .argument('[vm]', 'only the snapshots of this VM')
     .addOption(watchOption())
-    .examples('holdfast snapshot list db')
+    .note(
+      'USED is one copy of what was written between a snapshot and the next, and of its memory.',
+    )
+    .examples('holdfast snapshot list', 'holdfast snapshot list db')
     .action(async (vm, { watch }) => {
       await showView(session, {
         watch,
-        load: (client) => client.call('GET /v1/vms/:vm/snapshots', { vm }),
+        load: (client) =>
+          vm === undefined
+            ? client.call('GET /v1/snapshots')
+            : client.call('GET /v1/vms/:vm/snapshots', { vm }),
         text: (snapshots) => snapshotTable(session.io, vm, snapshots),
       });
+    });
+}
+
+function addHousekeeping(group: Command, session: Session): void {
+  vmCommand(group, 'set', 'vm')
+    .description('Set or clear the expiry of a snapshot')
+    .argument('[snapshot]', 'name of the snapshot (default: the only one)')
+    .requiredOption(
+      '--expires <time>',
+      'a time from now, such as 3d or 12h, or never',
+      expiryOrNever,
+    )
+    .examples(
+      'holdfast snapshot set db before-upgrade --expires 14d',
+      'holdfast snapshot set db before-upgrade --expires never',
+    )
+    .action(async (vm, wanted, { expires }) => {
+      const snapshot = wanted ?? (await onlyOf(session, vm, 'set'));
+      const body = { expiresInMs: expires === 'never' ? null : expires };
+      const changed = await session.call('PATCH /v1/vms/:vm/snapshots/:snapshot', {
+        vm,
+        snapshot,
+        body,
+      });
+      session.print(
+        { vm, ...changed },
+        () => `Snapshot ${snapshot} of VM ${vm} ${promiseText(changed.expiresInMs)}.\n`,
+      );
+    });
+  group
+    .command('warn-after')
+    .description('Show or set the age from which the status warns of a snapshot without an expiry')
+    .argument('[time]', 'such as 3d; 0 turns the warning off', durationUpTo(expiryLimits.maxMs))
+    .examples('holdfast snapshot warn-after', 'holdfast snapshot warn-after 3d')
+    .action(async (afterMs) => {
+      const line = (setting: { afterMs: number }): string => `${warningText(setting.afterMs)}.\n`;
+      if (afterMs === undefined)
+        return session.print(await session.call('GET /v1/cluster/snapshot-warning'), line);
+      const change = await session.call('PUT /v1/cluster/snapshot-warning', { body: { afterMs } });
+      session.print(change, () => line(change) + pendingText(session.io, change));
     });
 }
 
@@ -107,7 +166,7 @@ function addRevertAndRemove(group: Command, session: Session): void {
     )
     .examples('holdfast snapshot remove db before-upgrade')
     .action(async (vm, wanted, { wait, yes, purge }) => {
-      const snapshot = wanted ?? (await onlyOf(session, vm));
+      const snapshot = wanted ?? (await onlyOf(session, vm, 'remove'));
       if (!yes)
         await confirmLoss(session.io, 'snapshot remove', () =>
           removalText(session, vm, snapshot, purge),
@@ -149,7 +208,7 @@ async function newestOf(session: Session, vm: string): Promise<string> {
   return newest.name;
 }
 
-async function onlyOf(session: Session, vm: string): Promise<string> {
+async function onlyOf(session: Session, vm: string, verb: 'set' | 'remove'): Promise<string> {
   const all = await session.call('GET /v1/vms/:vm/snapshots', { vm });
   // A removal that is stopped counts, because the user may mean to resume it.
   const staying = all.filter(({ state, stopped }) => state !== 'removing' || stopped !== undefined);
@@ -157,7 +216,7 @@ async function onlyOf(session: Session, vm: string): Promise<string> {
   if (first === undefined) throw noSnapshots(vm);
   if (others.length === 0) return first;
   const message = `VM ${vm} has several snapshots: ${[first, ...others].join(', ')}`;
-  const hint = `Name one: \`holdfast snapshot remove ${vm} ${first}\`.`;
+  const hint = `Name one: \`holdfast snapshot ${verb} ${vm} ${first}${verb === 'set' ? ' --expires TIME' : ''}\`.`;
   throw new ApiError({ code: 'bad-request', message, todo: hint });
 }
 

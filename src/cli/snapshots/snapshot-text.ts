@@ -1,33 +1,44 @@
 // Snapshots as text.
 
+import { expiryText } from '../../model/snapshots/expiry-text.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
 import { disksAddedSince } from '../../model/vm/snapshot.ts';
-import type { SnapshotReply } from '../../schema/vm/snapshots.ts';
+import type { ListedSnapshot } from '../../schema/vm/snapshots.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
-import { timeText } from '../shell/texts.ts';
+import { timeText, usedText } from '../shell/texts.ts';
 
-export function snapshotTable(io: Io, vm: string, snapshots: readonly SnapshotReply[]): string {
+/** Without `vm`, they are those of all VMs. */
+export function snapshotTable(
+  io: Io,
+  vm: string | undefined,
+  snapshots: readonly ListedSnapshot[],
+): string {
   if (snapshots.length === 0) {
-    return `VM ${vm} has no snapshots. Take one with \`holdfast snapshot create ${vm}\`.\n`;
+    const none = vm === undefined ? 'There are no snapshots' : `VM ${vm} has no snapshots`;
+    return `${none}. Take one with \`holdfast snapshot create ${vm ?? 'VM'}\`.\n`;
   }
-  const notes = snapshots.map(({ name, stopped }) =>
+  const notes = snapshots.map(({ vmName, name, stopped }) =>
     stopped === undefined
       ? ''
-      : `The removal of ${name} is stopped: ${inline(stopped)}. To resume: \`holdfast snapshot remove ${vm} ${name}\`.\n`,
+      : `The removal of ${name} is stopped: ${inline(stopped)}. To resume: \`holdfast snapshot remove ${vm ?? vmName} ${name}\`.\n`,
   );
-  const table = tableOf(
-    io,
-    snapshots,
-    ({ name, createdAtMs, state, stopped, guest, hasMemory, description }) => ({
-      NAME: name,
-      CREATED: timeText(createdAtMs),
-      STATE: state === 'ready' ? state : io.style('yellow', stopped ? 'removal stopped' : state),
-      GUEST: hasMemory === true ? 'with memory' : guest,
-      DESCRIPTION: description ?? '-',
-    }),
-  );
+  const table = tableOf(io, snapshots, (one) => ({
+    ...(vm === undefined && { VM: one.vmName }),
+    NAME: one.name,
+    CREATED: timeText(one.createdAtMs),
+    AGE: one.isOld ? io.style('yellow', roughDuration(one.ageMs)) : roughDuration(one.ageMs),
+    USED: usedText(one.usedBytes),
+    EXPIRES: expiryText(one),
+    STATE:
+      one.state === 'ready'
+        ? one.state
+        : io.style('yellow', one.stopped ? 'removal stopped' : one.state),
+    GUEST: one.hasMemory === true ? 'with memory' : one.guest,
+    DESCRIPTION: one.description ?? '-',
+  }));
   return table + notes.join('');
 }
 

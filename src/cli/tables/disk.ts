@@ -27,6 +27,8 @@ export interface DiskEntry {
   readonly format: string | null;
   /** Only for a part of a snapshot: the snapshot's name. */
   readonly snapshot?: string;
+  /** Only for a layer, or a snapshot's copy of the firmware's state: the disk that it belongs to. */
+  readonly of?: string;
   /** Only for an RBD image. */
   readonly storage?: string;
   readonly image?: string;
@@ -58,10 +60,36 @@ export function diskEntries(
         path: isPath ? disk.path : null,
         format: isPath ? disk.format : null,
         ...(owner && { snapshot: owner.name }),
+        ...('of' in disk && disk.of !== undefined && { of: disk.of }),
         ...('image' in disk ? imageFields(disk, storages) : {}),
         ...('media' in disk && disk.media === 'removed' && { kind: 'removed', required: false }),
       };
     });
+  });
+}
+
+/** From the best. */
+const states = [null, 'ok', 'unknown', 'degraded', 'damaged', 'inaccessible'] as const;
+
+/** Each disk once, with the worst state and the problems of its layers. Another part of a snapshot stays only if it is amiss. */
+export function withoutParts(entries: readonly DiskEntry[]): DiskEntry[] {
+  const layers = Map.groupBy(
+    entries.filter(({ kind }) => kind === 'layer'),
+    ({ vm, of }) => `${vm}/${of}`,
+  );
+  return entries.flatMap((entry) => {
+    if (entry.kind === 'layer' || (entry.snapshot !== undefined && entry.state === 'ok')) return [];
+    const own = layers.get(`${entry.vm}/${entry.disk}`) ?? [];
+    const rank = Math.max(...[entry, ...own].map(({ state }) => states.indexOf(state)));
+    const ofLayers = own.flatMap(({ disk, problems }) =>
+      problems.filter((it) => !entry.problems.includes(it)).map((it) => `layer ${disk}: ${it}`),
+    );
+    return {
+      ...entry,
+      hosts: [...new Set([entry, ...own].flatMap(({ hosts }) => hosts))],
+      state: states[rank] ?? null,
+      problems: [...entry.problems, ...ofLayers],
+    };
   });
 }
 
@@ -70,7 +98,7 @@ function imageFields(
   storages: readonly ListedStorage[],
 ): Partial<DiskEntry> {
   const found = storages.find(({ name }) => name === storage);
-  const states = { ok: 'ok', degraded: 'degraded', unavailable: 'inaccessible' } as const;
+  const ofStorage = { ok: 'ok', degraded: 'degraded', unavailable: 'inaccessible' } as const;
   if (found?.missingImages?.includes(image)) {
     const problems = ['the pool does not list the image'];
     return { kind: 'rbd', storage, image, state: 'inaccessible', problems };
@@ -79,7 +107,7 @@ function imageFields(
     kind: 'rbd',
     storage,
     image,
-    state: found === undefined ? 'unknown' : states[found.state],
+    state: found === undefined ? 'unknown' : ofStorage[found.state],
     problems: [...new Set(found?.hosts?.flatMap(({ problem }) => problem ?? []))],
   };
 }

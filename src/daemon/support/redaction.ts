@@ -21,6 +21,7 @@ const publicSettings = new Set([
   'migrationLimits',
   'repairPriority',
   'recycleBin',
+  'snapshotWarning',
   'partialReplicas',
   'migrationRate',
   'storageMonitors',

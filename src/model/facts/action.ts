@@ -30,6 +30,7 @@ const commands = {
     'disk accept :vm/:disk --from :host',
   ],
   'DELETE /v1/vms/:vm/disks/:disk': ['disk remove :vm/:disk'],
+  'GET /v1/snapshots': ['snapshot list'],
   'GET /v1/vms/:vm/snapshots': ['snapshot list :vm'],
   'DELETE /v1/vms/:vm/snapshots/:snapshot': ['snapshot remove :vm :snapshot'],
   'GET /v1/objects': ['object list', 'disk list :vm'],

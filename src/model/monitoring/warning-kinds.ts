@@ -264,6 +264,11 @@ const kinds = {
   'standby-failed': { vm: 'standby-failed' },
   'standby-incomplete': { vm: 'standby-incomplete' },
   'standby-late': { vm: 'standby-late' },
+  'snapshot-old': {
+    vm: 'snapshot-old',
+    clause: 'it has an old snapshot',
+    plural: 'have old snapshots',
+  },
   'repair-lacks-space': { vm: 'repair-lacks-space' },
 
   // About the whole cluster

@@ -40,6 +40,7 @@ const recorded: { readonly [Kind in EditedKind]: Recorded<SettingValues[Kind]> |
   preferredSite: whole,
   repairPriority: whole,
   recycleBin: whole,
+  snapshotWarning: whole,
   partialReplicas: whole,
   secondPath: whole,
   admission: whole,

@@ -19,6 +19,7 @@ import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { FollowedMonitors } from '../storage/monitors.ts';
 import { binLimits } from '../storage/recycle-bin.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
+import { defaultWarningMs } from '../vm/snapshot.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
 import type { Fenced, Precondition } from './editor.ts';
 import type { LdapOutage, LdapRefusal, LdapSetting, StoredLdapAccount } from './ldap.ts';
@@ -65,6 +66,8 @@ export interface SettingValues {
   readonly partialReplicas: { readonly isOn: boolean };
   /** How long removed VMs stay in the recycle bin; 0: it is off. Not set: `binLimits.defaultKeepMs`. */
   readonly recycleBin: { readonly keepMs: number };
+  /** The age from which the status warns of a snapshot without an expiry; 0: never. Not set: `defaultWarningMs`. */
+  readonly snapshotWarning: { readonly afterMs: number };
   /** Storage traffic takes the HA network when its own path fails. Not set: it does not. */
   readonly secondPath: { readonly isOn: boolean };
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
@@ -310,6 +313,11 @@ export function balancesDisks(settings: Pick<ClusterSettings, 'get'> | undefined
 /** How long the recycle bin keeps what is removed now. 0: it is off. */
 export function binKeepMs(settings: Pick<ClusterSettings, 'get'>): number {
   return settings.get('recycleBin')?.keepMs ?? binLimits.defaultKeepMs;
+}
+
+/** 0: the status warns of no snapshot. */
+export function snapshotWarningMs(settings: Pick<ClusterSettings, 'get'>): number {
+  return settings.get('snapshotWarning')?.afterMs ?? defaultWarningMs;
 }
 
 export function hasSecondPath(settings: Pick<ClusterSettings, 'get'>): boolean {

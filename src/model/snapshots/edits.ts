@@ -25,12 +25,13 @@ export type SnapshotRequest = {
   readonly name?: string;
   readonly description?: string;
   readonly memory?: boolean;
+  readonly expiresInMs?: number;
 };
 
 /** `active`: the definition that the guest runs with. */
 export function newSnapshot(
   active: VmSpec,
-  { name, description, memory }: SnapshotRequest,
+  { name, description, memory, expiresInMs }: SnapshotRequest,
   facts: Pick<VmSnapshot, 'id' | 'createdAtMs' | 'guest' | 'disks' | 'recovery' | 'isForClone'>,
 ): VmSnapshot {
   return {
@@ -38,6 +39,7 @@ export function newSnapshot(
     name: name ?? unusedName(active),
     state: 'creating',
     ...(description ? { description } : {}),
+    ...(expiresInMs === undefined ? {} : { expiry: { afterMs: expiresInMs, serial: 0 } }),
     ...hardwareOf(active),
     ...(memory === true ? { hasMemory: true } : {}),
   };

@@ -11,6 +11,11 @@ export const snapshotsNeed = 'snapshots';
 export const maxSnapshots = 32;
 export const maxDescriptionLength = 200;
 
+const dayMs = 86_400_000;
+export const expiryLimits = { minMs: 1000, maxMs: 3650 * dayMs };
+/** The status warns of an older snapshot that has no expiry, unless the setting `snapshotWarning` has another time. */
+export const defaultWarningMs = 7 * dayMs;
+
 /** A key in the metadata of the runner's service. It is true while a snapshot `hasWork`, so that hosts notice. */
 export const snapshotWorkKey = 'snapshotWork';
 
@@ -27,6 +32,8 @@ export interface Snapshot<Settings> {
   /** Wall-clock time. */
   readonly createdAtMs: number;
   readonly description?: string;
+  /** Absent: it stays until a user removes it. */
+  readonly expiry?: SnapshotExpiry;
   /** `frozen`: the guest agent had frozen the file systems. `running`: as after a power cut. */
   readonly guest: 'off' | 'running' | 'frozen';
   /** The hardware that the VM had. */
@@ -53,6 +60,14 @@ export interface Snapshot<Settings> {
   readonly restore?: RestoreSource;
   /** The former `restore`, if a disk is on Ceph: the restore then lasts until the snapshot is merged. */
   readonly restored?: RestoreSource;
+}
+
+/** See src/model/snapshots/expiry.ts. */
+export interface SnapshotExpiry {
+  /** Counted from the commit that has made the snapshot `ready`, or has set this. */
+  readonly afterMs: number;
+  /** Greater than that of any earlier expiry of the snapshot. */
+  readonly serial: number;
 }
 
 /** What the first commit of a revert changes in the definition. */

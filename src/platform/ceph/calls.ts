@@ -35,7 +35,7 @@ export type CallName = keyof Calls;
 const reading: readonly CallName[] = [
   ...(['describe', 'clients', 'getMetadata', 'list', 'usage', 'check', 'probe'] as const),
   ...(['open', 'read', 'allocated', 'imageId', 'snapshots', 'stamp', 'flattened'] as const),
-  ...(['silentOwner', 'silentParentOwner'] as const),
+  ...(['silentOwner', 'silentParentOwner', 'space'] as const),
 ];
 
 export const timeoutCodeOf = (name: CallName): ErrorCode =>

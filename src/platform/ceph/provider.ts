@@ -62,6 +62,7 @@ class RbdProvider implements ImageProvider {
   readonly create = this.#ordinary('create');
   readonly clone = this.#ordinary('clone');
   readonly stamp = this.#ordinary('stamp');
+  readonly space = this.#ordinary('space');
   readonly silentOwner = this.#ordinary('silentOwner');
   readonly silentParentOwner = this.#ordinary('silentParentOwner');
   readonly snapshots = this.#ordinary('snapshots');

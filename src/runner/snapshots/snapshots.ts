@@ -53,6 +53,7 @@ import { Turn } from '../operations/turn.ts';
 import type { SharedParts } from '../parts.ts';
 import { Branches, type BranchParts } from './branches.ts';
 import { assertRevertible } from './disk-revert.ts';
+import { SnapshotExpiries } from './expiry.ts';
 import { GuestChains } from './guest-chains.ts';
 import { converterOf, GuestConversion } from './guest-conversion.ts';
 import { mergesOf } from './merge.ts';
@@ -83,6 +84,7 @@ interface Parts
 
 export class Snapshots implements Snapshotter {
   readonly chains: GuestChains;
+  readonly expiries: SnapshotExpiries;
   readonly #context: RunnerContext;
   readonly #parts: Parts;
   readonly #steps: SnapshotSteps;
@@ -98,6 +100,9 @@ export class Snapshots implements Snapshotter {
     this.#parts = parts;
     this.chains = new GuestChains(context, parts.vms, parts.teardown);
     this.#steps = new SnapshotSteps(context, this.chains, parts.participants);
+    this.expiries = new SnapshotExpiries(context, (vm, work) =>
+      this.holdIfIdle(vm, 'snapshotRemoval', work),
+    );
     this.#branches = new Branches(context, parts);
     this.#readers = new SnapshotReaders(context, this.hold, this.#steps, parts.backendOf);
   }

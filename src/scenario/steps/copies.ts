@@ -1,19 +1,32 @@
 // Steps in which a user saves the state of a VM: snapshots, backups and their restores, clones, imports and suspension.
 
+import { expiryLimits } from '../../model/vm/snapshot.ts';
 import { scenarioCeph } from '../cluster.ts';
 import { vmName } from '../fields.ts';
 import { timeText } from '../values.ts';
 import { at, during, forGood, simulatorStep, step } from './definition.ts';
-import { flag, forMs, host, key, optional, via, vm } from './keys.ts';
+import { duration, flag, forMs, host, key, optional, via, vm } from './keys.ts';
 
 const snapshot = key(vmName);
+const expires = optional(duration(expiryLimits.minMs));
 
 export const copySteps = {
   createSnapshot: step({
-    keys: { vm, snapshot, via },
-    text: ({ vm, snapshot, via }) => `a user takes snapshot ${snapshot} of ${vm}${at(via)}`,
-    request: ({ vm, snapshot }, { snapshots }) =>
-      snapshots.create(vm, { name: snapshot }, null).then(() => 'the snapshot has begun'),
+    keys: { vm, snapshot, expires, via },
+    text: ({ vm, snapshot, expires, via }) =>
+      `a user takes snapshot ${snapshot} of ${vm}${expires ? ` for ${timeText(expires)}` : ''}${at(via)}`,
+    request: ({ vm, snapshot, expires }, { snapshots }) =>
+      snapshots
+        .create(vm, { name: snapshot, ...(expires && { expiresInMs: expires }) }, null)
+        .then(() => 'the snapshot has begun'),
+  }),
+  /** Without `expires`, it stays. */
+  setSnapshot: step({
+    keys: { vm, snapshot, expires, via },
+    text: ({ vm, snapshot, expires, via }) =>
+      `a user keeps snapshot ${snapshot} of ${vm} for ${expires ? timeText(expires) : 'good'}${at(via)}`,
+    request: ({ vm, snapshot, expires }, { snapshots }) =>
+      snapshots.setExpiry(vm, snapshot, expires ?? null).then(() => 'the expiry is changed'),
   }),
   /** The later snapshots are removed. */
   revertSnapshot: simulatorStep({

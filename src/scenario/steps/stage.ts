@@ -200,7 +200,12 @@ export interface Requests {
   resizeDisk(vm: string, disk: string, size: { addBytes: number }, user: null): Promise<unknown>;
   prepareRestart(ms: number): Promise<{ vms: readonly { name: string; problem: string | null }[] }>;
   readonly snapshots: {
-    create(vm: string, snapshot: { name: string }, user: null): Promise<unknown>;
+    create(
+      vm: string,
+      snapshot: { name: string; expiresInMs?: number },
+      user: null,
+    ): Promise<unknown>;
+    setExpiry(vm: string, snapshot: string, inMs: number | null): Promise<unknown>;
     remove(vm: string, snapshot: string, user: null, purge?: true): Promise<unknown>;
   };
   readonly migrations: {

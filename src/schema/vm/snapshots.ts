@@ -2,18 +2,25 @@
 
 import { Type } from 'typebox';
 import { vmNameRule } from '../../model/names.ts';
-import { maxDescriptionLength, snapshotStates } from '../../model/vm/snapshot.ts';
+import { expiryObstacles } from '../../model/snapshots/expiry.ts';
+import { expiryLimits, maxDescriptionLength, snapshotStates } from '../../model/vm/snapshot.ts';
 import { removalKeys } from '../bin-item.ts';
 import {
+  between,
+  boolean,
   closed,
   field,
   type Infer,
   integer,
+  integerOrNull,
   marked,
   number,
   optional,
+  orNull,
   queryFlag,
   text,
+  textOrNull,
+  written,
 } from '../common.ts';
 import { recoveryPoint } from './standby-mark.ts';
 
@@ -34,6 +41,13 @@ export const SnapshotSchema = closed({
   state: field(Type.Enum(snapshotStates), 'Only a `ready` snapshot can be used.'),
   createdAtMs: number('Milliseconds since 1970.'),
   description: optional(Type.String(), 'What its creator has noted.'),
+  expiry: optional(
+    closed({
+      afterMs: integer('The time that was asked for.'),
+      serial: integer('It grows with each change of the expiry.'),
+    }),
+    'It removes itself. The lists of snapshots say when.',
+  ),
   guest: field(
     Type.Enum(['off', 'running', 'frozen']),
     'The guest at that instant. `frozen`: its guest agent had frozen the file systems.',
@@ -60,6 +74,48 @@ export const SnapshotSchema = closed({
   hasMemory: optional(Type.Literal(true), "It has the guest's memory."),
 });
 
+export const ListedSnapshotSchema = closed({
+  vm: text('Id of the VM.'),
+  vmName: text('Name of the VM.'),
+  project: textOrNull('Project of the VM.'),
+  ...SnapshotSchema.properties,
+  ageMs: integer('Time since it was taken.'),
+  usedBytes: integerOrNull(
+    'One copy of what was written between it and the next snapshot, and of its saved memory. Null: not measured yet, or out of reach.',
+  ),
+  expiresInMs: integerOrNull('Time until it removes itself. 0: that is due. Null: never.'),
+  keptFor: optional(
+    Type.Enum(expiryObstacles),
+    'It does not expire while an item of the recycle bin builds on it, or while the VM is suspended with its memory.',
+  ),
+  isOld: boolean('The status warns of it.'),
+});
+export type ListedSnapshot = Infer<typeof ListedSnapshotSchema>;
+
+const ExpiryMs = between(expiryLimits.minMs, expiryLimits.maxMs, 'a number of milliseconds');
+
+export const SnapshotChangeSchema = closed({
+  expiresInMs: field(orNull(ExpiryMs), 'Remove it after this time from now. Null: never.'),
+});
+
+export const SnapshotChangedSchema = closed({
+  snapshot: text('Name of the snapshot.'),
+  expiresInMs: ListedSnapshotSchema.properties.expiresInMs,
+});
+
+export const SnapshotWarningSchema = closed({
+  afterMs: field(
+    between(0, expiryLimits.maxMs, 'a number of milliseconds'),
+    'The age from which the status warns of a snapshot that has no expiry. 0: never.',
+  ),
+});
+export type SnapshotWarning = Infer<typeof SnapshotWarningSchema>;
+
+export const SnapshotWarningChangeSchema = closed({
+  ...SnapshotWarningSchema.properties,
+  ...written,
+});
+
 export const SnapshotParamsSchema = closed({
   vm: marked('vm', text('Name or id of the VM.')),
   snapshot: text('Name of the snapshot.'),
@@ -72,6 +128,7 @@ export const SnapshotRequestSchema = closed({
     Type.Boolean(),
     "Save the running guest's memory too. After a revert it continues from there.",
   ),
+  expiresInMs: optional(ExpiryMs, 'Remove the snapshot after this time.', 'never'),
 });
 
 export const RevertRequestSchema = closed({

@@ -30,6 +30,7 @@ import { Quotas } from './quotas.ts';
 import { RecycleBin } from './recycle-bin.ts';
 import { isUnused, Removals } from './removals.ts';
 import { Services } from './services.ts';
+import { SnapshotExpiries } from './snapshot-expiries.ts';
 import { Disks } from './storage/disks.ts';
 import { Images } from './storage/images.ts';
 import { LastCopies } from './storage/last-copies.ts';
@@ -71,6 +72,7 @@ export class Invariants implements Observer {
   readonly #removals: Removals;
   readonly #bin: RecycleBin;
   #undo: Undo | null = null;
+  #expiries: SnapshotExpiries | null = null;
   readonly #lastAcknowledgedMs = new WeakMap<DiskWriter, number>();
   readonly #removedVms = new Set<VmId>();
 
@@ -107,9 +109,10 @@ export class Invariants implements Observer {
     world.observe(new LastCopies(this.#watch, this.spoiled));
   }
 
-  /** Adds `undo-kept`, which needs a world in which each request is a step. */
+  /** Adds `undo-kept` and the check of snapshots' expiries, which need a world in which each request is a step. */
   watchUndo(): void {
     this.#undo = new Undo(this.#watch);
+    this.#expiries = new SnapshotExpiries(this.#watch);
   }
 
   /** Adds the two invariants of keepers, unless lost packets can delay anything. */
@@ -197,6 +200,7 @@ export class Invariants implements Observer {
     this.#bystanders.stepApplied(step);
     this.#quotas.stepApplied(step);
     this.#undo?.stepApplied(step);
+    this.#expiries?.stepApplied(step);
     if (step !== null && !keepsHostsInTouch(step)) this.services.countAnew();
     if (step?.kind === 'removeDisk') this.#removals.askedForDisk(step.vm, step.disk);
     if (step?.kind === 'replaceLive' || step?.kind === 'cancelRestore')
@@ -281,6 +285,7 @@ export class Invariants implements Observer {
       if (former !== null) {
         this.#bin.committed(former, record);
         this.#undo?.committed(former, record);
+        this.#expiries?.committed(former, record);
         this.#removals.committed(former, record, (disk) => this.#usersOf(record.vm, disk));
       }
     } else if (record.kind === 'disk') {

@@ -44,7 +44,7 @@ export const invariantNames = [
   'commit-has-majority',
   /** Acknowledged protection stays until the user ends it. */
   'protection-kept',
-  /** A VM, or a disk of it, is removed only when its user wants that. */
+  /** A VM, or a disk of it, is removed only when its user wants that, and no snapshot expires early. */
   'removed-by-user',
   /** Nothing in the recycle bin runs, or is locked for anything but its repair. */
   'bin-never-runs',

@@ -374,6 +374,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'protect',
     'resizeDisk',
     'createSnapshot',
+    'setSnapshot',
     'revertSnapshot',
     'removeSnapshot',
     'backup',

@@ -217,6 +217,12 @@ export interface ReplicaSpace {
   readonly sizeBytes: number;
   /** It grows only by what the disk's user writes, and not by an import, a repair, a move or a merge. */
   readonly isWritten: boolean;
+  /** Its place in the layout of its object. Null: it does not have all the data of a stripe. */
+  readonly inSyncAs: {
+    readonly disk: string;
+    readonly stripe: number;
+    readonly stripes: number;
+  } | null;
 }
 
 /** The file system of a device, whatever capacity is configured. */

@@ -1,6 +1,7 @@
 // Purges the items of the recycle bin whose time is over. An item ages by
 // monotonic clocks alone, and its record keeps the sum, so no step of a wall clock shortens its time.
 
+import { agingStepMs } from '../../model/primitives/aging.ts';
 import { type NamespaceRecord } from '../../model/record.ts';
 import {
   diskItemsOf,
@@ -18,8 +19,6 @@ import { firstReachableVoter } from '../repair/idle-vms.ts';
 import { type BinItems, type Item } from './items.ts';
 
 const intervalMs = 10_000;
-/** The age is written this often. A restart of all daemons extends an item's time by less than this. */
-const agingStepMs = 3_600_000;
 
 interface ExpiryOptions
   extends Pick<ObjectParts, 'self' | 'jobs' | 'records' | 'remover' | 'members' | 'isReachable'> {

@@ -1,6 +1,7 @@
 // The index of the recycle bin's items, and how long this host has seen each of them wait.
 
 import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
+import { type Sighting, sighted, uncountedMs } from '../../model/primitives/aging.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import type { BinMark, NamespaceRecord } from '../../model/record.ts';
 import { diskItemsOf } from '../../model/storage/disk-items.ts';
@@ -15,8 +16,7 @@ export interface Item {
   /** The epoch of a VM's mark, or the id of a disk item. */
   readonly key: Epoch | string;
   readonly mark: Omit<BinMark, 'epoch'>;
-  /** When this host first saw the mark's present age. That is never earlier than the commit of that age. */
-  readonly seenAtMs: number;
+  readonly sighting: Sighting;
 }
 
 export class BinItems {
@@ -60,8 +60,8 @@ export class BinItems {
   }
 
   /** The time that has surely passed beyond the mark's age. */
-  uncountedMs({ seenAtMs }: Item): number {
-    return Math.floor(this.#clock.now() - seenAtMs);
+  uncountedMs({ sighting }: Item): number {
+    return uncountedMs(sighting, this.#clock.now());
   }
 
   leftMs(item: Item): number {
@@ -75,9 +75,8 @@ export class BinItems {
 
   #note(vm: VmId, record: NamespaceRecord | null): void {
     const items = (record === null ? [] : marksOf(record)).map((one): Item => {
-      const before = this.find(vm, one.key);
-      const isSame = before?.mark.agedMs === one.mark.agedMs;
-      return { ...one, seenAtMs: isSame ? before.seenAtMs : this.#clock.now() };
+      const before = this.find(vm, one.key)?.sighting;
+      return { ...one, sighting: sighted(before, one.mark.agedMs, this.#clock.now()) };
     });
     if (items.length > 0) this.#entries.set(vm, items);
     else if (!this.#entries.delete(vm)) return;
@@ -85,7 +84,7 @@ export class BinItems {
   }
 }
 
-function marksOf(record: NamespaceRecord): Omit<Item, 'seenAtMs'>[] {
+function marksOf(record: NamespaceRecord): Omit<Item, 'sighting'>[] {
   if (record.binned) return [{ record, key: record.binned.epoch, mark: record.binned }];
   if (record.lifecycle !== 'ready') return [];
   return diskItemsOf(record).map(({ mark }) => ({ record, key: mark.id, mark }));

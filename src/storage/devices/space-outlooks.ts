@@ -1,10 +1,10 @@
 // Measures what takes the space of this host's devices, and adds the forecasts that are made of it to the heartbeats.
 
 import { layoutComponents } from '../../model/disk-copies.ts';
-import { componentId, type StoreId, type VmId } from '../../model/ids.ts';
+import { type ComponentId, componentId, type StoreId, type VmId } from '../../model/ids.ts';
 import type { SpaceOutlook } from '../../model/monitoring/device-space.ts';
 import { sum } from '../../model/primitives/totals.ts';
-import { type NamespaceRecord } from '../../model/record.ts';
+import { type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
 import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
 import { diskName, specOf } from '../../model/vm/vm.ts';
 import type { MeasuredSpace, ReplicaSpace } from '../api/inventory.ts';
@@ -41,14 +41,16 @@ export class SpaceOutlooks {
       const placed = record && layoutComponents(record).find(({ id }) => id === component);
       if (!record || !owner || !placed) return [];
       const { vm, lock } = owner;
+      const disk = diskName(owner, record.id);
       const isWritten =
         record.inSync.includes(component) &&
-        written
-          .getOrInsertComputed(vm, () => writtenObjects(owner))
-          .includes(diskName(owner, record.id));
+        written.getOrInsertComputed(vm, () => writtenObjects(owner)).includes(disk);
       const isRunning = lock.holder !== null && lock.use === undefined;
       const { sizeBytes } = placed;
-      return [{ component, vm, name: owner.name, bytes, sizeBytes, isWritten, isRunning }];
+      // A spare may have the name of the disk that has replaced it.
+      const inSyncAs = owner.disks.includes(record.id) ? placeOf(record, component, disk) : null;
+      const { name: vmName } = owner;
+      return [{ component, vm, name: vmName, bytes, sizeBytes, isWritten, isRunning, inSyncAs }];
     });
     return { ...space, replicaBytes: sum([...files.values()]), replicas, mountPoint };
   }
@@ -79,6 +81,15 @@ export class SpaceOutlooks {
     const retired = retiredBytes !== undefined && { retiredBytes };
     return { ...report, ...this.#outlooks.get(report.id), ...retired };
   }
+}
+
+function placeOf(record: DiskRecord, id: ComponentId, disk: string): ReplicaSpace['inSyncAs'] {
+  if (!record.inSync.includes(id)) return null;
+  for (const { stripes } of record.blueprint.mirrors) {
+    const stripe = stripes.findIndex((one) => one.id === id);
+    if (stripe >= 0) return { disk, stripe, stripes: stripes.length };
+  }
+  return null;
 }
 
 /** The names of the objects that a guest, or a client of `disk serve`, may write now: the top layer of each disk. */

@@ -6,10 +6,11 @@ import { restoreProgressKey } from '../../model/backup/live-restore.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
+import { type JsonValue, sameJson } from '../../model/json.ts';
 import { ownerText } from '../../model/names.ts';
 import { needsOf } from '../../model/needs.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { agesFor, type ExpiryAges, expiryAgesKey } from '../../model/snapshots/expiry.ts';
 import {
   assertNotSuspended,
   isSuspendedByUser,
@@ -133,7 +134,8 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
     { ...withRestoreState(noted, before, spec), name: spec.name, files },
     spec,
   );
-  return bootable(record, withProtection(withStandbyKey(next, spec), before, spec));
+  const marked = withExpiryAges(withStandbyKey(next, spec), spec);
+  return bootable(record, withProtection(marked, before, spec));
 }
 
 /** A suspended guest resumes with the present filters and firewalls, or with the last ones of a card that is removed. */
@@ -158,6 +160,14 @@ function withSnapshotWork(record: NamespaceRecord, { snapshots = [] }: VmSpec): 
   const isPending = snapshots.some(hasWork);
   if (isPending === (record.metadata[runnerService]?.[snapshotWorkKey] === true)) return record;
   return withValue(record, runnerService, snapshotWorkKey, isPending);
+}
+
+function withExpiryAges(record: NamespaceRecord, spec: VmSpec): NamespaceRecord {
+  const { [expiryAgesKey]: before = {}, ...entries } = record.metadata[runnerService] ?? {};
+  const ages = agesFor(spec, before as ExpiryAges);
+  if (sameJson(before, ages)) return record;
+  if (Object.keys(ages).length > 0) return withValue(record, runnerService, expiryAgesKey, ages);
+  return { ...record, metadata: { ...record.metadata, [runnerService]: entries } };
 }
 
 /** A live restore begins with all its disks as gaps. With its end, the disks that it has replaced go to the recycle

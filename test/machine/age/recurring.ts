@@ -148,6 +148,8 @@ function vmSite(): Site {
           );
           await site.wait(served.close());
           await removeSnapshot('web', name);
+          await snapshot('web', `brief-${round}`, { expiresInMs: 1000 });
+          await cluster.until(() => site.manager.vm('web').spec.snapshots === undefined, 60_000);
         },
       },
       {

@@ -116,7 +116,7 @@ it('takes, lists, reverts to and removes snapshots, and fills in a name that is 
   expect((await cli('snapshot list app')).out).toMatch(
     /^snap1 .*\nnew .* ready +running +tested$/m,
   );
-  expect((await cli('disk list app')).out).toMatch(
+  expect((await cli('disk list app --layers')).out).toMatch(
     /^app\/disk0-s\d .* writes after snapshot snap1$/m,
   );
   await cli('vm stop app');

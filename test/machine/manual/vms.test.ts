@@ -142,8 +142,10 @@ it('operating/guest-agent.md', async () => {
 });
 
 it('operating/snapshots.md', async () => {
-  const { prepare, rest } = await manual('operating/snapshots.md');
+  const { prepare, next, rest, cluster } = await manual('operating/snapshots.md');
   await prepare('vm create db --memory 64M --disk 64M');
   await prepare('vm start db --on h1');
+  await next('snapshot create');
+  await cluster.run(20_000);
   await rest();
 });

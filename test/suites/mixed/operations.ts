@@ -157,6 +157,15 @@ const table = {
       return (after) => !lists(after, snapshot);
     },
   },
+  expireSnapshot: {
+    weight: 1,
+    isPossible: hasSnapshot,
+    async run({ client, snapshot }) {
+      // A short time would remove the snapshot under the later steps.
+      const body = { expiresInMs: 86_400_000 };
+      await client.call('PATCH /v1/vms/:vm/snapshots/:snapshot', { vm: vmName, snapshot, body });
+    },
+  },
   exportSnapshot: {
     weight: 2,
     isPossible: hasSnapshot,

@@ -29,6 +29,11 @@ const refusals: readonly Refusal[] = [
     error: /^already-running/,
   },
   { beside: ['removeSnapshot', 'revert'], error: /has no snapshot|is being removed/ },
+  {
+    of: ['expireSnapshot'],
+    beside: ['removeSnapshot', 'revert', 'replace', 'liveReplace', 'cancelledReplace'],
+    error: /is not ready|has no snapshot/,
+  },
   { beside: ['removeDisk', 'revert'], error: /has no disk/ },
   { of: ['copyFromBin'], beside: ['fill'], error: /^(unknown-item|inaccessible)/ },
   {

@@ -4,6 +4,7 @@ import {
   Activity,
   Archive,
   BrickWall,
+  Camera,
   DatabaseBackup,
   Disc3,
   FolderKanban,
@@ -37,6 +38,9 @@ const failovers = lazy(
 export const pages: Readonly<Record<string, ComponentType>> = {
   '/vms': lazy(async () => (await import('../pages/vms/vm-list-page.tsx')).VmListPage),
   '/vms/:vm/:tab?': lazy(async () => (await import('../pages/vms/vm-page.tsx')).VmPage),
+  '/snapshots': lazy(
+    async () => (await import('../pages/vms/snapshots/snapshots-page.tsx')).SnapshotsPage,
+  ),
   '/recycle-bin': lazy(async () => (await import('../pages/bin/bin-page.tsx')).BinPage),
   '/images': lazy(async () => (await import('../pages/images/images-page.tsx')).ImagesPage),
   '/import': lazy(async () => (await import('../pages/import/import-page.tsx')).ImportPage),
@@ -111,6 +115,7 @@ const navigation: readonly MenuGroup[] = [
     title: 'Recovery',
     entries: [
       { label: 'Backups', href: '/backups', icon: Archive },
+      { label: 'Snapshots', href: '/snapshots', icon: Camera },
       { label: 'Recycle bin', href: '/recycle-bin', icon: Trash2 },
       { label: 'Standby', href: '/standby', icon: DatabaseBackup },
       { label: 'Rehearsal', href: '/rehearsal', icon: ShieldCheck },
@@ -136,7 +141,7 @@ const navigation: readonly MenuGroup[] = [
 ];
 
 const memberPages =
-  /^\/(vms|images|import|shares|private-networks|firewall|pools|backups|recycle-bin|failovers|availability|events|tasks|projects|users)(\/|$)/;
+  /^\/(vms|images|import|shares|private-networks|firewall|pools|backups|snapshots|recycle-bin|failovers|availability|events|tasks|projects|users)(\/|$)/;
 
 /** The other pages need a role for the cluster. */
 export const isOpenPage = (path: string): boolean => !isMember() || memberPages.test(path);

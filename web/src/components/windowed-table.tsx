@@ -1,17 +1,25 @@
 // A table that renders only the rows in view, so that 10,000 cost no more than 30. All rows have one height.
 
+import './windowed-table.css';
 import { useMemo, useState } from 'preact/hooks';
 import { Cells, HeaderCells, keyOfRow, type Sort, sortRows, type TableProps } from './table.tsx';
 
 const rowPixels = 42;
 const spareRows = 8;
 
-export function WindowedTable<Row>(props: Omit<TableProps<Row>, 'empty'>) {
-  const { columns, rows } = props;
-  const [sort, setSort] = useState<Sort>({
-    header: columns.find(({ sortBy }) => sortBy)?.header ?? '',
-    isDescending: false,
-  });
+interface WindowedTableProps<Row> extends Omit<TableProps<Row>, 'empty'> {
+  /** By default, by the first column that can be sorted. */
+  readonly firstSort?: Sort;
+}
+
+export function WindowedTable<Row>(props: WindowedTableProps<Row>) {
+  const { columns, rows, firstSort } = props;
+  const [sort, setSort] = useState<Sort>(
+    firstSort ?? {
+      header: columns.find(({ sortBy }) => sortBy)?.header ?? '',
+      isDescending: false,
+    },
+  );
   const [topRow, setTopRow] = useState(0);
   const sorted = useMemo(() => sortRows(rows, columns, sort), [rows, columns, sort]);
   const count = Math.ceil(screen.height / rowPixels) + 2 * spareRows;

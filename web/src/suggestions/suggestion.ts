@@ -168,6 +168,7 @@ const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
     'GET /v1/vms/:vm/snapshots',
     'DELETE /v1/vms/:vm/snapshots/:snapshot',
   ],
+  '/snapshots': ['Snapshots', 'GET /v1/snapshots'],
   '/vms/:vm/backups': ['the backups of :vm', 'GET /v1/backup-schedules'],
   '/backups': [
     'Backups',

@@ -3,12 +3,16 @@
 import { Type } from 'typebox';
 import { CloneRequestSchema, CloneResultSchema } from '../../../schema/vm/clone.ts';
 import {
+  ListedSnapshotSchema,
   RemoveSnapshotQuerySchema,
   RevertRequestSchema,
+  SnapshotChangedSchema,
+  SnapshotChangeSchema,
   SnapshotParamsSchema,
   SnapshotRequestSchema,
   SnapshotResultSchema,
-  SnapshotSchema,
+  SnapshotWarningChangeSchema,
+  SnapshotWarningSchema,
 } from '../../../schema/vm/snapshots.ts';
 import type { RouteTable } from '../route.ts';
 
@@ -24,11 +28,18 @@ export const snapshotRoutes = {
     taskResult: CloneResultSchema,
     auditAs: 'clone a VM',
   },
+  'GET /v1/snapshots': {
+    role: 'viewer',
+    members: 'filtered',
+    summary: 'List the snapshots of all VMs, the oldest first.',
+    operationId: 'listAllSnapshots',
+    reply: [ListedSnapshotSchema],
+  },
   'GET /v1/vms/:vm/snapshots': {
     role: 'viewer',
     members: 'checked',
     summary: "List a VM's snapshots, the oldest first.",
-    reply: Type.Array(SnapshotSchema),
+    reply: Type.Array(ListedSnapshotSchema),
   },
   'POST /v1/vms/:vm/snapshots': {
     role: 'operator',
@@ -38,6 +49,16 @@ export const snapshotRoutes = {
     body: SnapshotRequestSchema,
     taskResult: SnapshotResultSchema,
     auditAs: 'take a snapshot of a VM',
+  },
+  'PATCH /v1/vms/:vm/snapshots/:snapshot': {
+    role: 'operator',
+    members: 'checked',
+    summary: 'Set or clear the expiry of a snapshot.',
+    params: SnapshotParamsSchema,
+    body: SnapshotChangeSchema,
+    reply: SnapshotChangedSchema,
+    needs: 'snapshotExpiry',
+    auditAs: 'change the expiry of a snapshot',
   },
   'POST /v1/vms/:vm/snapshots/:snapshot/revert': {
     role: 'operator',
@@ -58,5 +79,21 @@ export const snapshotRoutes = {
     params: SnapshotParamsSchema,
     query: RemoveSnapshotQuerySchema,
     taskResult: SnapshotResultSchema,
+  },
+  'GET /v1/cluster/snapshot-warning': {
+    role: 'viewer',
+    members: 'open',
+    summary: 'Get the age from which the status warns of a snapshot.',
+    operationId: 'getSnapshotWarning',
+    reply: SnapshotWarningSchema,
+    settingKeys: ['afterMs'],
+  },
+  'PUT /v1/cluster/snapshot-warning': {
+    role: 'admin',
+    summary: 'Set the age from which the status warns of a snapshot.',
+    operationId: 'setSnapshotWarning',
+    body: SnapshotWarningSchema,
+    reply: SnapshotWarningChangeSchema,
+    settingKeys: ['afterMs'],
   },
 } satisfies RouteTable;

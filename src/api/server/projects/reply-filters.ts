@@ -60,6 +60,7 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/shares': (all, scope) => all.filter(({ project }) => scope.has(project)),
   'GET /v1/recycle-bin': (all, scope) => all.filter(({ project }) => scope.has(project)),
   'GET /v1/vms/:vm/why': ownExplanation,
+  'GET /v1/snapshots': ofOwnVmsInSlices,
   'GET /v1/objects': ofOwnVmsInSlices,
   'GET /v1/migrations': (all, scope) =>
     ofOwnVms(all, scope).map((one) => (one.error ? scope.readable(one, { error: withheld }) : one)),
@@ -250,6 +251,7 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
       ...((await inSlices(turns, ofVms)) ?? []),
       ...backupWarnings(schedules),
       ...jobWarnings(jobs, true),
+      ...scope.manager.snapshotWarnings(vms),
     ],
   };
   const hosts = own.hosts.map((host) => {

@@ -5,6 +5,7 @@ import type { Manager } from '../../../manager/api.ts';
 import { assertSnapshotGrantsNothing } from '../../../manager/vms/projects/privileges.ts';
 import type { snapshotRoutes } from '../../routes/vm/snapshots.ts';
 import { callerOf } from '../access/callers.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
 
 export function snapshotHandlers(manager: Manager): Handlers<typeof snapshotRoutes> {
@@ -26,6 +27,12 @@ export function snapshotHandlers(manager: Manager): Handlers<typeof snapshotRout
       await assertMayUse(request, { ...params, snapshot: body.snapshot }, true);
       return manager.cloneVm(params.vm, body, user);
     },
+    'GET /v1/cluster/snapshot-warning': () => manager.snapshots.warning(),
+    'PUT /v1/cluster/snapshot-warning': (request) =>
+      manager.snapshots.setWarning(request.body.afterMs, conditionOf(request)),
+    'GET /v1/snapshots': () => manager.snapshots.listAll(),
+    'PATCH /v1/vms/:vm/snapshots/:snapshot': ({ params, body }) =>
+      manager.snapshots.setExpiry(params.vm, params.snapshot, body.expiresInMs),
     'GET /v1/vms/:vm/snapshots': ({ params }) => manager.snapshots.list(params.vm),
     'POST /v1/vms/:vm/snapshots': ({ params, body, user }) =>
       manager.snapshots.create(params.vm, body, user),

@@ -1,4 +1,4 @@
-// `snapshot list`, and the tasks of `snapshot create|revert|remove`.
+// `snapshot list|set|warn-after`, and the tasks of `snapshot create|revert|remove`.
 
 import { holds, isSuited, lessMemory, type Target } from '../../../ha/placement/placement.ts';
 import { aboutVm, HoldfastError, reworded } from '../../../model/errors.ts';
@@ -7,16 +7,21 @@ import { footprintOf, footprintText, freed } from '../../../model/ha/footprint.t
 import { vmNameRule } from '../../../model/names.ts';
 import { added, lackText, requiredDevices } from '../../../model/passthrough/counts.ts';
 import { immobilityError } from '../../../model/passthrough/immobility.ts';
+import type { Precondition } from '../../../model/settings/editor.ts';
+import { snapshotWarningMs } from '../../../model/settings/settings.ts';
 import { snapshotNamed, withHardwareOf } from '../../../model/snapshots/chain.ts';
 import {
   assertMayRevert,
   assertMaySnapshot,
   type SnapshotRequest,
 } from '../../../model/snapshots/edits.ts';
+import { withExpiry } from '../../../model/snapshots/expiry.ts';
 import { assertWholeSnapshot } from '../../../model/standby/recovery-points.ts';
 import { maxDescriptionLength } from '../../../model/vm/snapshot.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
+import { flatMapOf, inSlices } from '../../../ports/slices.ts';
 import type { Removal } from '../../../schema/vm/recycle-bin.ts';
+import type { ListedSnapshot, SnapshotWarning } from '../../../schema/vm/snapshots.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { assertPoolsHaveDevices, poolLackOf } from '../../cluster/pools/supply.ts';
 import { lostGroupNotes } from '../../network/firewall/group-copies.ts';
@@ -26,6 +31,7 @@ import { IdentityInUse, identityOf } from '../../services/identity/identity.ts';
 import { type Keeping, keepingFor, outcomeOf } from '../../services/vm/keeping.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { assertSomeHostIsLargeEnough } from '../../vms/definition/parts/hardware.ts';
+import { listedSnapshots } from './listing.ts';
 
 type SnapshotTask<Change> = TaskDefinition<
   { readonly change: Change },
@@ -38,20 +44,21 @@ const common = {
 } as const;
 
 export function createSnapshots(context: ManagerContext) {
-  const { dispatcher, storage, views } = context;
+  const { dispatcher, upgrade } = context;
   const { routed } = context.forwarding;
   const create = dispatcher.define(createTask(context));
   const revert = dispatcher.define(revertTask(context));
   const remove = dispatcher.define(removeTask(context));
+  const begin = routed('createSnapshot', (vm, request: SnapshotRequest, user: string | null) =>
+    create.request(vm, user, () => ({ change: { create: request } })),
+  );
   return {
-    /** The oldest first. */
-    list: routed('listSnapshots', async (nameOrId) => {
-      await storage.caughtUp();
-      return views.find(nameOrId).spec.snapshots ?? [];
-    }),
-    create: routed('createSnapshot', (vm, request: SnapshotRequest, user: string | null) =>
-      create.request(vm, user, () => ({ change: { create: request } })),
-    ),
+    ...housekeeping(context),
+    async create(vm: string, request: SnapshotRequest, user: string | null) {
+      // A proxy of release 0.8.0 would take the snapshot without its expiry.
+      if (request.expiresInMs !== undefined) upgrade.require('snapshotExpiry');
+      return begin(vm, request, user);
+    },
     revert: routed(
       'revertSnapshot',
       (vm, name: string, removeLater: boolean, user: string | null, purge?: boolean) =>
@@ -65,6 +72,45 @@ export function createSnapshots(context: ManagerContext) {
     remove: routed('removeSnapshot', (vm, name: string, user: string | null, purge?: boolean) =>
       remove.request(vm, user, () => ({ change: { remove: name, ...(purge && { purge }) } })),
     ),
+  };
+}
+
+function housekeeping(context: ManagerContext) {
+  const { storage, views, settings, upgrade, usedSpace, clock } = context;
+  const { routed } = context.forwarding;
+  async function list(nameOrId: string): Promise<ListedSnapshot[]> {
+    await storage.caughtUp();
+    const { vm } = views.find(nameOrId);
+    const measured = await usedSpace.measured(vm);
+    return listedSnapshots(context, views.find(vm), measured);
+  }
+  const warning = (): SnapshotWarning => ({ afterMs: snapshotWarningMs(settings) });
+  return {
+    /** The oldest first. */
+    list: routed('listSnapshots', list),
+    async listAll(): Promise<ListedSnapshot[]> {
+      await storage.caughtUp();
+      const measured = await usedSpace.measured();
+      const each = flatMapOf(storage.vmIds(), (vm) => {
+        const view = storage.vm(vm);
+        return view === null ? [] : listedSnapshots(context, view, measured);
+      });
+      return (await inSlices(clock, each)).sort((a, b) => a.createdAtMs - b.createdAtMs);
+    },
+    /** With null it never expires. It takes no lock, so it also works during a backup or a migration. */
+    setExpiry: routed('setSnapshotExpiry', async (nameOrId, name: string, inMs: number | null) => {
+      upgrade.require('snapshotExpiry');
+      await storage.caughtUp();
+      const { vm } = views.find(nameOrId);
+      await storage.changeSpec(vm, (spec) => withExpiry(spec, name, inMs));
+      return { snapshot: name, expiresInMs: inMs };
+    }),
+    warning,
+    async setWarning(afterMs: number, condition?: Precondition) {
+      upgrade.require('snapshotWarning');
+      const written = await settings.change('snapshotWarning', () => ({ afterMs }), '', condition);
+      return { ...warning(), ...written };
+    },
   };
 }
 

@@ -55,6 +55,7 @@ import { processorWarnings } from './processors.ts';
 import { qemuWarnings } from './qemu.ts';
 import { settingWarnings } from './settings.ts';
 import { sharedDiskWarnings } from './shared-disks.ts';
+import { snapshotWarnings } from './snapshots.ts';
 import { standbyWarnings, supersededWarnings } from './standbys.ts';
 import { storageWarnings } from './storages.ts';
 import { unreadableWarnings } from './unreadable.ts';
@@ -171,6 +172,7 @@ function sourcesOf(
           .map((view) => standbyInfo(context, view)),
         only ? [] : followedTags(context),
       ),
+    snapshot: ({ vms }) => snapshotWarnings(context, vms),
     size: ({ vms }) =>
       sizeWarnings(context.members().filter((host) => !context.isWitness(host)).length, vms),
   };

@@ -7,7 +7,7 @@ import type { LoadCounters } from '../../../ports/hypervisor/load.ts';
 import type { Job } from '../../../ports/jobs.ts';
 import type { RunningVm } from '../../../runner/api.ts';
 import type { LoadSample } from '../../../schema/monitoring/stats.ts';
-import type { HostContext } from '../../context/host.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import { LoadArchive } from './archive.ts';
 import { type Row, rowsAfter } from './series.ts';
 import { createSpaceMeter, type SpaceMeter } from './space-meter.ts';
@@ -27,14 +27,14 @@ interface Source {
 }
 
 export class LoadSampler {
-  readonly #context: HostContext;
+  readonly #context: ManagerContext;
   readonly #archive: LoadArchive;
   #sources = new Map<string, Source>();
   #meters = new Map<StoreId, SpaceMeter>();
   #ticks = 0;
   #hasWarned = false;
 
-  constructor(context: HostContext) {
+  constructor(context: ManagerContext) {
     const { clock, load } = context;
     this.#context = context;
     this.#archive = new LoadArchive(load?.files);
@@ -90,7 +90,7 @@ export class LoadSampler {
   }
 
   #sampleDevices(job: Job): void {
-    const { self, storage } = this.#context;
+    const { self, storage, usedSpace } = this.#context;
     const before = this.#meters;
     this.#meters = new Map();
     for (const device of storage.hosts().find(({ host }) => host === self)?.devices ?? []) {
@@ -100,6 +100,7 @@ export class LoadSampler {
       this.#meters.set(store, meter);
       void job.contain(device.name, () => meter.sample(device));
     }
+    for (const store of before.keys()) if (!this.#meters.has(store)) usedSpace.note(store, null);
   }
 
   async #sample(id: string, source: Source, read: () => Promise<LoadCounters>): Promise<void> {

@@ -14,7 +14,7 @@ import { loadRanges } from '../../../model/monitoring/load-ranges.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import { inSlices } from '../../../ports/slices.ts';
 import type { DeviceView, MeasuredSpace, ReplicaSpace } from '../../../storage/api/storage.ts';
-import type { HostContext } from '../../context/host.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import type { LoadArchive } from './archive.ts';
 import { type Estimate, estimateSpace } from './space-forecast.ts';
 import { createReliefCheck } from './space-relief.ts';
@@ -27,7 +27,7 @@ const maxReadingMs = 6 * loadRanges.hour.intervalMs;
 
 export type SpaceMeter = ReturnType<typeof createSpaceMeter>;
 
-export function createSpaceMeter(context: HostContext, archive: LoadArchive, store: StoreId) {
+export function createSpaceMeter(context: ManagerContext, archive: LoadArchive, store: StoreId) {
   const { clock, self, storage } = context;
   /** By VM: growth that is in no row yet. */
   const unrecorded = new Map<string, number>();
@@ -116,6 +116,7 @@ export function createSpaceMeter(context: HostContext, archive: LoadArchive, sto
       const space = await storage.measureSpace(store).catch(() => null); // the store reports a device that fails
       readingSinceMs = null;
       if (space !== null) record(space);
+      context.usedSpace.note(store, space?.replicas ?? null);
       storage.setOutlook(store, space === null ? {} : outlookOf(device, space, isMisused));
     },
   };

@@ -11,8 +11,8 @@ import type {
   LoadSample,
   VmStatsReply,
 } from '../../../schema/monitoring/stats.ts';
-import type { VmContext } from '../../services/vm/context.ts';
 import { hostOf } from '../../services/vm/views.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import { LoadSampler, machineSeries } from './sampler.ts';
 
 const responseTimeoutMs = 3000;
@@ -31,7 +31,7 @@ interface StatsMessages {
   'stats.latest': Message<null, ClusterLoadReply>;
 }
 
-export function createLoadStats(context: VmContext) {
+export function createLoadStats(context: ManagerContext) {
   const { self, runner, views, members, isWitness } = context;
   const sampler = new LoadSampler(context);
   const peer = typedPeer<StatsMessages>(context.peer);

@@ -6,6 +6,7 @@ import { givingWay } from '../../../model/storage/recycle-bin.ts';
 import { type RbdDisk } from '../../../model/vm/rbd-disk.ts';
 import type { PoolUsage } from '../../../ports/disk-provider.ts';
 import type { Job } from '../../../ports/jobs.ts';
+import { firstHostFor } from '../../services/space/storage-duty.ts';
 import {
   allBinned,
   type Binned,
@@ -28,15 +29,6 @@ export function relievePools(context: ManagerContext): void {
   const bytesOn = (name: string, one: Binned): number =>
     sum(imagesIn(one).map((it) => (it.storage === name && isFreed(one, it) ? it.sizeBytes : 0)));
 
-  function isInCharge(name: string): boolean {
-    const able = hosts().find(({ state, capabilities }) => {
-      const problem = capabilities?.storages?.[name]?.problem;
-      const isUp = state !== 'hostDown' && state !== 'unknown';
-      return isUp && (problem === null || problem?.kind === 'full');
-    });
-    return able?.name === self;
-  }
-
   async function relieve(name: string, job: Job): Promise<void> {
     const items = allBinned(storage)
       .filter((one) =>
@@ -52,7 +44,7 @@ export function relievePools(context: ManagerContext): void {
         weight: bytesOn(name, one),
       }))
       .filter(({ weight }) => weight > 0);
-    if (items.length === 0 || !isInCharge(name)) return;
+    if (items.length === 0 || firstHostFor(name, hosts()) !== self) return;
     const isFull = runner.cephPools.problemOf({ [name]: [''] })?.problem.kind === 'full';
     if (!isFull && clock.now() < (pausedUntilMs.get(name) ?? 0)) return;
     const usage = await runner.cephPools.provider(name).usage();

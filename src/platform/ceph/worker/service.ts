@@ -23,6 +23,7 @@ import { type Handle } from './library.ts';
 import { removeImage, stampOf } from './object-map.ts';
 import { silentParentOwner } from './parents.ts';
 import { removeSnapshot, snapshotNames } from './snapshots.ts';
+import { spaceOf } from './space.ts';
 import { usageOf } from './usage.ts';
 
 export class Service {
@@ -68,6 +69,7 @@ export class Service {
       clone: (parent, snapshot, name) =>
         creating((connection) => cloneImage(connection, parent, snapshot, name)),
       stamp: (name) => run(other, ({ connection }) => stampOf(connection, name)),
+      space: (name) => run(other, ({ connection }) => spaceOf(connection, name)),
       silentOwner: (name) =>
         run(failover, ({ connection }) =>
           withImage(connection, name, 'read', async (image) =>

@@ -76,7 +76,7 @@ async function dataPoolOf(connection: Connection, image: Handle): Promise<Handle
   return await connection.poolById(id);
 }
 
-async function snapshotsOf(image: Handle): Promise<Snapshot[]> {
+export async function snapshotsOf(image: Handle): Promise<Snapshot[]> {
   const { rbd } = libraries();
   const action = 'list the snapshots of an image';
   const listed = await withRoom(action, async (bytes) => {

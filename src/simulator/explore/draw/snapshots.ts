@@ -1,4 +1,4 @@
-// Draws chains of snapshots: they are created, removed and reverted to. Many requests begin shortly before a fault, are hit
+// Draws chains of snapshots: they are created, removed and reverted to, and some expire. Many requests begin shortly before a fault, are hit
 // by a fault point at one of their steps, or race with another operation on their VM.
 
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
@@ -16,7 +16,27 @@ export function withSnapshots(random: SeededRandom, plan: Plan): Plan {
   const own = [...vms]
     .flatMap((vm) => drawChain(random.stream(vm), scenario, vm))
     .filter(({ atMs }) => atMs < scenario.durationMs);
-  return extended(plan, own, drawFaultPointsAtSnapshots(random.stream('fault points'), own));
+  const points = drawFaultPointsAtSnapshots(random.stream('fault points'), own);
+  return extended(plan, withExpiries(random.stream('expiries'), scenario, own), points);
+}
+
+/** Some expiries are changed or cleared, at about the time at which they are over. */
+function withExpiries(random: SeededRandom, scenario: Scenario, steps: Step[]): Step[] {
+  if (!random.chance(0.3)) return steps;
+  const time = (): number => random.pick([1000, 5000, 15_000, 30_000]);
+  return steps.flatMap((step): Step[] => {
+    if (step.kind !== 'createSnapshot' || !random.chance(0.6)) return [step];
+    const { vm, snapshot } = step;
+    const expires = time();
+    const atMs = step.atMs + expires + random.below(10_000);
+    if (atMs >= scenario.durationMs || !random.chance(0.4)) return [{ ...step, expires }];
+    const via = drawVia(random, scenario.cluster.hosts);
+    const change = random.chance(0.5) ? { expires: time() } : {};
+    return [
+      { ...step, expires },
+      { atMs, kind: 'setSnapshot', vm, snapshot, via, ...change },
+    ];
+  });
 }
 
 function drawChain(random: SeededRandom, scenario: Scenario, vm: string): Step[] {

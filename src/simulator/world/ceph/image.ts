@@ -1,6 +1,8 @@
 // A simulated RBD image as the OSDs store it: data, snapshots, metadata, watchers and the owner of the exclusive lock.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
+import { sum } from '../../../model/primitives/totals.ts';
+import type { ImageSpace } from '../../../ports/disk-provider.ts';
 import { Pages, pageBytes } from '../disk/pages.ts';
 import type { Process } from '../process.ts';
 import { SeededRandom } from '../random.ts';
@@ -78,6 +80,22 @@ export class Image {
     const isInGroup = (page: number) => this.groups(page * pageBytes, 1).includes(group);
     this.data.share(snapshot, [...pages].filter(isInGroup));
     this.data.sizeBytes = Math.max(sizeBytes, snapshot.sizeBytes);
+  }
+
+  /** An object counts for a state of the image if it has a page that it does not share with the state before. */
+  space(): ImageSpace | null {
+    if (!this.hasExclusiveLock) return null;
+    const states = [...this.snapshots.values(), this.data];
+    const sizes = states.map((pages, index) => {
+      const before = states[index - 1] ?? (this.parent && this.parentSnapshot);
+      const own = [...pages.indices()].filter((page) => pages.page(page) !== before?.page(page));
+      const objects = new Set(own.map((page) => Math.floor((page * pageBytes) / objectBytes)));
+      return objects.size * objectBytes;
+    });
+    return {
+      totalBytes: sum(sizes),
+      afterSnapshots: [...this.snapshots.keys()].map((name, at) => [name, sizes[at + 1] ?? 0]),
+    };
   }
 
   watchers(nowMs: number): CephClient[] {

@@ -8,6 +8,7 @@ import type {
   FenceRequest,
   ImageDescription,
   ImageProvider,
+  ImageSpace,
   OpenImage,
   OpenImageOptions,
   PoolUsage,
@@ -71,6 +72,10 @@ export class VirtualProvider implements ImageProvider {
         ? `${this.#ceph.idOf(image)}/${image.lockings}`
         : null,
     );
+  }
+
+  space(name: string): Promise<ImageSpace | null> {
+    return this.#onHeader('space', 'read', name, (image) => image.space());
   }
 
   snapshots(name: string): Promise<string[]> {

@@ -175,6 +175,10 @@ export const races: readonly Race[] = [
     ['PUT /v1/cluster/recycle-bin', { keepMs: 0 }],
     ['PUT /v1/cluster/recycle-bin', { keepMs: 60_000 }],
   ),
+  both(
+    ['PUT /v1/cluster/snapshot-warning', { afterMs: 0 }],
+    ['PUT /v1/cluster/snapshot-warning', { afterMs: 60_000 }],
+  ),
   both(['PUT /v1/ha/grace', { graceMs: 0 }], ['PUT /v1/ha/grace', { graceMs: 90_000 }]),
   both(['PUT /v1/ha/timing', { profile: 'fast' }], ['PUT /v1/ha/timing', { profile: 'default' }]),
   both(

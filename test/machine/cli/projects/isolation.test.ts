@@ -49,6 +49,7 @@ async function furnish({ manager, addVm, runVm, ended, cluster }: World) {
   await addVm('secret-moved', { project, nics });
   await manager.changeVm('secret-moved', { project: null });
   await addVm('secret-unowned');
+  await ended(await manager.snapshots.create('secret-unowned', { name: 'secret-state' }, null));
   const share = {
     share: true,
     boot: 'disk',

@@ -69,6 +69,19 @@ it('links to a snapshot, and the clone outlives the snapshot and its VM', async 
   expect([it.marked('then'), web.ceph.images.size]).toEqual([1, 2]);
 });
 
+it('measures a snapshot on Ceph, and keeps the data of its linked clone when it expires', async () => {
+  const it = await withWeb([onCeph], 'new');
+  const { cluster, manager } = it;
+  it.mark(1);
+  await it.done(manager.snapshots.create('web', { name: 's', expiresInMs: 40_000 }, null));
+  it.mark(2);
+  await it.clone('then', { snapshot: 's' });
+  await cluster.run(21_000);
+  expect(await cluster.wait(manager.snapshots.list('web'))).toMatchObject([{ usedBytes: 2 ** 19 }]);
+  await cluster.until(() => it.snapshots().every((count) => count === 0), 60_000);
+  expect([it.marked('then'), it.marked('web'), it.depthOf('then')]).toEqual([1, 2, 1]);
+});
+
 it('copies on request, to another storage, and from an adopted image', async () => {
   const it = await withWeb([onCeph], 'new');
   it.mark(3);

@@ -1,7 +1,5 @@
 // The results of a plan: the size of the new cluster, the totals, the findings, and each VM.
 
-import '../vms/vms.css';
-import './plan.css';
 import { useMemo } from 'preact/hooks';
 import { sum } from '../../../../src/model/primitives/totals.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
@@ -134,14 +132,12 @@ function Vms({ plan }: { plan: MovePlan }) {
           {...bind('code')}
         />
       </div>
-      <div class="plan-vms">
-        <WindowedTable
-          label="VMs of the export"
-          columns={vmColumns}
-          rows={rows}
-          rowKey={({ key }) => key}
-        />
-      </div>
+      <WindowedTable
+        label="VMs of the export"
+        columns={vmColumns}
+        rows={rows}
+        rowKey={({ key }) => key}
+      />
     </Card>
   );
 }

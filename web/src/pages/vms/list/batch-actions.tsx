@@ -25,12 +25,14 @@ import { type RepositoryForm, repositoryKeys } from '../../backups/backup-values
 import { immobility } from '../../pools/request-words.ts';
 import { TargetField } from '../migration-fields.tsx';
 import { isLocked } from '../removal-lock.tsx';
+import { ExpiryField, expiryOf } from '../snapshots/expiry.tsx';
 import type { Work } from './batches.tsx';
 
 /** The fields of all actions. */
 export interface BatchForm extends RepositoryForm {
   readonly to: string;
   readonly snapshot: string;
+  readonly expires: string;
   readonly addTags: string;
   readonly removeTags: string;
 }
@@ -130,10 +132,13 @@ export const batchActions: readonly BatchAction[] = [
     effect: 'Each gets a snapshot of its disks. The snapshots are not of the same instant.',
     skipReason: ifNeverRuns,
     fields: (form, onChange) => (
-      <TextField label="Name" placeholder="Automatic" {...binder(form, onChange)('snapshot')} />
+      <>
+        <TextField label="Name" placeholder="Automatic" {...binder(form, onChange)('snapshot')} />
+        <ExpiryField {...binder(form, onChange)('expires')} />
+      </>
     ),
     async run({ id }, form) {
-      const body = given({ name: form.snapshot.trim() });
+      const body = { ...given({ name: form.snapshot.trim() }), ...expiryOf(form.expires) };
       const task = await call('POST /v1/vms/:vm/snapshots', { vm: id, body });
       return `Created ${(await resultOf(task)).snapshot}`;
     },

@@ -21,6 +21,7 @@ function BatchDialog({ action, vms }: Question) {
     ...shownRepository([]),
     to: '',
     snapshot: '',
+    expires: '',
     addTags: '',
     removeTags: '',
   });

@@ -13,9 +13,10 @@ import { given } from '../../../given.ts';
 import { offeringPurge, reportUndoable, stayText } from '../../bin/bin-actions.tsx';
 import { immobility } from '../../pools/request-words.ts';
 import { reportTask } from '../change-report.ts';
+import { ExpiryField, expiryOf } from './expiry.tsx';
 
 export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
-  const [form, bind] = useForm({ name: '', description: '', memory: false });
+  const [form, bind] = useForm({ name: '', description: '', expires: '', memory: false });
   const isRunning = vm.power === 'running';
   const canSave = isRunning && immobility(vm, 'saved') === null;
   async function take(): Promise<void> {
@@ -24,6 +25,7 @@ export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
       vm: vm.id,
       body: {
         ...given({ name, description }),
+        ...expiryOf(form.expires),
         ...(canSave && form.memory ? { memory: true } : {}),
       },
     });
@@ -34,6 +36,7 @@ export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
       <p>A snapshot is on the same storage as the VM's disks, so it is not a backup.</p>
       <TextField label="Name" placeholder="Automatic" {...bind('name')} />
       <TextField label="Description" {...bind('description')} />
+      <ExpiryField {...bind('expires')} />
       {isRunning && !canSave && (
         <p class="muted">
           It cannot include the guest's memory, because the state of a PCI or USB device cannot be
@@ -87,7 +90,10 @@ export async function askToRevert(vm: VmReply, snapshot: SnapshotReply): Promise
   });
 }
 
-export function askToRemoveSnapshot(vm: VmReply, snapshot: SnapshotReply): void {
+export function askToRemoveSnapshot(
+  vm: Pick<VmReply, 'id' | 'name'>,
+  snapshot: SnapshotReply,
+): void {
   confirm({
     title: `Remove snapshot ${snapshot.name}?`,
     body: lossText('snapshot remove'),

@@ -1,29 +1,28 @@
 // A VM's snapshots, the oldest first, and the tasks that change or clone them.
 
 import { Camera, Copy, History, Trash2 } from 'lucide-preact';
-import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
+import type { ListedSnapshot } from '../../../../../src/schema/vm/snapshots.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { Badge } from '../../../components/badge.tsx';
+import { useResource } from '../../../api/resource.ts';
 import { Button } from '../../../components/button.tsx';
 import { openDialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { EmptyState } from '../../../components/states.tsx';
 import { actionsColumn, type Column, TableCard } from '../../../components/table.tsx';
 import { ActiveTasks } from '../../../components/task-state.tsx';
-import { formatTime } from '../../../format.ts';
 import { CloneDialog } from '../clone/clone-dialog.tsx';
 import { restoring } from '../live-restore.tsx';
 import { lockReason } from '../removal-lock.tsx';
+import { ExpiryButton, snapshotColumns } from './expiry.tsx';
 import { askToRemoveSnapshot, askToRevert, TakeSnapshotDialog } from './snapshot-dialogs.tsx';
 
-const busyStates = { creating: 'Creating', reverting: 'Reverting', removing: 'Removing' };
-const guests: Readonly<Record<SnapshotReply['guest'], string>> = {
+const guests: Readonly<Record<ListedSnapshot['guest'], string>> = {
   off: 'Powered off',
   running: 'Running',
   frozen: 'File systems frozen',
 };
 
-function Actions({ vm, snapshot }: { vm: VmReply; snapshot: SnapshotReply }) {
+function Actions({ vm, snapshot }: { vm: VmReply; snapshot: ListedSnapshot }) {
   const { name, state } = snapshot;
   const clone = () => openDialog(<CloneDialog vm={vm} snapshot={name} />);
   const common = (label: string) =>
@@ -46,6 +45,7 @@ function Actions({ vm, snapshot }: { vm: VmReply; snapshot: SnapshotReply }) {
       <Button {...common('Clone')} icon={Copy} onClick={clone}>
         Clone
       </Button>
+      <ExpiryButton snapshot={snapshot} />
       <Button
         {...common('Remove')}
         {...(snapshot.stopped ? { disabledReason: null } : {})}
@@ -59,20 +59,9 @@ function Actions({ vm, snapshot }: { vm: VmReply; snapshot: SnapshotReply }) {
 }
 
 export function SnapshotsTab({ vm }: { vm: VmReply }) {
-  const { snapshots = [] } = vm.spec;
-  const columns: readonly Column<SnapshotReply>[] = [
-    {
-      header: 'Name',
-      cell: ({ name, state, stopped }) => (
-        <>
-          {name}{' '}
-          {state !== 'ready' && (
-            <Badge tone="info">{stopped ? 'Removal stopped' : busyStates[state]}</Badge>
-          )}
-        </>
-      ),
-    },
-    { header: 'Created', cell: ({ createdAtMs }) => formatTime(createdAtMs) },
+  const snapshots = useResource('GET /v1/vms/:vm/snapshots', { vm: vm.id });
+  const columns: readonly Column<ListedSnapshot>[] = [
+    ...snapshotColumns,
     {
       header: 'Guest',
       secondary: true,

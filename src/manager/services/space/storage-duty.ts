@@ -1,0 +1,12 @@
+// Chooses the one host that looks after the space of a Ceph storage.
+
+import type { HostInfo } from '../../replies.ts';
+
+/** The first host that can read the storage. A full pool can still be read. */
+export function firstHostFor(storage: string, hosts: readonly HostInfo[]): string | undefined {
+  return hosts.find(({ state, capabilities }) => {
+    const problem = capabilities?.storages?.[storage]?.problem;
+    const isUp = state !== 'hostDown' && state !== 'unknown';
+    return isUp && (problem === null || problem?.kind === 'full');
+  })?.name;
+}
