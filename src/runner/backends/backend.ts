@@ -76,7 +76,11 @@ export interface HeldObjects extends LockedVm {
   readonly objects: {
     readonly spec: VmSpec;
     openChain(disk: string, snapshot?: number): Promise<ServedObject[]>;
-    serveView(disk: string, snapshot: number, at: ExportAddress): Promise<{ close(): unknown }>;
+    serveView(
+      disk: string,
+      of: number | 'present',
+      at: ExportAddress,
+    ): Promise<{ close(): Promise<void> }>;
     io(name: string): Promise<{ flush(): Promise<void> }>;
     growable(name: string): Promise<GrowableDisk>;
   };

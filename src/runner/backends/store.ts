@@ -88,16 +88,13 @@ async function openInPlace(
   const chain = await objects.openChain(name);
   const top = chainOf(objects.spec, name).at(-1) as string;
   const object = await objects.growable(top);
-  if (chain.length === 1) {
-    const io = await objects.io(top);
-    return {
-      served: chain[0] as ServedObject,
-      object,
-      flush: () => io.flush(),
-      close: async () => {},
-    };
-  }
   const socket = context.socketPath(vm, `w${name}`);
+  if (chain.length === 1) {
+    // The disk's own export may outlast the writer, and would keep its late writes for the next one's overlay.
+    const io = await objects.io(top);
+    const view = await objects.serveView(name, 'present', { socket, exportName: name });
+    return { served: { name, socket }, object, flush: () => io.flush(), close: () => view.close() };
+  }
   const layers = await serveLayers(context, { chain, readOnly: false, socket, exportName: name });
   return {
     served: { name, socket },

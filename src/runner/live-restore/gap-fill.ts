@@ -100,7 +100,7 @@ export class GapFill {
     const inStore = targets.filter(({ name }) => !images.includes(name));
     const openings = inStore.map(({ name, socketPath: socket }) => async () => {
       const object = await objects.growable(name);
-      const view = await objects.serveView(name, 0, { socket, exportName: name });
+      const view = await objects.serveView(name, 'base', { socket, exportName: name });
       return { object, close: () => view.close() };
     });
     const onShort = (error: HoldfastError): void => void (latest.shortage = error);

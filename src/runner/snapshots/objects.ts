@@ -4,7 +4,7 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { type HostId } from '../../model/ids.ts';
 import { chainOf, layeredImages, overlaysOf } from '../../model/snapshots/chain.ts';
-import { sizeAt } from '../../model/snapshots/disk-history.ts';
+import { presentSizes, sizeAt } from '../../model/snapshots/disk-history.ts';
 import { withObject, withSize } from '../../model/snapshots/edits.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import {
@@ -170,22 +170,18 @@ export class VmObjects {
     return chain.filter(({ name }) => !overlays.includes(name));
   }
 
-  /** Serves the disk as a snapshot without qcow2 layers has it. With the id 0 that is the disk's own object, and takes writes. */
+  /** Serves a disk without qcow2 layers: read-only as the snapshot with this id has it, or for writing as it is now or as its base alone. */
   async serveView(
     disk: string,
-    id: number,
+    of: number | 'present' | 'base',
     address: ExportAddress,
   ): Promise<{ close(): Promise<void> }> {
     const { spec } = this;
-    const objects = chainOf(spec, disk, id);
-    const snapshot = spec.snapshots?.find((one) => one.id === id);
-    const sizeBytes = (snapshot && sizeAt(spec, snapshot, disk)) ?? 0;
-    return (await this.overlays(objects)).serveView({
-      objects,
-      sizeBytes,
-      address,
-      readOnly: id > 0,
-    });
+    const readOnly = typeof of === 'number';
+    const objects = of === 'base' ? [disk] : chainOf(spec, disk, readOnly ? of : undefined);
+    const snapshot = spec.snapshots?.find(({ id }) => id === of);
+    const sizeBytes = (snapshot ? sizeAt(spec, snapshot, disk) : presentSizes(spec)[disk]) ?? 0;
+    return (await this.overlays(objects)).serveView({ objects, sizeBytes, address, readOnly });
   }
 
   /** See `Overlays.follow`. A guest's disk never waits for an overlay because of this. */

@@ -10,7 +10,7 @@ export interface Overlays {
   follow(disk: string): Promise<void>;
   /** True only if nothing can have been written to this overlay, because its disk has not followed the record since it was added. */
   isUnused(overlay: string): boolean;
-  /** Serves a disk with only some of its overlays. All of these objects must be open, and the view ends when one is closed. */
+  /** Serves a disk with these of its overlays. All of these objects must be open, and the view ends when one is closed. */
   serveView(view: ViewRequest): Promise<{ close(): Promise<void> }>;
   /** Estimates the space that a merge takes on each replica. Both objects must be open. */
   mergeBytes(overlay: string, below: string): Promise<number>;

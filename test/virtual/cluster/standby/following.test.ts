@@ -168,6 +168,25 @@ it.each(['builtin', 'ceph'])('follows while a recovery point in %s is read', asy
   await site.expectPointsWhole();
 });
 
+it('takes no late write from an update that a reader has interrupted', async () => {
+  const { site, cluster, first } = await following();
+  await site.follow(site.backUp({ disk0: [2, 1, 1] }));
+  const { snapshot } = site.db.points[0]!;
+  await site.read(snapshot, async () => {
+    const resumed = Promise.withResolvers<void>();
+    const before = site.writtenBlocks;
+    site.onBlock = () => resumed.promise;
+    site.backUp({ disk0: all(3) });
+    await cluster.until(() => site.writtenBlocks > before, 30_000);
+    site.onBlock = () => {};
+    const next = site.backUp({ disk0: [4, 1, 1] });
+    expect(await site.read(snapshot)).toEqual(site.saved.get(first)?.content);
+    resumed.resolve();
+    await site.follow(next);
+  });
+  await site.expectPointsWhole();
+});
+
 it('keeps its point after a power cut while its disks are replaced', async () => {
   const { site, cluster, first } = await following();
   site.onBlock = () => new Promise(() => {});
