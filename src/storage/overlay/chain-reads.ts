@@ -1,6 +1,7 @@
 // Reads a disk through its overlays. Each block is asked of the highest overlay that may hold it, and all are asked at once. Only
 // what turns out to be blank there takes another round. An error is never taken for a blank block.
 
+import { ifError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 import { promised } from '../../ports/disk-calls.ts';
@@ -32,8 +33,9 @@ export async function readChain(chain: Chain, range: Range): Promise<Uint8Array>
   const read = new ChainRead(chain, range);
   const top = chain.overlays.length - 1;
   await allEnded(inSpans(range).map((part) => read.fill([part], top)));
-  // Only an object checks the lease.
-  if (!read.hasAsked) await chain.overlays[top]?.read({ offset: 0, length: limits.blockBytes });
+  // Only an object checks the lease. Whether this block is readable does not matter.
+  const first = { offset: 0, length: limits.blockBytes };
+  if (!read.hasAsked) await chain.overlays[top]?.read(first).catch(ifError('bad-block', null));
   return read.bytes;
 }
 

@@ -18,11 +18,13 @@ const all = new RegionSet(new Uint8Array(blockBytes).fill(0xff));
 export class ZeroedBlocks {
   readonly #device: BlockDevice;
   readonly #used: UsedBlocks;
-  /** By span: what is durable. A set is replaced, and never changed. */
+  /** By span: what is stored. A set is replaced, and never changed. */
   readonly #stored = new Map<number, RegionSet>();
   /** By span: the bits that wait for its next write. */
   readonly #wanted = new Map<number, RegionSet>();
   readonly #storing = new KeyedMutex<number>();
+  /** The former writer may have died before a bitmap that it wrote was durable. */
+  #flushed: Promise<void> | null = null;
 
   constructor(device: BlockDevice, used: UsedBlocks) {
     this.#device = device;
@@ -45,7 +47,8 @@ export class ZeroedBlocks {
     const span = spanAt(range.offset);
     const [first, count] = blocksOf(range);
     const isSet = (bits: RegionSet): boolean => bits.runLength(first, count) === count;
-    if (isSet(await this.#load(span))) return;
+    if (isSet(await this.#load(span)))
+      return (this.#flushed ??= promised((done) => this.#device.flush(done)));
     this.#wanted.getOrInsertComputed(span, () => new RegionSet()).addRange(first, first + count);
     await this.#storing.run(span, async () => {
       const stored = this.#stored.get(span) ?? none;

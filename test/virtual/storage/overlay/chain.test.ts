@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import {
   bitmapPlace,
   dependentRange,
+  overlayBytes,
   placeOf,
   spanBytes,
 } from '../../../../src/model/storage/overlay-layout.ts';
@@ -16,8 +17,8 @@ import { block, sector } from './memory-object.ts';
 const filled = (value: number, blocks = 1) => Array.from({ length: 8 * blocks }, () => value);
 
 /** The base has the number 1 in its first 16 blocks. */
-async function underSnapshot(sizeBytes = 2 ** 20) {
-  const rig = new ChainRig(1, sizeBytes);
+async function underSnapshot(sizeBytes = 2 ** 20, seed = 1) {
+  const rig = new ChainRig(seed, sizeBytes);
   await rig.run(rig.write(0, filled(1, 16)));
   const top = await rig.snapshot();
   const read = (first: number, blocks = 1) => rig.run(rig.read(first * block, blocks * block));
@@ -78,6 +79,20 @@ it('a write of a few bytes keeps the rest of its block', async () => {
   expect([...bytes]).toEqual([1, 7, 7, 8, 8, 0, 1]);
 });
 
+it('a repeated discard does not rely on a bit that the former writer has left unflushed', async () => {
+  for (let seed = 1; seed <= 8; seed += 1) {
+    const { rig, top, read } = await underSnapshot(2 ** 20, seed);
+    await rig.run(rig.write(0, filled(2), true));
+    const bitmap = new Uint8Array(block).fill(1, 0, 1);
+    await rig.run(plainElement(top).write(bitmapPlace(0), bitmap, false));
+    await rig.run(rig.reopen());
+    await rig.run(rig.zero(0, block, true));
+    top.cutPower();
+    await rig.run(rig.reopen());
+    expect(await read(0)).toEqual(filled(0));
+  }
+});
+
 describe('damage', () => {
   it('a lost block is an error, and never shows the older data', async () => {
     const { rig, top, read } = await underSnapshot();
@@ -103,6 +118,15 @@ describe('damage', () => {
     expect([await read(1), await read(spanBytes / block)]).toEqual([filled(2), filled(0)]);
     expect(dependentRange(bitmapPlace(0), block)).toEqual([0, spanBytes]);
     expect(dependentRange(placeOf(spanBytes), block)).toEqual([spanBytes, block]);
+  });
+
+  it('an unreadable first block fails no read of the space that the disk has gained', async () => {
+    const { rig, top, read } = await underSnapshot();
+    rig.sizeBytes *= 2;
+    top.sizeBytes = overlayBytes(rig.sizeBytes);
+    top.bad.add(placeOf(0));
+    await rig.run(rig.reopen());
+    expect(await read(300)).toEqual(filled(0));
   });
 
   it('an unreadable block that an overlay hides fails no read and no write', async () => {
