@@ -1,7 +1,9 @@
 // Joins exported objects into chains, on the thread that has them open. Each call names its objects by their exports, and has plain
 // data otherwise, so that the control thread can make it in a worker.
 
+import type { Clock } from '../../ports/clock.ts';
 import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
+import { pacing } from '../../ports/slices.ts';
 import type { BlockDevice } from '../block/block-device.ts';
 import { stopped } from '../disk/disk-state.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
@@ -11,7 +13,7 @@ import { Overlay } from '../overlay/overlay.ts';
 import { estimateMerge, OverlayMerge } from '../overlay/overlay-merge.ts';
 import { type NbdServer, type NbdServerOptions, serveNbd } from './nbd/server.ts';
 
-type ServerPorts = Pick<NbdServerOptions, 'streams' | 'log'>;
+type ServerPorts = Pick<NbdServerOptions, 'streams' | 'log'> & { readonly clock: Clock };
 
 const members = new WeakMap<NbdServer, ChainMember>();
 
@@ -74,10 +76,11 @@ const chainCalls = {
   },
 
   mergeBytes: ([layer, below]: Pair, isBase: boolean): Promise<number> =>
-    estimateMerge(layer.overlay, elementOf(below, isBase)),
+    estimateMerge(layer.overlay, elementOf(below, isBase), pacing(layer.ports.clock)),
 
   async startMerge([layer, below]: Pair, isBase: boolean): Promise<void> {
-    layer.merge = new OverlayMerge(layer.overlay, elementOf(below, isBase), layer.merge);
+    const pace = pacing(layer.ports.clock);
+    layer.merge = new OverlayMerge(layer.overlay, elementOf(below, isBase), pace, layer.merge);
   },
 
   mergeProgress: async ([layer]: Members): Promise<MergeProgress> => mergeOf(layer).progress(),

@@ -87,7 +87,7 @@ export function exportsHere(
   { clock, log, streams }: ExportPorts,
   grant: GrantSpace,
 ): Pick<DataPlane<MovableNbdServer>, 'serve' | 'park'> {
-  const common = { streams, log: log.child('nbd') };
+  const common = { clock, streams, log: log.child('nbd') };
   /** The devices between an export and its disk, which a parked export gets later. */
   const stackOf = ({ isFlash, layer, isMetered = false }: ExportOptions) => {
     const gaps = new DiskGaps(clock, streams);

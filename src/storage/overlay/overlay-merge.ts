@@ -11,7 +11,7 @@ import type { Range } from '../block/piece-map.ts';
 import { differenceOf, endOf } from '../block/range-lists.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
 import { allEnded, type Element } from './element.ts';
-import type { Overlay } from './overlay.ts';
+import type { Overlay, Pace } from './overlay.ts';
 
 const { blockBytes } = limits;
 const pieceBytes = 256 * 1024;
@@ -20,9 +20,9 @@ const piecesAtOnce = 16;
 type Step = { readonly range: Range; readonly isZeroed: boolean };
 
 /** Estimates the space that the merge takes on each replica of `below`. */
-export async function estimateMerge(layer: Overlay, below: Element): Promise<number> {
+export async function estimateMerge(layer: Overlay, below: Element, pace: Pace): Promise<number> {
   const sample = new BlockSample();
-  for await (const { written } of layer.contents())
+  for await (const { written } of layer.contents(pace))
     for (const { offset, length } of written) sample.add(offset / blockBytes, length / blockBytes);
   return sample.bytesWhere(async (block) => {
     const range = { offset: block * blockBytes, length: blockBytes };
@@ -33,6 +33,7 @@ export async function estimateMerge(layer: Overlay, below: Element): Promise<num
 export class OverlayMerge {
   readonly #layer: Overlay;
   readonly #below: Element;
+  readonly #pace: Pace;
   /** The requests to `below` that are in flight, each with the function that ends the wait for it. */
   readonly #requests = new Map<Promise<void>, () => void>();
   /** Resolves when nothing of this merge or an earlier one can reach `below` any more. */
@@ -44,9 +45,10 @@ export class OverlayMerge {
   #phase: 'copying' | 'copied' | 'durable' | 'ended' = 'copying';
 
   /** `below` has room for all that the overlay holds. */
-  constructor(layer: Overlay, below: Element, earlier: OverlayMerge | null) {
+  constructor(layer: Overlay, below: Element, pace: Pace, earlier: OverlayMerge | null) {
     this.#layer = layer;
     this.#below = below;
+    this.#pace = pace;
     earlier?.end();
     this.#drained = earlier === null ? Promise.resolve() : earlier.#drained;
     this.#copy().catch((error: unknown) => {
@@ -90,7 +92,7 @@ export class OverlayMerge {
       flush: async () => (isDurable() ? this.#send(() => this.#below.flush()) : undefined),
     };
     await this.#earlierChanges();
-    for await (const { written } of this.#layer.contents()) {
+    for await (const { written } of this.#layer.contents(this.#pace)) {
       this.#assertSound();
       this.#totalBytes += written.reduce((sum, { length }) => sum + length, 0);
     }
@@ -107,7 +109,7 @@ export class OverlayMerge {
   }
 
   async *#steps(): AsyncGenerator<Step> {
-    for await (const { written, zeroed } of this.#layer.contents()) {
+    for await (const { written, zeroed } of this.#layer.contents(this.#pace)) {
       for (const range of zeroed) yield { range, isZeroed: true };
       for (const range of piecesOf(written)) yield { range, isZeroed: false };
     }

@@ -30,6 +30,9 @@ import { ZeroedBlocks } from './zeroed-blocks.ts';
 
 const { blockBytes } = limits;
 
+/** See `pacing`. */
+export type Pace = () => Promise<void>;
+
 export interface OverlayObject {
   readonly object: ObjectId;
   /** Absent: each read asks the object. */
@@ -96,10 +99,12 @@ export class Overlay implements Element {
     return zeroed.length === 0 ? written : unionOf([...written, ...zeroed]);
   }
 
-  /** The blocks that may have data, and those that are zeroed and have none. Rejects if a bitmap is unreadable. */
-  async *contents(): AsyncGenerator<{ written: Range[]; zeroed: Range[] }> {
+  /** The blocks that may have data, and those that are zeroed and have none. Rejects if a bitmap is unreadable. What is remembered takes
+   * no request, so `pace` must let other work run. */
+  async *contents(pace: Pace): AsyncGenerator<{ written: Range[]; zeroed: Range[] }> {
     for (let span = 0; span * spanBytes < this.sizeBytes; span += 1) {
       const range = this.#cut({ offset: span * spanBytes, length: spanBytes });
+      await pace();
       await this.prepare(range);
       const bits = await this.#zeroed.within(range);
       const written = this.#written(range);

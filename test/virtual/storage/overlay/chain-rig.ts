@@ -17,6 +17,7 @@ export class ChainRig {
   overlays = new Map<MemoryObject, Overlay>();
   device: ChainDevice;
   sizeBytes: number;
+  pace = async (): Promise<void> => {};
   readonly #merges = new WeakMap<Overlay, OverlayMerge>();
   #count = 0;
 
@@ -72,7 +73,7 @@ export class ChainRig {
     (lower ?? this.base).sizeBytes = lower ? overlayBytes(this.sizeBytes) : this.sizeBytes;
     const layer = this.overlay(object);
     const below = lower ? this.overlay(lower) : plainElement(this.base);
-    const merge = new OverlayMerge(layer, below, this.#merges.get(layer) ?? null);
+    const merge = new OverlayMerge(layer, below, this.pace, this.#merges.get(layer) ?? null);
     this.#merges.set(layer, merge);
     return merge;
   }

@@ -1,6 +1,6 @@
 // What a chain of overlays costs, and what it does about damage and full devices.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import {
   bitmapPlace,
   dependentRange,
@@ -59,11 +59,22 @@ describe('cost', () => {
     expect(rig.base.sectors.size).toBe(4 * 8);
   });
 
+  it('a merge lets other work run before each span that it examines', async () => {
+    const { rig, top } = await underSnapshot(4 * spanBytes);
+    for (let span = 0; span < 4; span += 1) await rig.run(rig.write(span * spanBytes, filled(2)));
+    const pace = vi.spyOn(rig, 'pace');
+    await rig.run(estimateMerge(rig.overlay(top), plainElement(rig.base), rig.pace));
+    await rig.merge(top);
+    expect(pace).toHaveBeenCalledTimes(3 * 4);
+  });
+
   it('a merge on 16 TiB reads only what was written, and its estimate counts what the base lacks', async () => {
     const { rig, top, read } = await underSnapshot(2 ** 44);
     await rig.run(rig.write(15 * block, filled(2, 2)));
     await rig.run(rig.write(2 ** 44 - block, filled(3)));
-    expect(await rig.run(estimateMerge(rig.overlay(top), plainElement(rig.base)))).toBe(2 * block);
+    expect(await rig.run(estimateMerge(rig.overlay(top), plainElement(rig.base), rig.pace))).toBe(
+      2 * block,
+    );
     await rig.merge(top);
     expect(top.reads).toBe(2);
     expect(await read(2 ** 32 - 1)).toEqual(filled(3));
