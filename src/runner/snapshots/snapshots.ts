@@ -311,7 +311,7 @@ export class Snapshots implements Snapshotter {
       // What has failed is the merge of another snapshot, after this one's.
       if (storage.vm(vm) !== null && this.#find(vm, id) === undefined) return;
       const failure = explained(error, `Snapshot ${name} of VM ${spec.name} will be removed later`);
-      if (failure.code !== 'disk-error' && failure.code !== 'guest-failed') throw failure;
+      if (!['bad-block', 'disk-error', 'guest-failed'].includes(failure.code)) throw failure;
       throw withHint(failure, afterFailedMerge);
     });
     const why = this.#find(vm, id)?.stopped;

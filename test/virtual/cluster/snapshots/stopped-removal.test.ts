@@ -76,7 +76,10 @@ it('merges a newer snapshot over the unreadable blocks that hold up an older one
     const page = Math.max(...pages.filter((one) => one * 4096 < layer.sizeBytes));
     disk.damage(file, page * 4096);
   }
-  expect(await web.outcome(web.snapshots().remove('web', 'a', null))).toContain('removed later');
+  const removal = web.snapshots().remove('web', 'a', null);
+  expect(await web.outcome(removal)).toContain('removed later');
+  const { error } = await cluster.wait(other().tasks.get((await removal).id));
+  expect(error?.todo).toContain('unreadable blocks');
   await cluster.until(() => other().vm('web').unreadable !== undefined, 5000);
   await expect(
     cluster.wait(other().acceptBlocks('web', 'disk0', web.owner.name)),
