@@ -1,7 +1,7 @@
 // Chooses the kind of a disk's next layer, and the steps for a layer of either kind.
 
 import type { VmId } from '../../../model/ids.ts';
-import { qcow2LayersOf } from '../../../model/snapshots/chain.ts';
+import { layersOf } from '../../../model/snapshots/chain.ts';
 import { memoryPolicy } from '../../../model/snapshots/saved-memory.ts';
 import type { RbdDisk } from '../../../model/vm/rbd-disk.ts';
 import { partName, type SnapshotPart } from '../../../model/vm/snapshot.ts';
@@ -15,8 +15,8 @@ export function stepsFor(context: RunnerContext, { overlay }: SnapshotPart): Lay
   return overlay === true ? overlaySteps : qcow2Steps(layerFormatOf(context));
 }
 
-/** `present` has the disk's layers so far. The store cannot lay an overlay over what only the hypervisor reads: a qcow2 layer or an
- * RBD image. */
+/** `present` has the disk's layers so far, whose kind the new one gets even if this host is behind on the feature level. The store
+ * cannot lay an overlay over an RBD image. */
 export function newLayer(
   context: RunnerContext,
   vm: VmId,
@@ -24,11 +24,10 @@ export function newLayer(
   disk: ObjectDisk | RbdDisk,
   snapshot: number,
 ): ObjectDisk {
-  const isOverlay =
-    context.upgrade.has('overlays') &&
-    context.probe.forcesQcow2 !== true &&
-    !isRbdDisk(disk) &&
-    qcow2LayersOf(present, disk.name).length === 0;
+  const top = layersOf(present, disk.name).at(-1);
+  const isOverlay = top
+    ? top.overlay === true
+    : context.upgrade.has('overlays') && context.probe.forcesQcow2 !== true && !isRbdDisk(disk);
   const kind = isOverlay ? ({ overlay: true } as const) : {};
   const { thick: _, ...policy } = policyOf(context, vm, disk);
   const sizeBytes = stepsFor(context, kind).objectBytes(disk.sizeBytes);
