@@ -51,6 +51,9 @@ export class SnapshotSteps {
     const { objects, running } = held;
     const { id } = snapshot;
     layerFormatOf(this.#context); // only such hosts finish interrupted work
+    // An export that still waits for its chain would take the new overlay as soon as that is open, and not at the switch.
+    for (const { name } of objectDisks(coveredDisks(objects.spec)))
+      if (objects.isInGuest(name)) await objects.openChain(name);
     await objects.edit((spec) => withNewSnapshot(spec, snapshot));
     this.#reached(held, 'begun', id);
     const layers: NewLayer[] = [];
