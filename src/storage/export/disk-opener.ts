@@ -7,6 +7,7 @@ import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { Component } from '../../model/record.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
 import { keptName, keptSpare } from '../../model/storage/kept-spares.ts';
+import { baseObjectOf, layerIn, recordedChain } from '../../model/storage/recorded-chain.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { type RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { layerKindOf } from '../../model/vm/snapshot.ts';
@@ -26,7 +27,6 @@ import type { GapSource } from './disk-gaps.ts';
 import { DormantDisks } from './dormant-disks.ts';
 import type { HostPresence } from './host-presence.ts';
 import type { NbdServer } from './nbd/server.ts';
-import { baseObjectOf, layerIn, recordedChain } from './recorded-chain.ts';
 
 export interface DiskOpenerOptions
   extends Pick<

@@ -4,11 +4,11 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
+import { baseObjectOf, layerIn, recordedChain } from '../../model/storage/recorded-chain.ts';
 import type { Overlays, StoreMerge, ViewRequest } from '../api/overlays.ts';
 import type { CallChain } from './chain-calls.ts';
 import type { DiskExport, DiskOpenerOptions } from './disk-opener.ts';
 import type { NbdServer } from './nbd/server.ts';
-import { baseObjectOf, layerIn, recordedChain } from './recorded-chain.ts';
 
 interface Link {
   readonly overlays: readonly DiskExport[];

@@ -7,6 +7,7 @@ import type { ObjectId, VmId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { compareFences, type DiskRecord } from '../../model/record.ts';
 import { deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
+import { recordedChain } from '../../model/storage/recorded-chain.ts';
 import { liveRestoreOf } from '../../model/vm/snapshot.ts';
 import { isSwap } from '../../model/vm/swap.ts';
 import { type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
@@ -43,7 +44,8 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
         const record = object === undefined ? null : remains.disk(object);
         const stripes = record === null ? [] : await survey(peer, record, 'complete');
         // The definition is behind a disk whose resize is not settled, and the guest may have used the new space.
-        const sizeBytes = Math.max(spec.sizeBytes, record?.sizeBytes ?? 0);
+        const chain = object && recordedChain(namespace, object);
+        const sizeBytes = Math.max(chain?.sizeBytes ?? spec.sizeBytes, record?.sizeBytes ?? 0);
         const overlay = spec.overlay === true ? object : undefined;
         return { record, stripes, overlay, view: describe({ ...spec, sizeBytes }, stripes) };
       },

@@ -47,3 +47,20 @@ it('takes no snapshot that lacks the writes for which an adopted guest has waite
   if (early !== null) await web.create('a');
   expect(usedAtHold).toEqual([1]);
 });
+
+it('recovers the space that a guest has got from an unsettled resize', async () => {
+  const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }] });
+  const { cluster, owner } = web;
+  await web.create('a');
+  void owner.manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null);
+  await cluster.until(() => owner.guest('web').diskSizes.sizeOf('disk0') > MiB, 5000, 0.1);
+  const last = cluster.machine(
+    owner.manager.object('web/disk0').components.find(({ host }) => host !== owner.name)!.host,
+  );
+  for (const machine of cluster.machines) if (machine !== last) machine.crash();
+  await cluster.run(8000);
+  expect(last.manager.vm('web').spec.disks[0]).toMatchObject({ sizeBytes: MiB });
+  const request = { name: 'web2', acceptDataLoss: true };
+  const { vm } = await cluster.wait(last.manager.recoverVm('web', request));
+  expect(vm.spec.disks).toMatchObject([{ sizeBytes: 2 * MiB }]);
+});

@@ -28,7 +28,7 @@ export class Scheduler {
   async step(): Promise<void> {
     const [next] = this.steps.splice(Math.floor(this.random.next() * this.steps.length), 1);
     next?.();
-    for (let turn = 0; turn < 40; turn += 1) await null;
+    for (let turn = 0; turn < 40; turn += 1) await Promise.resolve();
   }
 
   async until<Result>(work: Promise<Result>): Promise<Result> {

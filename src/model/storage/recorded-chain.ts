@@ -1,11 +1,11 @@
 // What a VM's record says about the layers of its disks, by the ids of their objects.
 
-import type { ObjectId } from '../../model/ids.ts';
-import type { NamespaceRecord } from '../../model/record.ts';
-import { overlaysOf } from '../../model/snapshots/chain.ts';
-import { diskResizeKey, readPendingResize } from '../../model/storage/disk-resize.ts';
-import { type LayerKind, layerKindOf } from '../../model/vm/snapshot.ts';
-import { type ObjectDisk, objectDisks, runnerService, specOf } from '../../model/vm/vm.ts';
+import type { ObjectId } from '../ids.ts';
+import type { NamespaceRecord } from '../record.ts';
+import { overlaysOf } from '../snapshots/chain.ts';
+import { type LayerKind, layerKindOf } from '../vm/snapshot.ts';
+import { type ObjectDisk, objectDisks, runnerService, specOf } from '../vm/vm.ts';
+import { diskResizeKey, readPendingResize } from './disk-resize.ts';
 
 export interface RecordedChain {
   /** From the bottom up. */
