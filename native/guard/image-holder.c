@@ -2,11 +2,10 @@
  * The holder: a child of the guard that shares the guest's open file descriptions of its disk images, and with them
  * QEMU's locks. It has two jobs, and both can block, which the guard must not.
  *
- * - It releases the locks while the guest is paused, so that the VM can restart elsewhere, and takes them again before the
- *   guest continues.
- * - It keeps the locks after the guest has ended, until no request is left. A killed process leaves its direct writes with
- *   the NFS client. If its lock went with it, the client would send them again without any lock, and the server would
- *   accept them.
+ * - It releases the locks of a paused guest once no request is left, so that the VM can restart elsewhere, and takes them
+ *   again before the guest continues.
+ * - It waits for the requests of a guest that has ended. A killed process leaves its synchronous direct writes with the NFS
+ *   client, which sends them later.
  *
  * The holder outlives the guard, and keeps the guest's log locked, so the guest counts as ended only when the holder has.
  *
@@ -97,6 +96,23 @@ static bool take_images(pid_t pid, int guest)
 	return true;
 }
 
+/* Waits for the direct requests to an image on NFS, as Linux makes a buffered read do. Elsewhere a guest cannot stop or exit
+ * before its requests have ended. The guest shares the flags, so it must not run meanwhile. */
+static void drain_image(const struct image *image)
+{
+	struct statfs system;
+	char byte;
+	if (fstatfs(image->fd, &system) == 0 && system.f_type != NFS_SUPER_MAGIC)
+		return;
+	int flags = fcntl(image->fd, F_GETFL);
+	if (flags < 0 || fcntl(image->fd, F_SETFL, flags & ~O_DIRECT) < 0)
+		_exit(1);
+	ssize_t ignored = pread(image->fd, &byte, 1, 0);
+	(void)ignored;
+	if (fcntl(image->fd, F_SETFL, flags) < 0)
+		_exit(1);
+}
+
 /* Linux lists the description's locks as OFDLCK, but on NFS 3 as POSIX. */
 static void unlock_image(struct image *image)
 {
@@ -110,6 +126,9 @@ static void unlock_image(struct image *image)
 			for (unsigned byte = first; byte <= last && byte < LOCK_BYTES; byte++)
 				image->released[byte] = true;
 	fclose(info);
+	/* A write that is still pending would be sent without a lock, and the server would accept it. */
+	if (memchr(image->released, true, sizeof image->released) != NULL)
+		drain_image(image);
 	for (int byte = 0; byte < LOCK_BYTES; byte++)
 		if (image->released[byte])
 			lock_byte(image->fd, byte, F_UNLCK);
@@ -139,19 +158,6 @@ static bool relock_images(int log_file)
 		memset(image->released, 0, sizeof image->released);
 	}
 	return true;
-}
-
-/* Linux lets a buffered read of an NFS file begin only when all direct requests to that file have ended. Elsewhere a process
- * cannot exit before its direct requests have. */
-static void drain_image(const struct image *image)
-{
-	struct statfs system;
-	char byte;
-	if (fstatfs(image->fd, &system) == 0 && system.f_type != NFS_SUPER_MAGIC)
-		return;
-	fcntl(image->fd, F_SETFL, 0);
-	ssize_t ignored = pread(image->fd, &byte, 1, 0);
-	(void)ignored;
 }
 
 static bool do_job(enum job job, pid_t pid, int guest, int log_file)

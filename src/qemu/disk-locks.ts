@@ -55,15 +55,15 @@ export async function locksAtStart(
 export async function openLocked(
   guest: GuestAccess,
   { path, unfenced }: Pick<PathDisk, 'path' | 'unfenced'>,
-  open: (isLocked: boolean) => Promise<unknown>,
+  open: (lock?: DiskLock) => Promise<unknown>,
 ): Promise<DiskLock | undefined> {
-  if (unfenced || guest.record()?.diskLocks === undefined) return void (await open(false));
+  if (unfenced || guest.record()?.diskLocks === undefined) return void (await open());
   let test = await testLock(guest, path);
   if (test.fences && test.state === 'free') test = await testLock(guest, path, '--try-lock');
   if (test.state === 'held') throw guestFailed(`${path}: ${lockedByOther}`);
   if (test.state === 'unanswered') throw guestFailed(`${path}: ${notResponding}`);
   const lock = lockOf(test);
-  await open(lock !== undefined);
+  await open(lock);
   if (lock !== undefined && !(await guest.holdImages()) && lock === 'fencing')
     throw guestFailed(`${path}: the guard cannot hold its lock`);
   return lock;

@@ -1,7 +1,7 @@
 // Tests QEMU's lock on a disk at a path, and decides whether that lock fences. The guard makes the test, in a child process
 // for the same reason as `pathKind`. See docs/internals/protocols/image-locks.md.
 
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { spawnDetached } from '../platform/linux/spawn.ts';
 import type { Clock } from '../ports/clock.ts';
 import { isAnswered } from './path-kind.ts';
@@ -40,15 +40,27 @@ export function mountFences(id: string, facts: MountFacts): boolean {
     });
 }
 
+/** The events of Linux AIO that must be free. Each of QEMU's event loops takes 1,024, and only when it first needs them. */
+const spareAioEvents = 2 ** 20;
+
+/** Raises `fs.aio-max-nr` if few events are left, because a QEMU that gets none falls back to threads. Rejects if it cannot. */
+export async function makeAioRoom(folder = '/proc/sys/fs'): Promise<void> {
+  const numberIn = async (name: string) => Number(await readFile(`${folder}/${name}`, 'utf8'));
+  const used = await numberIn('aio-nr');
+  if ((await numberIn('aio-max-nr')) - used >= spareAioEvents) return;
+  await writeFile(`${folder}/aio-max-nr`, String(used + 2 * spareAioEvents));
+}
+
 async function fences(mountId: string | undefined): Promise<boolean> {
   const textOf = (path: string) => readFile(path, 'utf8');
   try {
     const recoverLostLocks = await textOf('/sys/module/nfs/parameters/recover_lost_locks');
     const mountinfo = await textOf('/proc/self/mountinfo');
     const mountstats = await textOf('/proc/self/mountstats');
-    return (
-      mountId !== undefined && mountFences(mountId, { mountinfo, mountstats, recoverLostLocks })
-    );
+    const facts = { mountinfo, mountstats, recoverLostLocks };
+    if (mountId === undefined || !mountFences(mountId, facts)) return false;
+    await makeAioRoom();
+    return true;
   } catch {
     return false; // usually, the NFS client is not loaded
   }

@@ -29,9 +29,8 @@ import type { LockOptions, VmView } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 
-/** `ending`: it was killed, and its process may be waiting for the storage. `unlocked`: its process is gone, and its
- * locks with it, but its host's NFS client may still have writes of it. */
-type WriterState = 'ended' | 'ending' | 'unlocked' | 'alive';
+/** `ending`: it was killed, and its host's kernel may still have writes of it. */
+type WriterState = 'ended' | 'ending' | 'alive';
 
 interface WriterMessages {
   /** Asks a writer's host about it. `takenAt`: the sender has taken the VM's lock at this epoch, so the guest must end. */
@@ -99,7 +98,7 @@ export class PathFence {
   async obstacle({ vm, spec }: Pick<VmView, 'vm' | 'spec'>): Promise<WriterObstacle | null> {
     const listed = unproven(pathWritersOf(this.#context.storage, vm), spec);
     const states = await Promise.all(listed.map((writer) => this.#state(vm, writer)));
-    const left = remaining(listed, states, 'alive');
+    const left = listed.filter((_, index) => states[index] === 'ending');
     return left.length === 0 ? null : this.#lockObstacle(left, spec, await this.#locks(spec));
   }
 
@@ -119,7 +118,7 @@ export class PathFence {
     const listed = pathWritersOf(this.#context.storage, vm);
     const needed = unproven(listed, spec);
     const states = await Promise.all(needed.map((writer) => this.#state(vm, writer, epoch)));
-    const left = remaining(needed, states);
+    const left = needed.filter((_, index) => states[index] !== 'ended');
     const locks = await this.#locks(spec);
     const obstacle = this.#lockObstacle(left, spec, locks);
     if (obstacle !== null) throw refusal(name, obstacle);
@@ -254,10 +253,7 @@ export class PathFence {
   async #dropDrained(vm: VmId, gone: readonly PathWriter[]): Promise<void> {
     const areDrained = await Promise.all(gone.map((writer) => this.#isDrained(vm, writer)));
     const ended = gone.filter((_, index) => areDrained[index]);
-    const isGone = (writer: PathWriter) => gone.some((one) => isSameWriter(one, writer));
-    await editPathWriters(this.#context, vm, (all) =>
-      without(all, ended).map((writer) => (isGone(writer) ? withoutLocks(writer) : writer)),
-    );
+    await editPathWriters(this.#context, vm, (all) => without(all, ended));
   }
 
   /** For a writer whose process is gone. Unless its holder has waited for its writes to NFS, a read of each file must. */
@@ -282,7 +278,7 @@ export class PathFence {
     if (this.#isGone(vm, writer)) {
       const read = this.#isDrained(vm, writer);
       const hasReturned = await settlesWithin(this.#context.clock, readWaitMs, read);
-      return hasReturned && (await read) ? 'ended' : 'unlocked';
+      return hasReturned && (await read) ? 'ended' : 'ending';
     }
     const entry = this.#isOwn(writer) ? this.#vms.get(vm) : undefined;
     return entry === undefined || entry.life.is('stopping') ? 'ending' : 'alive';
@@ -355,21 +351,6 @@ export class PathFence {
 }
 
 const isIn = (names: readonly string[]) => (name: string) => names.includes(name);
-
-const withoutLocks = (writer: PathWriter): PathWriter => ({ ...writer, locked: [] });
-
-/** The writers that have not ended, apart from those in the state `except`. */
-function remaining(
-  writers: readonly PathWriter[],
-  states: readonly WriterState[],
-  except?: WriterState,
-): PathWriter[] {
-  return writers.flatMap((writer, index) => {
-    const state = states[index];
-    if (state === 'ended' || state === except) return [];
-    return state === 'unlocked' ? withoutLocks(writer) : writer;
-  });
-}
 
 function mayBeOnNfs({ path, identity }: PathDisk): boolean {
   return !path.startsWith('/dev/') && (identity?.some((id) => id.startsWith('nfs:')) ?? true);

@@ -16,6 +16,7 @@ import { fileNodeName } from '../devices/layer-nodes.ts';
 import { openLocked, withLock } from '../disk-locks.ts';
 import type { GuestAccess } from '../guest-access.ts';
 import { importDisk } from '../jail/sockets.ts';
+import type { DiskLock } from '../machine-launch.ts';
 import {
   awaitStep,
   closeNode,
@@ -85,7 +86,7 @@ export class QemuBlockCopy implements BlockCopy {
     const detectsZeros = driver !== 'nbd' && !hasDefect(qmp().version, 'detect-zeroes');
     const thin = detectsZeros ? { 'detect-zeroes': 'unmap' } : {};
     if ('path' in target) {
-      const add = (isLocked: boolean) => this.#addFile(node, target.path, isLocked, thin);
+      const add = (lock?: DiskLock) => this.#addFile(node, target.path, thin, lock);
       const targetLock = await openLocked(this.#options, target, add);
       await save({ mirror: { ...mirror, targetLock } });
     } else {
@@ -200,7 +201,7 @@ export class QemuBlockCopy implements BlockCopy {
   }
 
   /** A jailed guest can open no file, so it gets a descriptor, through the monitor that is usually free. */
-  async #addFile(name: string, path: string, isLocked: boolean, options: object): Promise<void> {
+  async #addFile(name: string, path: string, options: object, lock?: DiskLock): Promise<void> {
     const { qmp, guardPath, files } = this.#options;
     const removeSet = () => qmp().execute('remove-fd', { 'fdset-id': fdSet }).catch(ifRefused);
     await removeSet();
@@ -209,7 +210,7 @@ export class QemuBlockCopy implements BlockCopy {
       { name, path: `/dev/fdset/${fdSet}`, format: 'raw' },
       'file',
       qmp().version,
-      isLocked,
+      lock,
     );
     const file = { ...node.file, 'node-name': fileNodeName(name) };
     await qmp().execute('blockdev-add', { ...node, file, ...options }, stepTimeoutMs);

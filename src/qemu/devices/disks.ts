@@ -5,7 +5,8 @@
 // remounts its file system read-only, and whether the VM restarts elsewhere is for HA to decide, not for a timer.
 //
 // A disk at a path is opened with O_DIRECT, so that no page cache holds back a write that another host should see. Its
-// I/O runs on threads, which stop with the process. QEMU locks only the files that it writes, so that a reader that dies
+// I/O runs on threads, which stop with the process. A disk whose lock fences uses Linux AIO instead, with which the kernel
+// keeps the lock until the last write has ended. QEMU locks only the files that it writes, so that a reader that dies
 // leaves no lock on NFS 3 (docs/internals/protocols/image-locks.md). The format is always given, never probed.
 //
 // Linux names disks in the order in which it finds them. So an absent virtio disk gets a zero-size placeholder, which keeps
@@ -16,7 +17,7 @@ import { diskNames } from '../../model/storage/disk-list.ts';
 import { diskPortAddress, physicalBlockBytesOf } from '../../model/vm/hardware.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';
-import type { MachineLaunch } from '../machine-launch.ts';
+import type { DiskLock, MachineLaunch } from '../machine-launch.ts';
 import type { PathKind } from '../path-kind.ts';
 import type { RunFiles } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';
@@ -60,7 +61,8 @@ export interface ImageLayer extends ImageFile {
 
 type ImageNode = Readonly<Record<string, unknown> & { file: object }>;
 
-type ImageAccess = 'read' | 'write' | 'writeLocked';
+/** A lock means that the image is written under that lock. */
+type ImageAccess = 'read' | 'write' | DiskLock;
 
 /** `version` is that of the QEMU which opens it; null if unknown. */
 export function imageNode(
@@ -77,8 +79,9 @@ export function imageNode(
   };
   const fileNode = ({ path, kind }: ImageFile): object => {
     const driver = kind === 'device' ? 'host_device' : 'file';
-    const locking = access === 'writeLocked' ? 'on' : 'off';
-    return { driver, filename: path, locking, aio: 'threads', ...both };
+    const locking = access === 'read' || access === 'write' ? 'off' : 'on';
+    const aio = access === 'fencing' ? 'native' : 'threads';
+    return { driver, filename: path, locking, aio, ...both };
   };
   return {
     driver: format,
@@ -94,10 +97,10 @@ export function pathNode(
   { name, path, format }: PathDisk,
   kind: PathKind,
   version: string | null,
-  isLocked: boolean,
+  lock: DiskLock | undefined,
   image: ImageLayer = { path, kind, format },
 ): ImageNode {
-  return { 'node-name': name, ...imageNode(image, version, isLocked ? 'writeLocked' : 'write') };
+  return { 'node-name': name, ...imageNode(image, version, lock ?? 'write') };
 }
 
 /** The node of a placeholder: it passes everything on to `child`, which can be exchanged while the guest runs. */
@@ -120,8 +123,8 @@ function nodeArguments(
   }
   if ('socket' in disk) return chainNodes([disk, ...layers].map(nbdNode)).flatMap(blockdev);
   if ('image' in disk) return rbdArguments(disk, cephFolder);
-  const [kind, isLocked] = [kinds.get(disk.path) ?? 'file', diskLocks?.[name] !== undefined];
-  return blockdev(pathNode(disk, kind, qemuVersion ?? null, isLocked, image));
+  const kind = kinds.get(disk.path) ?? 'file';
+  return blockdev(pathNode(disk, kind, qemuVersion ?? null, diskLocks?.[name], image));
 }
 
 /** Whether the disk is absent, and has only a root port. */

@@ -143,7 +143,7 @@ async function checkForcedFlags(
   throw new HoldfastError('path-unusable', aboutVm(name, `${host} has no CPU flag ${lacking}`));
 }
 
-/** Without the guard's holder a lock does not fence, because it would end before the requests of a killed guest. */
+/** Without the guard's holder no restart can count on a lock, because a paused guest would never release it. */
 async function holdLocks(
   { options: { log } }: GuestTable,
   launch: MachineLaunch,

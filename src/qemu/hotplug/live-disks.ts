@@ -21,7 +21,7 @@ import { openLocked, withLock } from '../disk-locks.ts';
 import { type GuestAccess, refuseWhileMigrating } from '../guest-access.ts';
 import { imageChain } from '../jail/image-chain.ts';
 import { importDisk } from '../jail/sockets.ts';
-import type { StartedMachine } from '../machine-launch.ts';
+import type { DiskLock, StartedMachine } from '../machine-launch.ts';
 import { PathProbes } from '../path-probes.ts';
 import { ifRefused } from '../qmp/qmp.ts';
 import { blockNodes, deviceId, deviceIds, hasIoThread } from '../qmp/queries.ts';
@@ -230,7 +230,7 @@ export class LiveDisks implements DiskHotplug {
   }
 
   /** A jailed guest can open no file, so it gets a descriptor. */
-  async #addFile(disk: PathDisk, isLocked: boolean): Promise<void> {
+  async #addFile(disk: PathDisk, lock?: DiskLock): Promise<void> {
     const { qmp, record, guardPath, files } = this.#options;
     const image = await this.#image(disk);
     const controller = scsiControllerOf(disk.name, record()?.machine?.controllers?.scsi ?? 1);
@@ -239,7 +239,7 @@ export class LiveDisks implements DiskHotplug {
       !mayUseIoThread('path', qmp().version) &&
       (await hasIoThread(qmp(), controller));
     const add = (path: string) => {
-      const node = pathNode(disk, image.kind, qmp().version, isLocked, { ...image, path });
+      const node = pathNode(disk, image.kind, qmp().version, lock, { ...image, path });
       return qmp().execute('blockdev-add', needsFilter ? withCompletionFilter(node) : { ...node });
     };
     if (record()?.jail === undefined) return void (await add(disk.path));

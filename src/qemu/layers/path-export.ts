@@ -56,7 +56,7 @@ export async function servePath(
     await rename(join(own, 'nbd'), socket);
     const isLocked =
       writable && (await testLock(options, request.disk.path)).state !== 'unsupported';
-    const mode = isLocked ? 'writeLocked' : writable ? 'write' : 'read';
+    const mode = isLocked ? 'plain' : writable ? 'write' : 'read';
     const added = { ...imageNode(image, qmp.version, mode), 'node-name': node };
     await qmp.execute('blockdev-add', added, stepTimeoutMs);
     if (access === 'readBesideGuest') await assertSmallClusters(qmp);

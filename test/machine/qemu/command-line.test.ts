@@ -198,6 +198,16 @@ test('a disk on a path, whatever its name, as a file or as a device', () => {
   ]);
 });
 
+test.for([
+  ['fencing', 'native'],
+  ['plain', 'threads'],
+] as const)('a disk with a %s lock has aio=%s', ([lock, aio]) => {
+  const disks = [{ name: 'disk0', path: '/mnt/web.raw', format: 'raw' as const }];
+  const argv = commandLine({ ...launch, disks, diskLocks: { disk0: lock } }, files, 'tcg', null);
+  const [node] = values(argv, '-blockdev');
+  expect(JSON.parse(node).file).toMatchObject({ locking: 'on', aio });
+});
+
 test('commas in paths stay in their value', () => {
   const odd = runFiles('/run/a,b', launch.vm);
   expect(qmpChardev(odd)).toContain('path=/run/a,,b/');

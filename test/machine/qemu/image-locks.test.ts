@@ -1,11 +1,11 @@
 // QEMU's locks on local files. test/suites/shared-disks/ has those on NFS.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { newHardware } from '../../../src/model/vm/hardware.ts';
-import { mountFences } from '../../../src/qemu/path-lock.ts';
+import { makeAioRoom, mountFences } from '../../../src/qemu/path-lock.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { migrate, twoHosts } from '../../support/guest-migration.ts';
 import {
@@ -208,4 +208,15 @@ device nas:/b mounted on /mnt/my\\040nas with fstype ${type} statvers=1.1
   };
   expect(mountFences('31', facts)).toBe(fences);
   expect(mountFences('3', facts)).toBe(false);
+});
+
+test.for([
+  [65_536, 6144 + 2 ** 21],
+  [2 ** 24, 2 ** 24],
+])('a limit of %i events of Linux AIO becomes %i', async ([before, after]) => {
+  const folder = tempFolder();
+  writeFileSync(join(folder, 'aio-nr'), '6144\n');
+  writeFileSync(join(folder, 'aio-max-nr'), `${before}\n`);
+  await makeAioRoom(folder);
+  expect(Number(readFileSync(join(folder, 'aio-max-nr'), 'utf8'))).toBe(after);
 });

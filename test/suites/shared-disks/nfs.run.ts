@@ -29,6 +29,8 @@ afterAll(() => rig.remove());
 
 const show = (vm: string) => rig.witness.json<VmReply>(`vm show ${vm}`);
 const pidOf = (vm: string) => `$(pgrep -x ${`holdfast:${vm}`.slice(0, 15)})`;
+const guardOf = (vm: string) => `$(ps -o ppid= -p ${pidOf(vm)})`;
+const holderOf = (vm: string) => `$(pgrep -x holdfast-holder -P ${guardOf(vm)})`;
 
 /** Repeats a command for which an emulated host has been too slow. */
 const insist = (command: string) => until(command, () => rig.holdfast(command));
@@ -80,12 +82,17 @@ test('after a pulled cable the VMs restart by themselves, and only the disk with
 
   await h1.pullCable();
   const restarts = ['lockless', 'locked', 'killed'].map((vm) => untilRunsOn(vm, h2));
-  for (const vm of ['locked', 'killed', 'lockless']) {
-    await until(`${vm} has a write pending`, () =>
-      h1.sh(`grep nfs_file_direct_write /proc/${pidOf(vm)}/task/*/stack`),
+  // The guest writes twice a second. Its guard and holder die with it, so only the kernel can keep its lock.
+  const doomed = `${guardOf('killed')} ${holderOf('killed')} ${pidOf('killed')}`;
+  await h1.sh(`sleep 5; pid=${pidOf('killed')}; echo $pid >/run/killed; kill -KILL ${doomed}`);
+  for (const [pid, kernelFunction] of [
+    ['$(cat /run/killed)', 'exit_aio'],
+    [pidOf('lockless'), 'nfs_file_direct_write'],
+  ]) {
+    await until(`a process waits for a write in ${kernelFunction}`, () =>
+      h1.sh(`grep ${kernelFunction} /proc/${pid}/task/*/stack`),
     );
   }
-  await h1.sh(`kill -KILL ${pidOf('killed')}`);
   // An emulated host is slow to start a guest beside one that runs.
   await restarts[0];
   await lockless.untilWrites(2);

@@ -20,10 +20,10 @@ export class FileClient {
   hasExited: () => boolean = () => false;
   /** Called when the server refuses a write. */
   onRefused: (path: string) => void = () => {};
-  /** Its guest was killed together with its holder, so its requests outlive its process and its locks. */
+  /** Its guest was killed together with its holder, so its synchronous requests outlive its process. */
   isOrphaned = false;
   readonly #time: VirtualTime;
-  #kept = 0;
+  readonly #kept = { synchronous: 0, asynchronous: 0 };
 
   constructor(time: VirtualTime, kernel: Kernel) {
     this.#time = time;
@@ -32,20 +32,20 @@ export class FileClient {
 
   /** Then its process cannot end. */
   get hasKeptRequests(): boolean {
-    return this.hasRequests && !this.isOrphaned;
+    return this.hasRequests && (!this.isOrphaned || this.#kept.asynchronous > 0);
   }
 
   get hasRequests(): boolean {
-    return this.#kept > 0 && !this.kernel.hasEnded();
+    return this.#kept.synchronous + this.#kept.asynchronous > 0 && !this.kernel.hasEnded();
   }
 
-  send(leave: () => void): void {
+  send(kind: 'synchronous' | 'asynchronous', leave: () => void): void {
     if (this.kernel.hasEnded()) return;
     if (this.kernel.reachesStorage()) return leave();
-    this.#kept += 1;
+    this.#kept[kind] += 1;
     this.#time.after(resendMs, () => {
-      this.#kept -= 1;
-      this.send(leave);
+      this.#kept[kind] -= 1;
+      this.send(kind, leave);
     });
   }
 

@@ -96,7 +96,7 @@ export class SharedDisk {
       activity.inFlight += 1;
       const leave = () => this.#time.after(this.#way(), arrived);
       if (client === undefined) leave();
-      else client.send(leave);
+      else client.send(this.lockState.fences ? 'asynchronous' : 'synchronous', leave);
     };
     const answer = (answered: () => void) => {
       const arrived = () => {
@@ -116,7 +116,7 @@ export class SharedDisk {
       write: (offset, data, _fua, done) => {
         const sent = data.slice(); // the sender may use its memory again
         send(() => {
-          if (client !== undefined && this.#revoked.has(client) && !client.isOrphaned) {
+          if (client !== undefined && this.#revoked.has(client)) {
             client.onRefused(this.#path);
             return answer(() => done(ioError));
           }

@@ -1,6 +1,6 @@
 // The list of a VM's writers when its disks change, and what stands in for the list when the VM's votes are lost.
 
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { pathWritersKey, readPathWriters } from '../../../../src/model/storage/path-writers.ts';
 import { runnerService } from '../../../../src/model/vm/vm.ts';
@@ -126,43 +126,41 @@ describe('a VM whose votes are lost', () => {
 });
 
 describe('a guest on NFS that is killed with its holder', () => {
-  async function killWhileCut(path: string, cut: (client) => void) {
+  async function killWhileCut(path: string, cut: () => void) {
     await run({ path });
     await cluster.wait(manager().ha.setSecondPath(false));
     const guest = cluster.machine('host-1').guest('web');
-    cut(guest.paths.client);
+    cut();
     await cluster.until(() => guest.paths.client.hasKeptRequests, 3000);
     guest.killWithHolder();
     await cluster.run(5000);
     return guest.paths.client;
   }
 
-  async function expectWait(heal: () => void): Promise<void> {
+  it('is no proof until a file without a lock can be read', async () => {
+    await killWhileCut('/mnt/nolock/web.img', () => cluster.world.isolate('storage', 'host-1'));
     await cluster.run(2 * nfsLeaseMs);
     expect(cluster.boots('web')).toBe(1);
-    heal();
+    cluster.world.heal('both');
     await cluster.until(() => cluster.running('web').length === 1, 30_000);
     await cluster.run(5000);
-  }
+  });
 
-  it.each(['/mnt/nolock/web.img', '/nfs4/web.img'])(
-    'is no proof until %s can be read',
-    async (path) => {
-      await killWhileCut(path, () => cluster.world.isolate('storage', 'host-1'));
-      await expectWait(() => cluster.world.heal('both'));
+  it.each(['both', 'storage'] as const)(
+    'restarts by itself on NFS 4, and its pending write is refused: cut from %s',
+    async (cut) => {
+      const client = await killWhileCut('/nfs4/web.img', () =>
+        cluster.world.isolate(cut, 'host-1'),
+      );
+      const refused = vi.spyOn(client, 'onRefused');
+      await cluster.until(() => cluster.boots('web') === 2, 2 * nfsLeaseMs);
+      await cluster.run(5000);
+      cluster.world.heal('both');
+      await cluster.until(() => !client.hasRequests, 5000);
+      await cluster.run(5000);
+      expect(refused).toHaveBeenCalledWith('/nfs4/web.img');
     },
   );
-
-  it('is known to have no lock if its host falls silent later', async () => {
-    const { kernel } = await killWhileCut('/nfs4/web.img', ({ kernel }) => {
-      kernel.reachesStorage = () => false;
-    });
-    cluster.world.isolate('both', 'host-1');
-    await expectWait(() => {
-      kernel.reachesStorage = () => true;
-      cluster.world.heal('both');
-    });
-  });
 });
 
 it('has a host switched off by a master that does not reach the record', async () => {
