@@ -1,6 +1,7 @@
 // Finds the ids of the file or block device at a path (docs/internals/protocols/disk-identity.md). A child process asks
 // the file system, for the same reason as in `pathKind`. Reading /sys and /proc asks no storage.
 
+import { randomUUID } from 'node:crypto';
 import { readdir, readFile, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import {
@@ -71,9 +72,11 @@ export async function identityOf(path: string, facts: PathFacts, root = ''): Pro
   const machineIds = ['etc/machine-id', 'sys/class/dmi/id/product_uuid'];
   const machine = (await Promise.all(machineIds.map((it) => textIn(`${root}/${it}`)))).join('/');
   if (device !== '0:0') {
-    const ids = await deviceIds(await realpath(`${root}/sys/dev/block/${device}`), machine, root);
+    const folder = await realpath(`${root}/sys/dev/block/${device}`);
+    const ids = await deviceIds(folder, machine, root);
     if (ids.length > 0) return ids;
-    return [machineDeviceId(machine, isStableName(path) ? path : `${kernelNamePrefix}${path}`)];
+    const id = isStableName(path) ? path : await idInThisBoot(folder, device, root);
+    return [machineDeviceId(machine, id)];
   }
   const { fstype, source, options } = mount;
   if (localType.test(fstype)) {
@@ -90,6 +93,13 @@ export async function identityOf(path: string, facts: PathFacts, root = ''): Pro
   }
   const byName = `${fstype}:${exported}:${realPath}:${inode}`;
   return fsid === '0' ? [`${madeUpPrefix}${byName}`] : [`${fstype}:${fsid}:${inode}`, byName];
+}
+
+/** The kernel numbers the disks of one boot, and uses no number twice. Without that number, the id matches no other. */
+async function idInThisBoot(folder: string, device: string, root: string): Promise<string> {
+  const boot = await textIn(`${root}/proc/sys/kernel/random/boot_id`);
+  const number = (await textIn(`${folder}/diskseq`)) || (await textIn(`${folder}/../diskseq`));
+  return `${kernelNamePrefix}${boot && number ? `${boot}:${number}:${device}` : randomUUID()}`;
 }
 
 /** The fsid that the NFS server gives the file system. Null if it is a small number, as admins set on any server. */

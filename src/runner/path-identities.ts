@@ -11,7 +11,7 @@ import { type PathDisk, unusableText } from '../model/vm/path-disk.ts';
 import {
   accepts,
   isKernelNameOnly,
-  isStableName,
+  needsStableName,
   type PathIdentity,
 } from '../model/vm/path-identity.ts';
 import { type DiskSpec, isPathDisk, userOfPath, type VmSpec } from '../model/vm/vm.ts';
@@ -39,21 +39,34 @@ const unreadableText = 'its identity cannot be read';
 const shareHint =
   'Put the disk on storage that all hosts share, and mount that on each. For a disk of one host, give the VM a required affinity to that host.';
 export const otherDiskText = 'it names another file or device than the VM has used';
+const unstableText = 'a reboot can give that name to another device, and nothing shows whose it is';
 
 export function pathHint(vm: string, host: HostId): Hint {
   const why = action('GET /v1/vms/:vm/why', { vm });
   return advise`Check the mounts and devices of ${host}. ${why} says whether another host has the disk.`;
 }
 
-/** Why this host must not open a disk that has an identity; null if it may. */
+/** Whether only an admin can tell that `found` is the disk, because its name may have changed hands. */
+function isInDoubt(disk: PathDisk, found: PathIdentity): boolean {
+  if (disk.identity === undefined) return needsStableName(disk) || isKernelNameOnly(found);
+  return needsStableName(disk) && !accepts(disk, found);
+}
+
+/** Why `found` must not be taken for the disk; null if it may. */
+function mismatch(disk: PathDisk, found: PathIdentity): string | null {
+  if (isInDoubt(disk, found)) return unstableText;
+  return accepts(disk, found) ? null : otherDiskText;
+}
+
+/** Why this host must not open a disk; null if it may. */
 export async function identityProblem(
-  guests: RunnerContext['guests'],
+  { guests, upgrade }: RunnerContext,
   disk: PathDisk,
 ): Promise<string | null> {
-  if (disk.identity === undefined) return null;
+  if (!upgrade.has('pathIdentity') && disk.identity === undefined) return null;
   const found = await guests.pathIdentity(disk.path);
   if (found === null) return (await guests.pathProblem(disk.path)) ?? unreadableText;
-  return accepts(disk, found) ? null : otherDiskText;
+  return mismatch(disk, found);
 }
 
 export class PathIdentities {
@@ -77,11 +90,12 @@ export class PathIdentities {
     return identity === null ? disk : { ...disk, identity };
   }
 
-  /** Returns the disk with another path. Throws unless that names the same file or device. */
+  /** Returns the disk with another path. Throws unless that names the same file or device, as far as that is known. */
   async renamed(spec: Placed, disk: PathDisk, path: string): Promise<PathDisk> {
     const { identity: _, ...moved } = { ...disk, path };
     const { identity } = await this.identified(spec, moved);
     if (identity === undefined) throw absent(spec, path);
+    if (needsStableName(disk)) return { ...moved, identity };
     if (accepts(disk, identity)) return { ...moved, identity: disk.identity ?? identity };
     const text = `${path} names another file or device than its ${disk.name}`;
     const hint = 'Check the path. Add `--replaced` only if the VM is to give up its present data.';
@@ -115,8 +129,10 @@ export class PathIdentities {
     if (!upgrade.has('pathIdentity')) return [];
     const refusalOf = async (disk: PathDisk, one: Sighting): Promise<PathRefusal[]> => {
       const { host, identity } = one;
-      if (identity !== null)
-        return accepts(disk, identity) ? [] : [{ ...one, disk, why: otherDiskText }];
+      if (identity !== null) {
+        const why = mismatch(disk, identity);
+        return why === null ? [] : [{ ...one, disk, why }];
+      }
       const { path } = disk;
       const problem = await (host === self
         ? guests.pathProblem(path)
@@ -141,6 +157,12 @@ export class PathIdentities {
     if (found === null) {
       const problem = (await guests.pathProblem(disk.path)) ?? unreadableText;
       throw new HoldfastError('path-unusable', refusal(problem), { hint });
+    }
+    if (isInDoubt(disk, found)) {
+      const set = `holdfast disk set ${spec.name}/${disk.name} --path PATH`;
+      throw new HoldfastError('path-unusable', refusal(unstableText), {
+        hint: `Find the VM's device, and give the stopped VM a stable name of it, such as one in /dev/disk/by-id or /dev/disk/by-path: \`${set}\`.`,
+      });
     }
     if (disk.identity === undefined) {
       const others = await this.#ask(this.#othersFor(spec), disk);
@@ -224,9 +246,8 @@ function agreedIdentity(
   throw new HoldfastError('path-unusable', aboutVm(name, text), { hint: shareHint });
 }
 
-/** A VM that has such a name already keeps starting, since nothing shows that the name has changed hands. */
 function assertStable({ name }: Placed, { path }: PathDisk, identity: PathIdentity | null): void {
-  const isUnseenDevice = identity === null && /^\/dev\/[^/]+$/.test(path) && !isStableName(path);
+  const isUnseenDevice = identity === null && needsStableName({ path });
   if (!isUnseenDevice && !isKernelNameOnly(identity ?? [])) return;
   const lack = isUnseenDevice ? 'is on no host' : 'has no id, such as a WWID or a serial number';
   const text = `${path} ${lack}, and that name may mean another device after a reboot`;

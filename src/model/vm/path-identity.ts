@@ -11,7 +11,7 @@ export const madeUpPrefix = 'unnamed:';
 export const machineDeviceId = (machine: string, id: string): string =>
   `${madeUpPrefix}device:${machine}:${id}`;
 
-/** Begins the `id` of a device that has nothing but a name that the kernel may give to another device. */
+/** Begins the `id` of a device that has nothing but a name that the kernel may give to another device. The id ends with the boot. */
 export const kernelNamePrefix = 'kernel-name:';
 
 /** Empty for a file: hosts number the files of such storage differently. */
@@ -25,6 +25,16 @@ export function isStableName(path: string): boolean {
   if (path.startsWith('/dev/disk/'))
     return /^\/dev\/disk\/by-(id\/(?!lvm-pv-uuid-)|path\/|partuuid\/)/.test(path);
   return /^\/dev\/((?!block\/).+\/.+|drbd\d+)$/.test(path);
+}
+
+/** Whether nothing tells the disk from a device that gets its name in a reboot. */
+export function needsStableName(disk: {
+  readonly path: string;
+  readonly identity?: PathIdentity;
+}): boolean {
+  const { path, identity } = disk;
+  if (identity !== undefined) return isKernelNameOnly(identity);
+  return path.startsWith('/dev/') && !isStableName(path);
 }
 
 export const partitionId = (deviceId: string, number: string): string =>

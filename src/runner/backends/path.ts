@@ -48,7 +48,9 @@ export async function servePath(
   const { guests, self } = scope.context;
   const address = { socket: scope.newSocket(), exportName: disk.name };
   try {
-    const problem = await identityProblem(guests, disk);
+    // A name cannot change hands while a guest has the device open.
+    const isGuestsOwn = access === 'readBesideGuest' && disk.identity === undefined;
+    const problem = isGuestsOwn ? null : await identityProblem(scope.context, disk);
     if (problem !== null) throw new Error(problem);
     const served = await guests.layerFormat?.servePath?.({ ...address, disk, access });
     if (served === undefined) throw new Error('that needs QEMU');

@@ -78,7 +78,7 @@ export class DiskChanges implements DiskChanger {
       await check();
       const parts = { backendOf: this.#parts.backendOf, disks: held.running?.disks ?? null };
       if (isPathDisk(disk)) {
-        const problem = held.running && (await identityProblem(this.#context.guests, disk));
+        const problem = held.running && (await identityProblem(this.#context, disk));
         if (problem)
           throw new HoldfastError('path-unusable', `${disk.path} on ${self}: ${problem}`);
         held.commit();

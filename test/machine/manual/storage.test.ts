@@ -37,9 +37,13 @@ it('operating/ceph.md', async () => {
 });
 
 it('operating/disk-identity.md', async () => {
-  const { rest, cluster } = await manual('operating/disk-identity.md');
-  for (const { virtual } of cluster.machines)
+  const { prepare, rest, cluster } = await manual('operating/disk-identity.md');
+  for (const { virtual } of cluster.machines) {
     virtual.pathIds.set('/mnt/nfs/vms/db.raw', 'nfs:/mnt/nfs/db.raw');
+    for (const path of ['/dev/vdb', '/dev/disk/by-id/virtio-old'])
+      virtual.pathIds.set(path, 'wwid:old');
+  }
+  await prepare('vm create old --memory 1GiB --disk path=/dev/vdb');
   await rest();
 });
 

@@ -196,3 +196,22 @@ it.each([
   const [identity] = await swapped(() => loop('/gone (deleted)'), path);
   expect(isKernelNameOnly(identity)).toBe(canChange);
 });
+
+it.each(['sys/vdb', 'sys/vdb/vdb1'])(
+  'knows %s without a stable name only until it is removed or the host reboots',
+  async (folder) => {
+    const isAccepted = async (boots, numbers) => {
+      const tree = (n) => ({
+        'proc/sys/kernel/random/boot_id': boots[n],
+        'sys/vdb/diskseq': numbers[n],
+        'sys/vdb/vdb1/partition': 1,
+      });
+      const [identity, other] = await swapped(tree, '/dev/vdb', folder);
+      return accepts({ identity, unfenced: true }, other);
+    };
+    expect(await isAccepted(['a', 'a'], [4, 4])).toBe(true);
+    expect(await isAccepted(['a', 'b'], [4, 4])).toBe(false);
+    expect(await isAccepted(['a', 'a'], [4, 5])).toBe(false);
+    expect(await isAccepted(['a', 'a'], ['', ''])).toBe(false);
+  },
+);

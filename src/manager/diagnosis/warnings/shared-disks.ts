@@ -1,10 +1,10 @@
-// Warnings about VMs on NFS or a SAN: that HA would not restart one without an admin, or that it could get the wrong device.
+// Warnings about VMs on NFS or a SAN: that HA would not restart one without an admin, or that its device needs a stable name.
 
 import { action, advise } from '../../../model/facts/action.ts';
 import { byCommand } from '../../../model/facts/advice.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
 import { fenceRemedies, needsAdminText } from '../../../model/storage/path-writers.ts';
-import { isKernelNameOnly } from '../../../model/vm/path-identity.ts';
+import { needsStableName } from '../../../model/vm/path-identity.ts';
 import { pathDisks } from '../../../model/vm/vm.ts';
 import { type Warning, warning } from '../../../model/warnings.ts';
 import { diskWithoutLock } from '../../../storage/api/path-writer-lists.ts';
@@ -35,11 +35,11 @@ export function sharedDiskWarnings(
 
 /** A new disk is refused such a name, so this is about those from before identities were recorded. */
 function unstableNameWarnings(vm: VmInfo): Warning[] {
-  const disk = pathDisks(vm.spec.disks).find(({ identity = [] }) => isKernelNameOnly(identity));
+  const disk = pathDisks(vm.spec.disks).find(needsStableName);
   if (disk === undefined) return [];
   const text = `VM ${vm.name} knows its ${disk.name} only by the name ${disk.path}`;
-  const effect = 'If a reboot gives that name to another device, the VM starts on that device.';
-  const set = `disk set ${vm.name}/${disk.name} --path PATH --replaced`;
+  const effect = 'A reboot can give that name to another device, so its next start may be refused.';
+  const set = `disk set ${vm.name}/${disk.name} --path PATH`;
   const advice = [
     byCommand(
       'Stop it, and give it a stable name of the device, such as one in /dev/disk/by-path',

@@ -1,7 +1,7 @@
 // Explains a VM that cannot start because no host has one of its disks at paths.
 
 import { byCommand, byHand } from '../../../model/facts/advice.ts';
-import { isSameDisk } from '../../../model/vm/path-identity.ts';
+import { isSameDisk, needsStableName } from '../../../model/vm/path-identity.ts';
 import { named, type Obstacle } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 
@@ -15,7 +15,9 @@ export function pathObstacle({ paths, ref }: VmFacts): Obstacle | null {
   const clauses = [...Map.groupBy(ofDisk, ({ why }) => why)].map(
     ([why, some]) => `on ${named(some.map(({ host }) => host))}: ${why}`,
   );
+  const isUnstable = needsStableName(disk);
   const isReplaced =
+    !isUnstable &&
     absent.length === 0 &&
     ofDisk.length === asked.length &&
     ofDisk.every((it) => isSameDisk(it.identity ?? [], identity ?? []));
@@ -31,7 +33,9 @@ export function pathObstacle({ paths, ref }: VmFacts): Obstacle | null {
         ? []
         : [byHand(`Bring back ${named(absent)}, which may have the disk`)]),
       byCommand(
-        'If the disk has another path now, give that to the stopped VM',
+        isUnstable
+          ? 'Give the stopped VM a stable name of its device, such as one in /dev/disk/by-id'
+          : 'If the disk has another path now, give that to the stopped VM',
         `${set} --path PATH`,
       ),
       ...(isReplaced

@@ -1,6 +1,6 @@
 // A disk at a path is known by what the path names, at creation, start, migration and failover.
 
-import { beforeEach, expect, it, vi } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { kernelNamePrefix, machineDeviceId } from '../../../../src/model/vm/path-identity.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 import { upgradedCluster } from '../../../support/upgrades.ts';
@@ -212,23 +212,67 @@ it('predicts everywhere that a VM stays down whose disk no other host has', asyn
   expect(findings[0].actions[0].text).toContain('Check the mounts');
 });
 
-it('takes no new disk by a name that can change hands, but starts a VM that has one', async () => {
-  const bound = { affinity: { hosts: ['host-1'], required: true } };
-  const id = machineDeviceId('m', `${kernelNamePrefix}/dev/vdb`);
-  names(id, [1], '/dev/vdb');
-  const make = () => cluster.makeWeb({ disks: [{ path: '/dev/vdb' }], ...bound });
-  await expect(make()).rejects.toThrow('may mean another device after a reboot');
-  unmount(1, 2, 3);
-  await expect(make()).rejects.toThrow('may mean another device after a reboot');
+describe('a device whose name can change hands', () => {
+  const [device, stable] = ['/dev/vdb', '/dev/disk/by-path/pci-5'];
+  const inBoot = (boot) => machineDeviceId('m', `${kernelNamePrefix}${boot}`);
+  const make = () =>
+    cluster.makeWeb({ disks: [{ path: device }], affinity: { hosts: ['host-1'], required: true } });
+  const start = () => cluster.wait(manager().startVm('web', {}));
+  const finish = () => cluster.wait(manager().upgrade.finish());
 
-  cluster = await upgradedCluster();
-  names(id, [1], '/dev/vdb');
-  await make();
-  await cluster.wait(manager().upgrade.finish());
-  await cluster.run(5000);
-  await cluster.wait(manager().startVm('web', {}));
-  expect(identity()).toEqual([id]);
-  expect(await expectWarningsInWhy(cluster)).toContain('vm-path-unstable');
+  async function makeInLastRelease(id) {
+    cluster = await upgradedCluster();
+    names(id, [1], device);
+    await make();
+  }
+
+  async function expectRefusalUntilRenamed() {
+    const boots = cluster.boots('web');
+    await expect(start()).rejects.toMatchObject({
+      code: 'path-unusable',
+      hint: expect.stringContaining('`holdfast disk set web/disk0 --path PATH`'),
+    });
+    expect(cluster.boots('web')).toBe(boots);
+    expect(await why()).toMatch(/a start would fail: .* a reboot can give that name/);
+    names('wwid:own', [1], stable);
+    await change({ path: stable });
+    await start();
+    expect(identity()).toEqual(['wwid:own']);
+    expect(warnings().map(({ code }) => code)).not.toContain('vm-path-unstable');
+  }
+
+  it('is refused as a new disk', async () => {
+    names(inBoot(1), [1], device);
+    await expect(make()).rejects.toThrow('may mean another device after a reboot');
+    unmount(1, 2, 3);
+    await expect(make()).rejects.toThrow('may mean another device after a reboot');
+  });
+
+  it.each([inBoot(1), 'wwid:other'])(
+    'keeps a stopped VM of the last release from starting on %s',
+    async (id) => {
+      await makeInLastRelease(id);
+      expect(await expectWarningsInWhy(cluster)).toContain('vm-path-unstable');
+      await finish();
+      await cluster.run(5000);
+      await expectRefusalUntilRenamed();
+    },
+  );
+
+  it('serves a running guest of the last release, and its restarts until the host reboots', async () => {
+    await makeInLastRelease(inBoot(1));
+    await start();
+    await finish();
+    await cluster.until(() => identity() !== undefined, 130_000, 1000);
+    expect(cluster.boots('web')).toBe(1);
+    expect(await expectWarningsInWhy(cluster)).toContain('vm-path-unstable');
+    cluster.machine('host-1').guest('web').exit(false, 'it crashed');
+    await cluster.until(() => cluster.boots('web') === 2, 30_000);
+    await cluster.wait(manager().stopVm('web', {}));
+    await cluster.run(1000);
+    names(inBoot(2), [1], device);
+    await expectRefusalUntilRenamed();
+  });
 });
 
 it('names the path of a disk that keeps a VM in the recycle bin', async () => {
