@@ -14,6 +14,8 @@ export class Agreement {
   readonly #options: FenceOptions;
   /** The hosts that this one has agreed to switch off, and until when that binds it. */
   readonly #promises = new Map<HostId, number>();
+  /** By the host to be switched off: the other hosts of its final rounds, and when each was last in one. */
+  readonly #sides = new Map<HostId, Map<HostId, number>>();
   /** Until then, a promise of the previous daemon may bind this one. */
   readonly #unsureUntilMs: number;
 
@@ -42,6 +44,12 @@ export class Agreement {
       throw new HoldfastError('timeout', `The hosts took too long to agree that ${host} is silent`);
   }
 
+  /** The hosts that were up at a recent order to switch this one off, whichever host has given the order. */
+  bystanders(host: HostId): HostId[] {
+    const sinceMs = this.#options.clock.now() - fenceTimings.blameMs;
+    return [...(this.#sides.get(host) ?? [])].flatMap(([one, atMs]) => (atMs > sinceMs ? one : []));
+  }
+
   async #round(host: HostId, isFinal: boolean): Promise<void> {
     const { self, members, network, isHeard, timings } = this.#options;
     const all = members();
@@ -64,6 +72,10 @@ export class Agreement {
     const { self, clock, isHeard, hasStalledSince } = this.#options;
     if (host === self || isHeard(host)) return 'heard';
     const nowMs = clock.now();
+    if (isFinal) {
+      const known = this.#sides.getOrInsertComputed(host, () => new Map());
+      for (const one of side) if (one !== self) known.set(one, nowMs);
+    }
     const isBound = side.some((one) => nowMs < (this.#promises.get(one) ?? nowMs));
     if (isBound || nowMs < this.#unsureUntilMs || hasStalledSince(nowMs - roundMs)) return 'unsure';
     if (isFinal) this.#promises.set(host, nowMs + fenceTimings.promiseMs);

@@ -73,6 +73,22 @@ export class AgentChecks {
     return network.askOnAll(host, 'fence.ping', null, timings.failAfterMs).catch(() => false);
   }
 
+  /** Finds a host that an order for `host` may have switched off instead: it is gone, and its own agent does not say "off". */
+  async wrongVictim(host: HostId, bystanders: readonly HostId[]): Promise<Finding | null> {
+    const { settings, devices } = this.#options;
+    const areVictims = await Promise.all(
+      bystanders.map(async (one) => {
+        if (await this.answers(one)) return false;
+        const agent = settings.get('fenceAgent', one);
+        return agent === null || (await devices.power(agent).catch(() => null)) !== 'off';
+      }),
+    );
+    const victim = bystanders[areVictims.indexOf(true)];
+    if (victim === undefined) return null;
+    const text = `${victim} fell silent at the order for ${host}, so the agent may control that machine`;
+    return { text, isOtherMachine: true };
+  }
+
   /** Records how an attempt to switch the host off has ended. */
   async recordAttempt(host: HostId, agent: FenceAgent, finding: Finding | null): Promise<void> {
     if (finding === null || finding.isOtherMachine) return this.#record(host, agent, finding, true);

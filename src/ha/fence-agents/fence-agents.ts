@@ -104,6 +104,7 @@ export class FenceAgents {
     try {
       await devices.switchOff(agent, returned.signal);
       if (isHeard(host) && (await this.checks.answers(host))) finding = otherMachine(host);
+      else finding = await this.checks.wrongVictim(host, this.#agreement.bystanders(host));
     } catch (error) {
       if (returned.signal.aborted)
         return { text: `${host} is back, but its controller may have the order already` };

@@ -58,7 +58,7 @@ export type FenceFault = {
   /** The `id` of the agent. */
   readonly setting: string;
   readonly text: string;
-  /** The agent has reported "off" while the host was up, so its "off" proves nothing. */
+  /** The agent has reported "off" while the host was up, or another host has died by its order. So its "off" proves nothing. */
   readonly isOtherMachine?: true;
   /** The fault was found in an attempt to switch the host off. */
   readonly wasSwitchingOff?: true;
@@ -77,6 +77,8 @@ export const fenceTimings = {
   runMs: { status: 30_000, off: 50_000 },
   /** For how long a host that has agreed keeps from siding with the silent host. It outlasts the run. */
   promiseMs: 60_000,
+  /** For how long after an order the silence of another host is blamed on it. A new master repeats the order well within it. */
+  blameMs: 180_000,
   /** Each host checks one agent in this time. */
   checkIntervalMs: 300_000,
 } as const;

@@ -2,6 +2,7 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import { fenceTimings } from '../../../../src/model/ha/fence-agent.ts';
+import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 const login = { agent: 'fence_redfish', username: 'fence', password: 'secret' } as const;
@@ -81,4 +82,41 @@ it('says that the agent was tried, and forgets that when a dead controller is ba
   await cluster.run(30_000);
   fenced().isControllerUp = true;
   expect((await test()).problem).toBeNull();
+});
+
+it.each([
+  ['another host', 'host-5'],
+  ['the master', 'host-1'],
+])('takes no proof from an agent whose address is swapped with that of %s', async (_, victim) => {
+  cluster = await Cluster.started({ hosts: 5 });
+  const hosts = ['host-2', 'host-3', 'host-4'].map(hostId);
+  await cluster.makeWeb({ disks: [{ path: '/dev/san/web' }], hosts });
+  await cluster.wait(manager().startVm('web', { on: hostId('host-2') }));
+  expect(manager().status().master).toBe('host-1');
+  for (const [host, address] of [
+    ['host-2', victim],
+    [victim, 'host-2'],
+  ])
+    await cluster.wait(manager().fenceAgents.set(host, { ...login, address }));
+  await cluster.run(fenceTimings.promiseMs);
+
+  cluster.world.isolate('both', 'host-2');
+  await cluster.until(() => !cluster.machine(victim).virtual.isPowered, 40_000);
+  await cluster.run(60_000);
+  expect(manager().fenceAgents.show('host-2').problem).toContain(`${victim} fell silent`);
+  cluster.machine(victim).virtual.powerOn();
+  await cluster.run(2 * fenceTimings.promiseMs);
+  expect([cluster.boots('web'), cluster.machine(victim).virtual.isPowered]).toEqual([1, true]);
+});
+
+it('takes the proof if a host that dies meanwhile is off by its own agent', async () => {
+  cluster = await Cluster.started({ hosts: 5 });
+  await cluster.runWeb({ disks: [{ path: '/dev/san/web' }] });
+  for (const { virtual } of cluster.machines) virtual.addFenceAgent();
+  await cluster.run(fenceTimings.promiseMs);
+  cluster.world.isolate('both', 'host-1');
+  await cluster.until(() => !fenced().isPowered, 40_000, 100);
+  cluster.machine('host-5').virtual.cutPower();
+  await cluster.until(() => cluster.boots('web') === 2, 30_000);
+  expect(manager().fenceAgents.show('host-1').problem).toBeNull();
 });
