@@ -233,7 +233,7 @@ describe('holdfast disk serve', () => {
     expect(readFileSync(file).subarray(0, MiB).some(Boolean)).toBe(true);
   });
 
-  it('does not rewrite a whole refcount block for each new cluster of a layer', async () => {
+  it('writes little more than the data for a first write under a snapshot', async () => {
     const writtenKiB = () =>
       [...cluster.daemons.values()].reduce((sum, { pid }) => {
         const [, bytes] = /^wchar: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8')) ?? [];

@@ -230,7 +230,7 @@ export class ThinDisks {
     });
   }
 
-  /** Arguments for qemu-io. Zeros are discarded first, which a layer ignores. */
+  /** Arguments for qemu-io. Zeros are discarded first. */
   #changes(changes: readonly Change[]): string[] {
     return changes.flatMap(([share, byte]) => {
       const offset = (Math.floor((share * this.#sizeBytes) / MiB) - 1) * MiB;
