@@ -180,7 +180,7 @@ export interface LaunchRecord {
   };
   /** The disks that had layers at the start. Releases before 0.8.0 do not say. */
   readonly layeredDisks?: readonly string[];
-  /** There has been `layerWork` since the start. */
+  /** There has been `layerWork` since the start. Release 0.8.0 reads it after a rollback. */
   readonly hasChangedLayers?: true;
   /** The work on layers that has not been settled. `prepared` has the new layer of each disk. */
   readonly layerWork?:

@@ -38,8 +38,6 @@ export type LayerWork =
 export interface GuestLayers {
   /** Known without asking the guest's process, also if an earlier daemon began it. */
   readonly unsettled: LayerWork | null;
-  /** Any `LayerWork` was begun since the guest's process started. Known in the same way. */
-  readonly wasChanged: boolean;
   /** The disks that had layers when the guest's process started. Known in the same way. */
   readonly atLaunch: readonly string[];
   /** By disk, the names of the layers that the guest reads through now, from the bottom up. A disk without layers may be

@@ -49,10 +49,6 @@ export class LiveLayers implements GuestLayers {
       : { kind: 'merge', disk: work.disk, layer: work.layer };
   }
 
-  get wasChanged(): boolean {
-    return this.#options.record()?.hasChangedLayers === true;
-  }
-
   get atLaunch(): readonly string[] {
     return this.#options.record()?.layeredDisks ?? [];
   }

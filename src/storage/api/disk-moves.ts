@@ -67,6 +67,8 @@ export interface SpareDisks {
   /** Makes every target garbage, so that no commit can take effect later. Afterwards this host's directory has every
    * commit that did. */
   abandon(vm: VmId): Promise<MoveState>;
+  /** Like `abandon`, but rejects with `fenced` unless this host holds the lock at this epoch. */
+  refresh(vm: VmId, epoch: Epoch): Promise<void>;
   /** Deletes the object of garbage in the built-in store. */
   removeObject(vm: VmId, garbage: SpareDisk): Promise<void>;
   /** Drops deleted garbage from the record. */

@@ -1,6 +1,7 @@
 // Joins exported objects into chains, on the thread that has them open. Each call names its objects by their exports, and has plain
 // data otherwise, so that the control thread can make it in a worker.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
 import { pacing } from '../../ports/slices.ts';
@@ -26,19 +27,19 @@ export class ChainMember {
   readonly views = new Map<string, Promise<NbdServer>>();
   /** The last merge of this overlay. */
   merge: OverlayMerge | null = null;
-  readonly #disk: OpenDisk;
+  readonly disk: OpenDisk;
   #overlay: Overlay | null = null;
 
   constructor(ports: ServerPorts, disk: OpenDisk, own: BlockDevice) {
     this.ports = ports;
     this.own = own;
     this.chain = new ChainDevice(own);
-    this.#disk = disk;
+    this.disk = disk;
   }
 
   /** All users of an overlay share what it remembers. */
   get overlay(): Overlay {
-    this.#overlay ??= new Overlay(this.own, this.#disk);
+    this.#overlay ??= new Overlay(this.own, this.disk);
     return this.#overlay;
   }
 
@@ -83,7 +84,12 @@ const chainCalls = {
     layer.merge = new OverlayMerge(layer.overlay, elementOf(below, isBase), pace, layer.merge);
   },
 
-  mergeProgress: async ([layer]: Members): Promise<MergeProgress> => mergeOf(layer).progress(),
+  async mergeProgress([layer, below]: Pair): Promise<MergeProgress> {
+    // The guest's writes would wait with those of the merge.
+    if (below.disk.waitsForSpace())
+      throw new HoldfastError('disk-full', 'the device of the disk below its layer is full');
+    return mergeOf(layer).progress();
+  },
 
   completeMerge: async ([layer]: Members): Promise<void> => mergeOf(layer).complete(),
 

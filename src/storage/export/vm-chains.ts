@@ -117,7 +117,7 @@ export class VmChains implements Overlays {
     const own = servers.slice(0, 1);
     await this.#call(servers, 'startMerge', this.#isBase(below));
     return {
-      progress: () => this.#call(own, 'mergeProgress'),
+      progress: () => this.#call(servers, 'mergeProgress'),
       complete: () => this.#call(own, 'completeMerge'),
       end: () => this.#call(own, 'endMerge').catch(() => undefined),
     };

@@ -131,6 +131,7 @@ export function createSpareDisks(parts: Parts): SpareDisks {
         ),
       ),
     abandon: async (vm) => moveStateOf(await records.changeNamespace(vm, abandoned)),
+    refresh: (vm, epoch) => locks.changeLocked(vm, epoch, abandoned),
     async removeObject(vm, { object, disk }) {
       if (object === undefined || directory.isDeleted(object.id)) return;
       const voting = votingOf(directory.disk(object.id) ?? object);

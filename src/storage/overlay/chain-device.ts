@@ -2,11 +2,12 @@
 // that object. See docs/internals/protocols/overlays.md.
 
 import { asHoldfastError } from '../../model/errors.ts';
+import { allEnded } from '../../model/primitives/all-ended.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { BlockDevice, Done, ReadDone, ZeroOptions } from '../block/block-device.ts';
 import { type Chain, emptyInChain, readChain } from './chain-reads.ts';
 import { flushChain, writeChain, zeroChain } from './chain-writes.ts';
-import { allEnded, plainElement } from './element.ts';
+import { plainElement } from './element.ts';
 import type { Overlay } from './overlay.ts';
 
 const noBytes = new Uint8Array(0);

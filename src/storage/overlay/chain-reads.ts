@@ -3,6 +3,7 @@
 
 import { ifError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import { allEnded } from '../../model/primitives/all-ended.ts';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import type { BlockDevice } from '../block/block-device.ts';
@@ -16,7 +17,7 @@ import {
   unionOf,
   wholeBlocks,
 } from '../block/range-lists.ts';
-import { allEnded, inSpans, plainElement } from './element.ts';
+import { inSpans, plainElement } from './element.ts';
 import type { Overlay, OwnContent } from './overlay.ts';
 
 /** Two runs that are this close are read faster as one. */

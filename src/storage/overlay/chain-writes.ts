@@ -1,11 +1,12 @@
 // Changes a disk with overlays. All changes go to the top overlay, and during its merge also to the element below it.
 
+import { allEnded } from '../../model/primitives/all-ended.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import type { Range } from '../block/piece-map.ts';
 import { differenceOf, endOf, wholeBlocks } from '../block/range-lists.ts';
 import { sectorBytes } from '../block/sectors.ts';
 import { type Chain, readChain } from './chain-reads.ts';
-import { allEnded, blocksWithin, type Element } from './element.ts';
+import { blocksWithin, type Element } from './element.ts';
 import type { Overlay } from './overlay.ts';
 
 type Change = (element: Omit<Element, 'emptyBytes'>) => Promise<void>;

@@ -48,9 +48,3 @@ export function blocksWithin(range: Range): Range {
   const offset = Math.ceil(range.offset / blockBytes) * blockBytes;
   return { offset, length: Math.max(0, endOf(range) - (endOf(range) % blockBytes) - offset) };
 }
-
-/** Like `Promise.all`, but it rejects only when nothing is in flight any more. */
-export async function allEnded(work: readonly Promise<unknown>[]): Promise<void> {
-  if (work.length === 1) return void (await work[0]);
-  for (const one of await Promise.allSettled(work)) if (one.status === 'rejected') throw one.reason;
-}

@@ -3,6 +3,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import { allEnded } from '../../model/primitives/all-ended.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { BlockSample } from '../../model/storage/block-sample.ts';
 import { releaseBuffer, retainBuffer } from '../../ports/buffers.ts';
@@ -10,7 +11,7 @@ import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
 import type { Range } from '../block/piece-map.ts';
 import { differenceOf, endOf } from '../block/range-lists.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
-import { allEnded, type Element } from './element.ts';
+import { type Element } from './element.ts';
 import type { Overlay, Pace } from './overlay.ts';
 
 const { blockBytes } = limits;

@@ -3,6 +3,7 @@
 
 import type { ObjectId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { allEnded } from '../../model/primitives/all-ended.ts';
 import {
   bitmapPlace,
   diskOffsetAt,
@@ -24,7 +25,7 @@ import {
 } from '../block/range-lists.ts';
 import { decodeSectors, encodeSectors, isPlain, markerOf } from '../block/sectors.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
-import { allEnded, type Element, inSpans } from './element.ts';
+import { type Element, inSpans } from './element.ts';
 import { UsedBlocks } from './used-blocks.ts';
 import { ZeroedBlocks } from './zeroed-blocks.ts';
 

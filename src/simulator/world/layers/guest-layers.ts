@@ -29,7 +29,6 @@ export class VirtualLayers {
   readonly #chains = new Map<string, Chain>();
   #prepared = new Map<string, Link>();
   #work: LayerWork | null = null;
-  #wasChanged = false;
   #pass: Pass = { error: 0 };
   #isHeld = false;
   #startedAtMs = 0;
@@ -82,14 +81,11 @@ export class VirtualLayers {
       if ((await passed()) !== 0 || this.#work !== work) throw failed();
       this.#isHeld = true;
     };
-    const state = () => ({ unsettled: this.#work, wasChanged: this.#wasChanged });
+    const unsettled = () => this.#work;
     return {
       atLaunch: this.atLaunch,
       get unsettled() {
-        return state().unsettled;
-      },
-      get wasChanged() {
-        return state().wasChanged;
+        return unsettled();
       },
       chains: () => call(() => this.names),
       reconnect: async () => {},
@@ -115,7 +111,6 @@ export class VirtualLayers {
   #begin(work: LayerWork): void {
     if (this.#work !== null) throw new HoldfastError('conflict', 'its layers are in use');
     this.#work = work;
-    this.#wasChanged = true;
     this.#isHeld = false;
   }
 

@@ -1,6 +1,6 @@
 // Removals that do not fit, run short of space, or are cancelled.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
 /** A simulated merge of qcow2 layers takes half a second. */
@@ -90,4 +90,32 @@ it('merges a newer snapshot over the unreadable blocks that hold up an older one
   await web.remove('b');
   await cluster.until(() => web.listed().length === 0, 30_000);
   await web.start();
+});
+
+it('stops a merge whose writes are refused although there seems to be room, so that the guest goes on', async () => {
+  const web = await webWithSnapshots(false, { disks: [{ sizeBytes: MiB }] });
+  const { cluster, other } = web;
+  await web.create('a');
+  await web.start();
+  await cluster.run(10_000); // the guest writes all of its blocks
+  const base = other()
+    .vm('web')
+    .objects.find(({ name }) => name === 'disk0');
+  const spies = base.components.map(({ host, component }) => {
+    const { disk } = cluster.machine(host);
+    const [full, fitting] = [
+      disk.files.get(`components/${component}.data`),
+      disk.fitting.bind(disk),
+    ];
+    return vi
+      .spyOn(disk, 'fitting')
+      .mockImplementation((file, ...range) => (file === full ? 0 : fitting(file, ...range)));
+  });
+  expect(await web.outcome(web.snapshots().remove('web', 'a', null))).toContain('is stopped');
+  await web.writes();
+  for (const spy of spies) spy.mockRestore();
+  await cluster.run(20_000);
+  await web.remove('a');
+  await web.writes();
+  expect(cluster.boots('web')).toBe(1);
 });
