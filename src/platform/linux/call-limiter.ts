@@ -17,28 +17,34 @@ const maxDepth = 32;
 /** Threads that belong to no device. */
 export interface SpareThreads {
   free: number;
+  readonly total: number;
 }
 
-const spareThreads: SpareThreads = { free: Math.floor(threads / 5) };
+const spareOf = (total: number): SpareThreads => ({ free: total, total });
+
+let spareThreads = spareOf(Math.floor(threads / 5));
 
 /** For a worker thread, before it opens a device: the pool serves all workers, so each gets only a share of it. */
 export function shareThreadPool(workers: number): void {
   threadsOfDevice = Math.min(threadsOfDevice, Math.max(2, Math.ceil(threadsOfDevice / workers)));
-  spareThreads.free = Math.floor(spareThreads.free / workers);
+  spareThreads = spareOf(Math.floor(spareThreads.total / workers));
 }
 
 export class CallLimiter {
   readonly #atOnce: number;
   readonly #spare: SpareThreads;
   readonly #tuner: DepthTuner | null;
+  readonly #doCallsMerge: boolean;
   readonly #waiting: ((ended: () => void) => void)[] = [];
   #running = 0;
   #isBeginning = false;
 
-  /** With `spare`, more than `atOnce` calls may run if that makes them complete faster. */
-  constructor(atOnce: number, spare?: SpareThreads) {
+  /** With `spare`, more than `atOnce` calls may run if that makes them complete faster. `doCallsMerge`: that is known
+   * without a trial, so they may take the first half of the spare threads at once. */
+  constructor(atOnce: number, spare?: SpareThreads, doCallsMerge = false) {
     this.#atOnce = atOnce;
-    this.#spare = spare ?? { free: 0 };
+    this.#spare = spare ?? spareOf(0);
+    this.#doCallsMerge = doCallsMerge;
     this.#tuner = spare === undefined ? null : new DepthTuner(atOnce, maxDepth);
   }
 
@@ -71,7 +77,9 @@ export class CallLimiter {
 
   #hasThread(): boolean {
     if (this.#running < this.#atOnce) return true;
-    return this.#running < (this.#tuner?.depth ?? 0) && this.#spare.free > 0;
+    const { free, total } = this.#spare;
+    if (this.#doCallsMerge && free > total / 2) return true;
+    return this.#running < (this.#tuner?.depth ?? 0) && free > 0;
   }
 
   #ended(): void {
@@ -96,8 +104,9 @@ export class DeviceLimiters {
   /** Discards wait here first, and then in `calls`: a guest that trims a whole disk must not keep reads and writes
    * waiting. */
   readonly discards = new CallLimiter(Math.ceil(threadsOfDevice / 2));
-  /** Syncs have their own limiter: one may have gigabytes to write, and must not block reads from the cache. */
-  readonly syncs = new CallLimiter(threadsOfDevice, spareThreads);
+  /** Syncs have their own limiter: one may have gigabytes to write, and must not block reads from the cache. Those
+   * that run together share a commit of the file system's journal, and a flush of the drive. */
+  readonly syncs = new CallLimiter(threadsOfDevice, spareThreads, true);
   /** Write-backs wait here first, and then in `syncs`: guests that stream must not keep a flush waiting for a thread. */
   readonly writeBacks = new CallLimiter(Math.ceil(threadsOfDevice / 2));
   /** Seeks that wait for a sync, as on ZFS. They have their own thread, so that a guest's TRIM keeps neither the

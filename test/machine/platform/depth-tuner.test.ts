@@ -24,7 +24,7 @@ it('follows the number of calls that the device serves at once', () => {
 it('takes no more threads than are spare, and gives them back', () => {
   let nowMs = 0;
   const now = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
-  const spare = { free: 6 };
+  const spare = { free: 6, total: 6 };
   const limiter = new CallLimiter(4, spare);
   const running: (() => void)[] = [];
   for (let call = 0; call < 2000; call += 1) limiter.run((ended) => running.push(ended));
@@ -36,4 +36,14 @@ it('takes no more threads than are spare, and gives them back', () => {
   }
   now.mockRestore();
   expect([most, spare.free]).toEqual([10, 6]);
+});
+
+it('gives calls that merge half of the spare threads at once, and a hung device no more', () => {
+  const spare = { free: 6, total: 6 };
+  const limiter = new CallLimiter(4, spare, true);
+  const running: (() => void)[] = [];
+  for (let call = 0; call < 20; call += 1) limiter.run((ended) => running.push(ended));
+  expect([running.length, spare.free]).toEqual([7, 3]);
+  for (const ended of running) ended();
+  expect([running.length, spare.free]).toEqual([20, 6]);
 });
