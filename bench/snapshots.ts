@@ -1,29 +1,30 @@
-// Measures what snapshots cost a QEMU guest in a lab: the pause when one is taken, at two disk sizes, and the 4 KiB IOPS and
+// Measures what snapshots cost a QEMU guest in a lab: the time and the pause when one is taken, at two disk sizes, and the 4 KiB IOPS and
 // the failover time with none and with three. It judges nothing.
 //
-// Usage: make bench-snapshots ARGS="[pause] [iops] [failover] [--repetitions 3] [--seconds 10]"
+// Usage: make bench-snapshots ARGS="[pause] [iops] [failover] [--repetitions 3] [--seconds 10] [--checkout DIR]"
 
 import { randomBytes } from 'node:crypto';
 import { statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { LabCluster } from '../src/lab/cluster.ts';
 import { addLoadImages, createVm, holdfast, inLab, untilHealthy } from './harness/lab.ts';
 import { waitFor } from './harness/processes.ts';
-import { runParts } from './harness/report.ts';
-import { median } from './harness/statistics.ts';
+import { heading, row, runParts } from './harness/report.ts';
+import { median, spread } from './harness/statistics.ts';
+import { taskMs } from './harness/tasks.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     seconds: { type: 'string', default: '10' },
     repetitions: { type: 'string', default: '3' },
+    checkout: { type: 'string' },
   },
 });
 const [seconds, repetitions] = [Number(values.seconds), Number(values.repetitions)];
-/** Between two flushed writes of the built-in guest. */
-const guestIntervalMs = 10;
+const lab = { guestIntervalMs: 10, settings: { capacity: { overcommitRatio: 100_000 } } };
 
 /** A stopped VM with that many snapshots. Each layer has some of the guest's writes. */
 async function layeredVm(cluster: LabCluster, part: string, snapshots: number, options: string[]) {
@@ -52,30 +53,44 @@ async function longestGapMs(file: string, work: () => Promise<unknown>) {
   return longestMs;
 }
 
-async function pause(cluster: LabCluster) {
-  console.log(`Longest gap between flushed writes, ${guestIntervalMs} ms apart (goal: 200 ms)`);
-  for (const size of ['1GiB', '1TiB']) {
-    const vm = await createVm(cluster, `pause-${size}`, '--disk', size);
-    await vm.start();
-    const gaps: number[] = [];
-    const idle: number[] = [];
-    while (gaps.length < repetitions) {
-      idle.push(
-        await longestGapMs(vm.serialLog(), () => holdfast(cluster, 'snapshot', 'list', vm.name)),
-      );
-      gaps.push(
-        await longestGapMs(vm.serialLog(), () =>
-          holdfast(cluster, 'snapshot', 'create', vm.name, 'one'),
-        ),
-      );
-      await holdfast(cluster, 'snapshot', 'remove', vm.name, 'one');
+/** The clusters take turns, and only one of their guests runs at a time. */
+async function pause(clusters: ReadonlyMap<string, LabCluster>) {
+  heading('busy disk', 'program', 'task, ms', 'longest gap between flushes, ms', 'gap without it');
+  for (const size of ['1TiB', '1GiB']) {
+    const cases = [...clusters].map(([name, cluster]) => ({
+      name,
+      cluster,
+      figures: [] as number[][],
+    }));
+    for (let round = 0; round < repetitions; round += 1) {
+      for (const { cluster, figures } of round % 2 === 0 ? cases : cases.toReversed()) {
+        const { client } = cluster.host('h1');
+        const vm = await createVm(cluster, `pause-${size}-${round}`, '--boot=busy', '--disk', size);
+        const request = { vm: vm.name, body: { name: 'one' } };
+        await vm.start();
+        await sleep(2000);
+        const usualMs = await longestGapMs(vm.serialLog(), () => sleep(300));
+        let tookMs = 0;
+        const gapMs = await longestGapMs(vm.serialLog(), async () => {
+          tookMs = await taskMs(client, client.call('POST /v1/vms/:vm/snapshots', request));
+        });
+        figures.push([tookMs, gapMs, usualMs]);
+        await vm.stop();
+        await holdfast(cluster, 'vm', 'remove', vm.name, '--purge');
+      }
     }
-    const [middle, most, without] = [median(gaps), Math.max(...gaps), median(idle)].map(Math.round);
-    console.log(
-      `  ${size}: median ${middle} ms, at most ${most} ms; ${without} ms without a snapshot`,
-    );
-    await vm.stop();
+    for (const { name, figures } of cases)
+      row(size, name, ...[0, 1, 2].map((at) => spread(figures.map((one) => Number(one[at])))));
   }
+}
+
+async function pauseBesideCheckout(cluster: LabCluster) {
+  const clusters = new Map([['this one', cluster]]);
+  if (values.checkout === undefined) return pause(clusters);
+  await inLab({ ...lab, program: resolve(values.checkout, 'bin/holdfast') }, async (other) => {
+    await addLoadImages(other);
+    await pause(clusters.set('the other checkout', other));
+  });
 }
 
 async function iops(cluster: LabCluster) {
@@ -141,11 +156,14 @@ async function failover(cluster: LabCluster) {
   console.log(`  ${text[0]} s without snapshots, ${text[1]} s with 3; they cost ${text[2]} s`);
 }
 
-const settings = { capacity: { overcommitRatio: 100_000 } };
-await inLab({ guestIntervalMs, settings }, async (cluster) => {
+await inLab(lab, async (cluster) => {
   await addLoadImages(cluster);
   await runParts(
-    { pause: () => pause(cluster), iops: () => iops(cluster), failover: () => failover(cluster) },
+    {
+      pause: () => pauseBesideCheckout(cluster),
+      iops: () => iops(cluster),
+      failover: () => failover(cluster),
+    },
     positionals,
   );
 });

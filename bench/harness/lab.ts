@@ -58,8 +58,10 @@ export async function inLab(
 }
 
 /** Commands go to h3, because guests start on h1, which may be crashed. */
-export const holdfast = (cluster: LabCluster, ...args: string[]) =>
-  run([process.execPath, program, '--socket', cluster.host('h3').socket, ...args]);
+export function holdfast(cluster: LabCluster, ...args: string[]): Promise<string> {
+  const host = cluster.host('h3');
+  return run([process.execPath, host.program, '--socket', host.socket, ...args]);
+}
 
 export async function untilHealthy(cluster: LabCluster): Promise<void> {
   const { client } = cluster.host('h3');
@@ -83,7 +85,7 @@ export async function addLoadImages(cluster: LabCluster): Promise<void> {
   await run([process.execPath, join(root, 'guest/cpio.mjs'), initrd, `load=${load}`]);
   writeFileSync(initrd, Buffer.concat([readFileSync(counter.initrd), readFileSync(initrd)]));
   const images: Record<string, object> = { counter };
-  for (const name of ['neighbour', 'greedy', 'iops', 'steady', 'memory']) {
+  for (const name of ['neighbour', 'greedy', 'busy', 'iops', 'steady', 'memory']) {
     images[name] = { ...counter, initrd, append: `${counter.append} rdinit=/load -- ${name}` };
   }
   for (const host of cluster.hosts) {

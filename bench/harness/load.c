@@ -4,6 +4,7 @@
  * With `neighbour`, it writes and flushes 4 KiB every 10 ms, and prints each latency in microseconds.
  * With `greedy`, eight processes write 128 KiB at random offsets without a pause, and it prints how many writes that made.
  * With `iops`, eight processes do random 4 KiB writes for a second, then reads, and it prints their kind and rate.
+ * With `busy`, four processes write 4 KiB at random offsets without a pause. A fifth also flushes, and prints a line after each flush.
  * With `steady`, it writes 1 MiB of new data a second, in pieces of 128 KiB at random offsets, and prints the MiB so far.
  * With `memory`, it fills the memory in whole steps of 256 MiB, and prints how many MiB that is.
  */
@@ -47,6 +48,20 @@ static void be_greedy(int disk)
 	}
 	for (;; sleep(1))
 		printf("load: %ld\n", __atomic_exchange_n(writes, 0, __ATOMIC_RELAXED));
+}
+
+static void be_busy(int disk)
+{
+	for (int writer = 0; writer < 4; writer++)
+		if (fork() == 0)
+			for (srandom(writer + 2);;)
+				write_somewhere(disk, 4096);
+	for (long flushes = 1;; flushes++) {
+		write_somewhere(disk, 4096);
+		if (fdatasync(disk) != 0)
+			abort();
+		printf("load: %ld\n", flushes);
+	}
 }
 
 static void be_steady(int disk)
@@ -130,6 +145,8 @@ int main(int count, char **values)
 	memset(block, 0x5a, sizeof block);
 	if (strcmp(values[count - 1], "greedy") == 0)
 		be_greedy(disk);
+	if (strcmp(values[count - 1], "busy") == 0)
+		be_busy(disk);
 	if (strcmp(values[count - 1], "iops") == 0)
 		count_iops(disk);
 	if (strcmp(values[count - 1], "memory") == 0)

@@ -29,6 +29,8 @@ export interface Load {
   readonly once?: boolean;
   /** A run ends after so many writes. */
   readonly writes?: number;
+  /** The step at which a run without a limit begins. */
+  readonly firstStep?: number;
 }
 
 interface Link {
@@ -107,7 +109,7 @@ function run(link: Link, load: Load): Promise<Figures> {
   /** To be asked once more, after the chunk that has come in is understood: in one write. */
   const free = Array.from({ length: depth }, (_, slot) => slot);
   const nextBlock = () => {
-    if (ms === null) return issued;
+    if (ms === null) return (load.firstStep ?? 0) + issued;
     return once ? (issued * stride) % blocks : Math.floor(Math.random() * blocks);
   };
   const ask = (now: number) => {

@@ -8,13 +8,16 @@ import { openNbd } from '../nbd.ts';
 export const writesPerCommit = 16;
 const blockBytes = 4096;
 
-/** Resolves when blocks at so many random offsets are durable. */
-export type Commit = (writes?: number) => Promise<void>;
+/** Ceph divides an image into objects of this size. */
+export const rbdObjectBytes = 4 * 2 ** 20;
+
+/** Resolves when so many blocks are durable. They are at random offsets, or at the start of each RBD object from `firstObject` on. */
+export type Commit = (writes?: number, firstObject?: number) => Promise<void>;
 
 /** `stepBytes`: the distance between possible offsets. */
 export async function commitsOnSocket(socket: string, stepBytes = blockBytes): Promise<Commit> {
   const nbd = await openNbd(socket);
-  return async (writes = writesPerCommit) => {
+  return async (writes = writesPerCommit, firstObject?: number) => {
     await nbd.run({
       write: true,
       blockBytes,
@@ -22,6 +25,11 @@ export async function commitsOnSocket(socket: string, stepBytes = blockBytes): P
       depth: Math.min(writes, 64),
       ms: Infinity,
       writes,
+      ...(firstObject !== undefined && {
+        ms: null,
+        stepBytes: rbdObjectBytes,
+        firstStep: firstObject,
+      }),
     });
     await nbd.flush();
   };
@@ -52,11 +60,14 @@ export function commitsOnImage(conf: string, sizeBytes: number, name = 'bench'):
   const flush = checked(rbd, 'int rbd_flush(void *)');
   const release = rbd.func('void rbd_aio_release(void *)');
   const data = randomFillSync(Buffer.allocUnsafeSlow(blockBytes));
-  return async (writes = writesPerCommit) => {
-    const completions = Array.from({ length: writes }, () => {
+  return async (writes = writesPerCommit, firstObject?: number) => {
+    const completions = Array.from({ length: writes }, (_, index) => {
       const completion = [null];
       prepare(null, null, completion);
-      const offset = randomInt(sizeBytes / blockBytes) * blockBytes;
+      const offset =
+        firstObject === undefined
+          ? randomInt(sizeBytes / blockBytes) * blockBytes
+          : (firstObject + index) * rbdObjectBytes;
       write(image[0], offset, blockBytes, data, completion[0]);
       return completion[0];
     });

@@ -6,15 +6,19 @@ import { type Figures, median, Samples } from '../../harness/statistics.ts';
 import { type DriveWork, watchDrive } from '../drive.ts';
 import { atLeast, atMost, type Goal } from '../goals.ts';
 import { options } from '../options.ts';
+import { rbdObjectBytes } from '../sizes/commits.ts';
 import { beside, freshOffsets, lasting, runFio, runFioOnAll } from '../sizes/fio-jobs.ts';
 import {
   cachedBytes,
   ceph,
+  changedBytes,
   type Disk,
   type DiskKind,
+  diskBytes,
   largeStepBytes,
   limit,
   manyDisks,
+  manySnapshots,
   other,
   ours,
   type System,
@@ -24,8 +28,13 @@ const turnMs = Number(options.seconds ?? (options.quick ? 0.2 : 2)) * 1000;
 /** Not counted. */
 const rampMs = options.quick ? 50 : 300;
 
-/** Holdfast's own full disk, under the same work. */
-export const smallDisk = 'the small disk';
+const [smallDisk, oneSnapshot, thinDisk] = ['the small disk', 'one snapshot', 'a small thin disk'];
+/** Holdfast's own disks that a line can be compared with, under the same work. */
+export const ownDisks: ReadonlyMap<string, DiskKind> = new Map([
+  [smallDisk, 'main'],
+  [oneSnapshot, 'shallow'],
+  [thinDisk, 'thinSmall'],
+]);
 
 const laterResync = 'a later one';
 
@@ -165,10 +174,81 @@ function besideStream(title: string, disk: DiskKind): Row {
   };
 }
 
-const underSnapshot = {
-  disk: 'layered',
-  prepare: async (disk: Disk) => disk.snapshot?.(),
-} as const;
+function underSnapshot(work: string, writes: number, timesCeph: number): Row {
+  const row = flushed(`Under a snapshot: ${work}`, writes);
+  const goal = [smallDisk, atLeast(0.9)] as const;
+  return {
+    ...row,
+    disk: 'layered',
+    goal: [ceph, atLeast(timesCeph)],
+    also: [
+      { title: `${row.title}, beside no snapshot`, unit: row.unit, goal },
+      ...(row.also ?? []),
+    ],
+  };
+}
+
+/** After a read of the whole disk, its writer has surveyed the overlays. */
+function underManySnapshots(row: Pick<Row, 'title' | 'unit' | 'turn'>): Row {
+  const title = `Under ${manySnapshots} snapshots: ${row.title}`;
+  return {
+    title,
+    unit: row.unit,
+    disk: 'deep',
+    goal: [oneSnapshot, atLeast(0.9)],
+    prepare: (disk) => runFio(disk, jobOf('cold reads', '1 MiB', 4)),
+    turn: row.turn,
+  };
+}
+
+/** A writer that has just opened a chain does not know yet what its overlays hold. */
+const firstReads: Row = {
+  title: `Under ${manySnapshots} snapshots: the first 10,000 cold reads of 4 KiB after an opening`,
+  unit: 'requests/s',
+  disk: 'deep',
+  goal: [oneSnapshot, atLeast(0.9)],
+  async turn(disk, system) {
+    await disk.reopen?.();
+    await system.dropCaches();
+    const amount = `--io_size=${options.quick ? 4 : 40}000k`;
+    return [
+      (await runFio(disk, jobOf('cold reads', '4 KiB', 16), freshOffsets(), [amount])).perSecond,
+    ];
+  },
+};
+
+/** Ceph clones an object at the first write to it after a snapshot. */
+function firstWrites(work: string, writes: number): Row {
+  const objects = diskBytes.layered / rbdObjectBytes;
+  return {
+    title: `After a snapshot, first writes to each 4 MiB: ${work}`,
+    unit: 'requests/s',
+    disk: 'layered',
+    goal: [ceph, atLeast(1)],
+    async turn(disk) {
+      await disk.snapshot?.();
+      const beganMs = performance.now();
+      for (let first = 0; first < objects; first += writes) await disk.commit(writes, first);
+      return [(1000 * objects) / (performance.now() - beganMs)];
+    },
+  };
+}
+
+const removal: Row = {
+  title: 'Large thin disk: removing a snapshot with changes all over it',
+  unit: 's',
+  disk: 'thinLarge',
+  goal: [thinDisk, atMost(1.5)],
+  async turn(disk, _, kind) {
+    const pieceBytes = 64 * 1024;
+    const skippedBytes = (diskBytes[kind] / changedBytes - 1) * pieceBytes;
+    const job = [`--rw=write:${skippedBytes}`, `--bs=${pieceBytes}`, `--io_size=${changedBytes}`];
+    await disk.snapshot?.();
+    await runFio(disk, job, ['--iodepth=16', '--end_fsync=1']);
+    return [Number(await disk.removeSnapshot?.()) / 1000];
+  },
+};
+
 const noWorse = [other, atMost(1.05)] as const;
 
 const standard: Row[] = [
@@ -212,16 +292,18 @@ export const rows: readonly Row[] = [
   },
   besideStream("p99 of a quiet guest's flushed write beside a stream", 'quiet'),
   besideStream("p99 of a flushed write beside a stream on the guest's own disk", 'main'),
-  {
-    ...flushed('Under a snapshot: a write and a flush', 1),
-    ...underSnapshot,
-    goal: [ceph, atLeast(1)],
-  },
-  {
-    ...flushed('Under a snapshot: 16 writes and a flush', 16),
-    ...underSnapshot,
-    goal: [ceph, atLeast(1.3)],
-  },
+  underSnapshot('a write and a flush', 1, 1.3),
+  underSnapshot('16 writes and a flush', 16, 2.2),
+  firstWrites('a write and a flush', 1),
+  firstWrites('16 writes and a flush', 16),
+  firstReads,
+  ...[
+    requests('cold reads', '4 KiB', 16),
+    requests('cached reads', '4 KiB', 16),
+    requests('cached reads', '1 MiB', 4),
+    flushed('16 writes and a flush', 16),
+  ].map(underManySnapshots),
+  removal,
   { ...requests('writes', '1 MiB', 4), disk: 'main', goal: [limit, atLeast(0.7)] },
   {
     ...requests('cached reads', '1 MiB', 4),

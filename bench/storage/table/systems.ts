@@ -5,8 +5,11 @@ import { existsSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { run } from '../../../src/lab/program.ts';
+import { maxSnapshots } from '../../../src/model/vm/snapshot.ts';
+import type { TaskReply } from '../../../src/schema/tasks.ts';
 import { hostNames } from '../../harness/daemons.ts';
 import { type Child, end, type Process, start, waitFor } from '../../harness/processes.ts';
+import { taskMs } from '../../harness/tasks.ts';
 import { askOsd, fioOnImage, startCephImage } from '../ceph.ts';
 import { openNbd } from '../nbd.ts';
 import { has, newFolder, options, otherProgram } from '../options.ts';
@@ -29,11 +32,21 @@ export const largeStepBytes = 4 * MiB;
 const resyncTimeoutMs = 900_000;
 export const manyDisks = 16;
 export const cachedBytes = Math.min(mainBytes, 256 * MiB);
+export const manySnapshots = options.quick ? 4 : maxSnapshots;
+/** What the removal of a snapshot merges. */
+export const changedBytes = options.quick ? 16 * MiB : 2 ** 30;
 export const diskBytes = {
   main: mainBytes,
   quiet: Math.min(mainBytes, 64 * MiB),
   many: Math.min(mainBytes / manyDisks, 64 * MiB),
-  layered: mainBytes / 2,
+  /** It has a new snapshot. */
+  layered: mainBytes,
+  /** Both have got the same number of random writes: under one snapshot, and under many. */
+  shallow: mainBytes,
+  deep: mainBytes,
+  /** Both are empty at first. */
+  thinSmall: 4 * changedBytes,
+  thinLarge: 1024 * changedBytes,
   /** Holdfast serves it on the host that has no replica. */
   remote: cachedBytes,
   large: options.quick ? 2 ** 32 : 2 ** 40,
@@ -44,7 +57,10 @@ export interface Disk {
   /** The start of a command that runs fio on it. */
   readonly fio: string[];
   readonly commit: Commit;
+  reopen?(): Promise<unknown>;
   snapshot?(): Promise<void>;
+  /** Removes the newest snapshot, and resolves with the time of that task in ms. */
+  removeSnapshot?(): Promise<number>;
   /** Kills the busy writer. Resolves with the time until another host has made a write durable, and with that from the
    * return of the killed host until its replica is in sync. */
   failOver?(): Promise<{ readonly writeMs: number; readonly resyncMs: number }>;
@@ -90,14 +106,24 @@ function filledOnce(create: (kind: DiskKind, name: string) => Promise<Disk>): Sy
     if (known !== undefined) return known;
     const disk = await create(kind, name);
     disks.set(name, disk);
-    if (kind === 'large') return disk;
+    if (kind === 'large' || kind === 'thinSmall' || kind === 'thinLarge') return disk;
     await runFio(disk, fill);
     if (index > 0) return disk;
     // V8 needs some seconds to compile the data path.
     const mixed = ['--rw=randrw', '--bs=4k', '--iodepth=16', '--fsync=64', '--end_fsync=1'];
     await runFio(disk, mixed, lasting(options.quick ? 100 : 3000));
+    if (kind === 'layered') await disk.snapshot?.();
+    if (kind === 'shallow' || kind === 'deep') await writeUnderSnapshots(disk, kind);
     return disk;
   };
+}
+
+/** The writes add up to an eighth of the disk. */
+async function writeUnderSnapshots(disk: Disk, kind: 'shallow' | 'deep'): Promise<void> {
+  for (let taken = 0; taken < manySnapshots; taken += 1) {
+    if (taken === 0 || kind === 'deep') await disk.snapshot?.();
+    await disk.commit(diskBytes[kind] / 8 / 4096 / manySnapshots);
+  }
 }
 
 function dropFiles(folder: string, name: string): Promise<string> {
@@ -107,7 +133,7 @@ function dropFiles(folder: string, name: string): Promise<string> {
 
 async function startHoldfast(name: string, program?: string): Promise<System> {
   const folder = newFolder('table', program === undefined ? 'own' : 'other');
-  // Only the driver for QEMU has layers.
+  // Only the driver for QEMU has snapshots.
   const daemons = await startServedDisks(folder, program, { hypervisor: { accelerator: 'tcg' } });
   return {
     name,
@@ -135,15 +161,28 @@ async function holdfastDisk(daemons: ServedDisks, kind: DiskKind, vm: string): P
   let served = await serve(candidates[0] as string);
   if (kind === 'large') await useLargeDisk(served.socket, served.commit);
   let snapshots = 0;
+  /** A disk that is being served has its VM's lock. */
+  async function whileClosed(begin?: () => Promise<TaskReply<unknown>>): Promise<number> {
+    await served.close();
+    const ms = begin === undefined ? 0 : await taskMs(daemons.client, begin());
+    served = await serve(served.host);
+    return ms;
+  }
   return {
     get fio() {
       return fioOnSocket(served.socket);
     },
-    commit: (writes) => served.commit(writes),
+    commit: (...args) => served.commit(...args),
+    reopen: () => whileClosed(),
     async snapshot() {
-      await served.close();
-      await daemons.holdfast('snapshot', 'create', vm, `s${++snapshots}`);
-      served = await serve(served.host);
+      const body = { name: `s${++snapshots}` };
+      await whileClosed(() => daemons.client.call('POST /v1/vms/:vm/snapshots', { vm, body }));
+    },
+    removeSnapshot() {
+      const place = { vm, snapshot: `s${snapshots--}` };
+      return whileClosed(() =>
+        daemons.client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', place),
+      );
     },
     async failOver() {
       const { host, socket, close } = served;

@@ -7,7 +7,7 @@ import { atLeast, type Goal } from '../goals.ts';
 import { isChosen, options, otherProgram, repetitions } from '../options.ts';
 import { profiled } from '../profile.ts';
 import { divided } from '../results.ts';
-import { type Line, type Row, rows, type Series, smallDisk } from './rows.ts';
+import { type Line, ownDisks, type Row, rows, type Series } from './rows.ts';
 import {
   ceph,
   diskBytes,
@@ -47,8 +47,9 @@ async function measure(row: Row, systems: readonly System[]): Promise<Result[]> 
   const entrants = systems
     .filter(({ kinds }) => kinds.includes(row.disk))
     .map((system) => ({ name: system.name, system, kind: row.disk }));
-  if (row.goal?.[0] === smallDisk)
-    entrants.push({ name: smallDisk, system: systems[0] as System, kind: 'main' });
+  for (const [name, kind] of ownDisks)
+    if (linesOf(row).some(({ goal }) => goal?.[0] === name))
+      entrants.push({ name, system: systems[0] as System, kind });
   for (const { system, kind } of entrants) {
     const disk = await system.disk(kind);
     await row.prepare?.(disk, system);
@@ -111,7 +112,8 @@ function print(all: readonly Result[]): void {
     printRow(...cellsOf(result), theirs, shown(values), verdict(goal, median(values)));
   }
   const counts = all.filter((result) => isCount(result) && medianOf(result, ours) !== '-');
-  const names = [ours, smallDisk, ...others];
+  const compared = [...ownDisks.keys()].filter((it) => counts.some((one) => one.figures.has(it)));
+  const names = [ours, ...compared, ...others];
   if (counts.length > 0) heading("the drive's work", 'unit', ...names);
   for (const one of counts) printRow(one.title, one.unit, ...names.map((it) => medianOf(one, it)));
   printRange(results, ceph);
