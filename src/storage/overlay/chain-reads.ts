@@ -72,8 +72,6 @@ class ChainRead {
   async fill(ranges: readonly Range[], level: number): Promise<void> {
     const { base, overlays } = this.#chain;
     const blocks = wholeBlocks(spanOf(ranges));
-    const surveys = overlays.slice(0, level + 1).flatMap((one) => one.prepare(blocks) ?? []);
-    if (surveys.length > 0) await Promise.all(surveys);
     const reads: Promise<void>[] = [];
     let left = ranges;
     for (let at = level; at >= 0 && left.length > 0; at -= 1) {

@@ -30,6 +30,7 @@ import { UsedBlocks } from './used-blocks.ts';
 import { ZeroedBlocks } from './zeroed-blocks.ts';
 
 const { blockBytes } = limits;
+const nothing: readonly Range[] = [];
 
 /** See `pacing`. */
 export type Pace = () => Promise<void>;
@@ -55,6 +56,7 @@ export class Overlay implements Element {
   readonly #used: UsedBlocks;
   readonly #zeroed: ZeroedBlocks;
   readonly #locks = createRangeLocks();
+  #isLearning = false;
 
   constructor(device: BlockDevice, object: OverlayObject) {
     this.device = device;
@@ -90,10 +92,13 @@ export class Overlay implements Element {
     return used.load(bitmap).then(() => used.load(data));
   }
 
-  /** The overlay holds nothing else of these blocks, which lie in one span. */
+  /** The overlay holds nothing else of these blocks, which lie in one span. What it has to guess, it surveys for later reads. */
   mayHold(blocks: Range): readonly Range[] {
     const range = this.#cut(blocks);
-    if (range.length === 0) return [];
+    if (range.length === 0) return nothing;
+    const isBlank = this.#used.isBlank(placeOf(range.offset), range.length);
+    if (isBlank && this.#zeroed.hasNone(spanAt(range.offset))) return nothing;
+    this.#learn(range);
     const zeroed = this.#zeroed.knownWithin(range);
     if (zeroed === null) return [range];
     const written = this.#written(range);
@@ -189,6 +194,14 @@ export class Overlay implements Element {
     return run && run.offset <= range.offset
       ? Math.min(endOf(run), endOf(range)) - range.offset
       : 0;
+  }
+
+  /** No read waits for this: a survey seeks to each scattered block, which takes seconds in a deep chain. */
+  #learn(range: Range): void {
+    const surveying = this.#isLearning ? null : this.prepare(range);
+    if (surveying === null) return;
+    this.#isLearning = true;
+    void surveying.finally(() => (this.#isLearning = false));
   }
 
   #written(range: Range): Range[] {

@@ -40,6 +40,19 @@ export class UsedBlocks {
     return this.#known.runLength(first, end - first) === end - first;
   }
 
+  /** Whether `within` would find nothing. Each read asks this of each overlay, so it allocates nothing. */
+  isBlank(offset: number, length: number): boolean {
+    const end = (offset + length) / blockBytes;
+    for (let at = offset / blockBytes; at < end;) {
+      const segment = Math.floor(at / segmentBlocks);
+      const start = segment * segmentBlocks;
+      if (!this.#known.has(segment)) return false;
+      if ((this.#blocks.get(segment)?.next(at - start, end - start) ?? null) !== null) return false;
+      at = start + segmentBlocks;
+    }
+    return true;
+  }
+
   /** Never rejects. The range may stay unknown, for example while replicas are being reconciled. */
   async load(range: Range): Promise<void> {
     const [first, end] = segmentsOf(range);

@@ -31,6 +31,11 @@ export class ZeroedBlocks {
     this.#used = used;
   }
 
+  /** Whether the span is known to have no bit. */
+  hasNone(span: number): boolean {
+    return this.#known(span)?.size === 0;
+  }
+
   /** Null: that is not known without a read. */
   knownWithin(range: Range): Range[] | null {
     const bits = this.#known(spanAt(range.offset));
@@ -73,8 +78,7 @@ export class ZeroedBlocks {
   #known(span: number): RegionSet | null {
     const stored = this.#stored.get(span);
     if (stored !== undefined) return stored;
-    const block = { offset: bitmapPlace(span), length: blockBytes };
-    return this.#used.within(block).length === 0 ? none : null;
+    return this.#used.isBlank(bitmapPlace(span), blockBytes) ? none : null;
   }
 
   async #load(span: number): Promise<RegionSet> {

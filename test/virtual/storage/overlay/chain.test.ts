@@ -35,17 +35,31 @@ describe('cost', () => {
     expect([rig.base.flushes, rig.base.reads]).toEqual([flushes, 0]);
   });
 
-  it('a read under 32 overlays asks one object, also after they were opened anew', async () => {
+  it('a read under 32 overlays asks one object, as soon as they are surveyed', async () => {
     const { rig, read } = await underSnapshot();
     for (let at = 0; at < 31; at += 1) {
       await rig.run(rig.write((20 + at) * block, filled(100 + at)));
       await rig.snapshot();
     }
     await rig.run(rig.reopen());
+    expect(await read(0)).toEqual(filled(1));
+    while (rig.scheduler.steps.length > 0) await rig.scheduler.step();
+    const requests = () => [rig.base, ...rig.objects].reduce((sum, { reads }) => sum + reads, 0);
+    const before = requests();
     expect([await read(0), await read(20), await read(50)]).toEqual(
       [1, 100, 130].map((it) => filled(it)),
     );
-    expect([rig.base, ...rig.objects].reduce((sum, { reads }) => sum + reads, 0)).toBe(3);
+    expect(requests() - before).toBe(3);
+  });
+
+  it('a read does not wait for a survey, and begins no second one', async () => {
+    const { rig, top, read } = await underSnapshot(2 * spanBytes);
+    await rig.run(rig.write(block, filled(2)));
+    const survey = vi.spyOn(top, 'survey').mockReturnValue(new Promise(() => {}));
+    await rig.run(rig.reopen());
+    expect(await read(0, 2)).toEqual([...filled(1), ...filled(2)]);
+    expect(await read(spanBytes / block)).toEqual(filled(0));
+    expect(survey).toHaveBeenCalledOnce();
   });
 
   it('a discard frees the space, and hides what lies below', async () => {
