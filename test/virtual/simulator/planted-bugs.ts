@@ -6,6 +6,7 @@ import type { Patch, PlantedBug } from './patch.ts';
 import { comparisonBugs } from './planted-comparison-bugs.ts';
 import { keeperBugs } from './planted-keeper-bugs.ts';
 import { outageBugs } from './planted-outage-bugs.ts';
+import { overlayBugs } from './planted-overlay-bugs.ts';
 import { partialBugs } from './planted-partial-bugs.ts';
 import { repairBugs } from './planted-repair-bugs.ts';
 import { replicaBugs } from './planted-replica-bugs.ts';
@@ -410,6 +411,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   ...repairBugs,
   ...outageBugs,
   ...partialBugs,
+  ...overlayBugs,
   ...keeperBugs,
   ...retreatBugs,
   {
@@ -763,8 +765,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'live restore forgets the gaps of a migrated or moved disk',
     why: 'the guest reads zeros where nothing has been copied yet',
     file: 'storage/export/data-plane.ts',
-    find: 'device.attach(over(disk, source))',
-    replace: 'device.attach(over(disk, undefined))',
+    find: 'const member = over(disk, backing);\n          member',
+    replace: 'const member = over(disk, { ...backing, gaps: undefined });\n          member',
     foundBy: ['no-lost-write'],
     failingTest: {
       file: 'test/virtual/cluster/live-restore/operations.test.ts',

@@ -31,7 +31,7 @@ export const replicaBugs: readonly PlantedBug[] = [
     file: 'storage/component/ring/ringed-io.ts',
     find: 'else ring.file.sync((error) => done(error, version));',
     replace: 'else done(null, version);',
-    ...ofRing('merges a part of a block'),
+    ...ofRing('wherever a second power cut'),
   },
   {
     name: 'ring: a direct write passes a live block',
