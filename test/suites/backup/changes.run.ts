@@ -36,14 +36,14 @@ async function io(request: string, offset: number, clusters: number, byte: numbe
   for (let at = 0; at < clusters; at++) contents.set(offset + at * clusterBytes, byte);
 }
 
-/** Changes new places all over the disk, and some of the old data. A layer ignores discards. */
-async function change(hasLayer = false): Promise<void> {
+/** Changes new places all over the disk, and some of the old data. */
+async function change(): Promise<void> {
   rounds += 1;
   for (const GiBs of [0, 1000, 4095]) {
     await io(`write -P ${rounds}`, GiBs * GiB + rounds * MiB, 8, rounds);
   }
   await io('write -z', 2 * GiB + rounds * MiB, 1, 0);
-  await io(hasLayer ? 'write -z' : 'discard', 2 * GiB + (rounds + 0.5) * MiB, 1, 0);
+  await io('discard', 2 * GiB + (rounds + 0.5) * MiB, 1, 0);
 }
 
 async function guestRuns(on: string): Promise<void> {
@@ -82,8 +82,8 @@ it('reads only the changes after migrations, snapshots, restarts and stops', asy
   await change();
   const { readBytes: usualBytes } = await backUp();
 
-  async function after(what: string, event: () => Promise<unknown>, hasLayer = false) {
-    await change(hasLayer);
+  async function after(what: string, event: () => Promise<unknown>) {
+    await change();
     await event();
     const backup = await backUp();
     console.log(`${backup.readBytes} bytes were read after ${what}, and ${usualBytes} without it`);
@@ -97,8 +97,8 @@ it('reads only the changes after migrations, snapshots, restarts and stops', asy
   await after('a migration', () => migrate('host-2'));
   await after('a stop, and a start elsewhere', () => stop().then(() => start('host-1')));
   await after('a snapshot', () => ask('snapshot', 'create', 'db', 'one'));
-  await after('a migration with a layer', () => migrate('host-2'), true);
-  await after('its removal', () => ask('snapshot', 'remove', 'db', 'one'), true);
+  await after('a migration with an overlay', () => migrate('host-2'));
+  await after('its removal', () => ask('snapshot', 'remove', 'db', 'one'));
   await after('the death of its daemon', async () => {
     await cluster.killDaemon(host);
     await cluster.boot(host);

@@ -14,8 +14,8 @@ const version = /version (\d+\.\d+\.\d+)/.exec(said)?.[1] ?? '';
 
 /** Each returns the blocks that were lost. */
 const mirrors = {
-  async 'the removal of the newest snapshot'(program?: string) {
-    const writer = await Writer.started('store', program);
+  async 'the merge of the top qcow2 layer'(program?: string) {
+    const writer = await Writer.started('qcow2 layers', program);
     await writer.ask('snapshot', 'create', 'db', 'first');
     await writer.writesEverywhere();
     await writer.migrate();

@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { until } from '../../e2e/support/real-cluster.ts';
-import { MixedCluster } from '../../e2e/support/releases.ts';
+import { buildRelease, MixedCluster } from '../../e2e/support/releases.ts';
 import { NbdClient } from '../crash/nbd-client.ts';
 import { buildGuest } from '../mixed/guest.ts';
 
@@ -27,9 +27,10 @@ export class Writer {
   #id = '';
   #sockets = 0;
 
-  /** The disk is in the store, or a qcow2 file. `program` takes the place of this checkout's. */
+  /** The disk is in the store, or a qcow2 file. With `qcow2 layers` it is in the store of a cluster whose upgrade is not finished.
+   * `program` takes the place of this checkout's. */
   static async started(
-    disk: 'store' | 'qcow2',
+    disk: 'store' | 'qcow2 layers' | 'qcow2',
     program?: string,
     { bus = 'virtio', options = [] }: Shape = {},
   ): Promise<Writer> {
@@ -43,10 +44,15 @@ export class Writer {
     const image = await buildGuest(cluster.folder, join(import.meta.dirname, 'guest.c'));
     const images = `  images:\n    writer: ${JSON.stringify(image)}`;
     const timings = 'timings: {leaseDuration: 50s, componentTimeout: 10s}\n';
-    await cluster.start(3, (config) => config.replace(/^ {2}images:.*/m, images) + timings);
+    const first = disk === 'qcow2 layers' ? await buildRelease('fb666b244', true) : cluster.program;
+    await cluster.using(first, () =>
+      cluster.start(3, (config) => config.replace(/^ {2}images:.*/m, images) + timings),
+    );
+    if (first !== cluster.program)
+      for (const host of hosts) await cluster.install(host, cluster.program);
     const path = join(cluster.folder, 'disk.qcow2');
     if (disk === 'qcow2') createUsedImage(path);
-    const source = disk === 'store' ? 'size=64GiB' : `path=${path},format=qcow2`;
+    const source = disk === 'qcow2' ? `path=${path},format=qcow2` : 'size=64GiB';
     await writer.ask(
       'vm',
       'create',
