@@ -7,114 +7,34 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import { upgradeData } from '../../../src/daemon/migrations/upgrade-data.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { until, withProcessGuests } from '../../e2e/support/real-cluster.ts';
 import { buildRelease, currentProgram, MixedCluster } from '../../e2e/support/releases.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { buildProgramWith } from '../../virtual/simulator/planted-bug-search.ts';
 import { unsyncedData, unsyncedRings } from '../../virtual/simulator/planted-replica-bugs.ts';
-import type { NbdClient } from '../crash/nbd-client.ts';
 import { Drive } from './support/drives.ts';
-import { serveWithin } from './support/served-disk.ts';
+import { blocks, Ledger } from './support/ledger.ts';
+import { serveWithin, shareWithGuest } from './support/served-disk.ts';
 
 /** Fewer than ten cuts would hit neither a conversion nor a resync. */
 const cuts = Math.max(10, Number(process.env['CUTS'] ?? 100));
-/** Every second one follows a new snapshot. */
 const layerCuts = 10;
 const ringCuts = 20;
 const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 1e6));
 const hosts = ['host-1', 'host-2', 'host-3'];
 const types = ['ext4', 'xfs', 'btrfs'] as const;
-const sizeBytes = 16 * 2 ** 20;
-const blocks = sizeBytes / 4096;
+const sizeBytes = blocks * 4096;
 const idleVms = Array.from({ length: 12 }, (_, at) => `idle-${at}`);
-const settings = `timings:
+const settings = (lease: string) => `timings:
   heartbeatInterval: 300ms
-  leaseDuration: 3s
+  leaseDuration: ${lease}
   bitmapClear: 300ms
   resyncRetry: 300ms
   repairInterval: 500ms
 capacity:
   overcommitRatio: 1000
 `;
-
-/** Each sector of a block holds the number of its write. */
-class Ledger {
-  /** By block: the last flushed write, and those issued since. */
-  readonly #allowed = new Map<number, number[]>();
-  #writes = 0;
-  flushes = 0;
-  /** Blocks whose last write was acknowledged, not flushed, and is gone: the proof that the cuts are real. */
-  lostUnflushed = 0;
-  readonly #acknowledged = new Map<number, number>();
-  readonly #offsetOf: (block: number) => number;
-
-  /** `placeOf` gives the offset in the disk for each MiB of the ledger. */
-  constructor(placeOf = (index: number) => index * 2 ** 20) {
-    this.#offsetOf = (block) => placeOf(Math.floor(block / 256)) + (block % 256) * 4096;
-  }
-
-  async batch(client: NbdClient, random: SeededRandom, range = blocks): Promise<void> {
-    const chosen = [...new Set(Array.from({ length: 16 }, () => random.below(range)))];
-    const number = (this.#writes += 1);
-    const bytes = Buffer.from(new Uint32Array(1024).fill(number).buffer);
-    const isFua = random.chance(0.1);
-    for (const block of chosen)
-      this.#allowed.set(block, [...(this.#allowed.get(block) ?? [0]), number]);
-    await Promise.all(chosen.map((block) => client.write(this.#offsetOf(block), bytes, isFua)));
-    for (const block of chosen) this.#acknowledged.set(block, number);
-    if (!isFua && random.chance(0.3)) return;
-    if (!isFua) await client.flush();
-    for (const block of isFua ? chosen : this.#acknowledged.keys()) {
-      this.#allowed.set(block, [this.#acknowledged.get(block) as number]);
-      this.#acknowledged.delete(block);
-    }
-    this.flushes += 1;
-  }
-
-  /** Writes all blocks, and flushes. */
-  async fill(client: NbdClient, range: number): Promise<void> {
-    const number = (this.#writes += 1);
-    const bytes = Buffer.from(new Uint32Array(256 * 1024).fill(number).buffer);
-    for (let first = 0; first < range; first += 256)
-      await client.write(this.#offsetOf(first), bytes, false);
-    await client.flush();
-    for (let block = 0; block < range; block += 1) this.#allowed.set(block, [number]);
-  }
-
-  /** Writes enough in large requests to begin a write-back, and leaves the flush to a later batch. */
-  async stream(client: NbdClient, random: SeededRandom): Promise<void> {
-    const number = (this.#writes += 1);
-    const bytes = Buffer.from(new Uint32Array(256 * 1024).fill(number).buffer);
-    const first = 256 * random.below(blocks / 256 - 4);
-    for (let from = first; from < first + 5 * 256; from += 256) {
-      const written = Array.from({ length: 256 }, (_, at) => from + at);
-      for (const block of written)
-        this.#allowed.set(block, [...(this.#allowed.get(block) ?? [0]), number]);
-      await client.write(this.#offsetOf(from), bytes, false);
-      for (const block of written) this.#acknowledged.set(block, number);
-    }
-  }
-
-  /** Returns the blocks that have lost a flushed write, or cannot be read. */
-  async check(client: NbdClient, range = blocks): Promise<string[]> {
-    const wrong: string[] = [];
-    for (let first = 0; first < range; first += 256) {
-      const bytes = await client.read(this.#offsetOf(first), 256 * 4096).catch(String);
-      if (typeof bytes === 'string') return [`blocks from ${first} on: ${bytes}`];
-      for (let block = first; block < first + 256; block += 1) {
-        const sectors = Array.from({ length: 8 }, (_, at) =>
-          bytes.readUInt32LE((block - first) * 4096 + at * 512),
-        );
-        const allowed = this.#allowed.get(block) ?? [0];
-        if (sectors.some((number) => !allowed.includes(number)))
-          wrong.push(`block ${block} has ${sectors[0]}, and not one of ${allowed.join(', ')}`);
-        if ((sectors[0] as number) < (this.#acknowledged.get(block) ?? 0)) this.lostUnflushed += 1;
-      }
-    }
-    this.#acknowledged.clear();
-    return wrong;
-  }
-}
 
 let cluster: MixedCluster;
 const drives = new Map<string, Drive>();
@@ -125,11 +45,11 @@ afterEach(async () => {
   await cluster.end();
 });
 
-async function start(program: string, edit = withProcessGuests): Promise<void> {
+async function start(program: string, edit = withProcessGuests, lease = '3s'): Promise<void> {
   cluster = new MixedCluster();
   for (const [at, host] of hosts.entries())
     drives.set(host, new Drive(join(cluster.folder, host), types[at] as 'xfs'));
-  await cluster.using(program, () => cluster.start(3, (config) => edit(config) + settings));
+  await cluster.using(program, () => cluster.start(3, (config) => edit(config) + settings(lease)));
 }
 
 const create = (name: string, replicas = 2, diskBytes = sizeBytes) =>
@@ -366,20 +286,165 @@ it('loses flushed blocks if rings are not synced', { timeout: 1_800_000 }, async
   expect(found[0]).toMatch(/^block|is damaged/);
 });
 
-// A table that reached the drive before its data would hide the block below with zeros. A cluster that a table names, but
-// whose refcount is lost, would be used twice in the next round.
-it(`loses no flushed block under snapshots in ${layerCuts} power cuts`, {
-  timeout: 0,
-}, async () => {
-  const [ledger, random] = [new Ledger(), new SeededRandom(seed)];
-  // Only the driver for QEMU has layers.
-  await start(currentProgram, (config) => config);
-  // So large that a layer still gets new clusters at each cut.
-  const range = 8 * blocks;
+/** Only the driver for QEMU has snapshots. */
+const withQemu = (config: string) => config;
+
+async function createFilled(ledger: Ledger, range: number): Promise<void> {
   await create('db', 3, range * 4096);
   const base = await open('host-1', 'db');
   await ledger.fill(base.client, range);
   await base.end();
+}
+
+const vmNow = (host = 'host-1') => cluster.api(host).vm('db');
+const layersOf = ({ spec }: VmReply) =>
+  spec.disks.flatMap((disk) => ('media' in disk && disk.media === 'layer' ? disk : []));
+
+/** A guest finds nothing to boot, and the test writes through its export. So the store switches and merges under that load. */
+class OverlayRounds {
+  readonly ledger = new Ledger();
+  readonly range = 2 * blocks;
+  /** The states other than `ready` that were in the record just before a cut. */
+  readonly unsettled: string[] = [];
+  readonly #random = new SeededRandom(seed);
+  /** By name, also of the snapshots whose creation or removal was cut. */
+  readonly #snapshots = new Map<string, Ledger>();
+  /** The snapshots that were ready, and whose removal nobody has asked for. */
+  readonly #promised = new Set<string>();
+  #host = '';
+
+  /** Checks the disk and its snapshots, takes one more, and cuts the power after `moment`. Without that it only checks. */
+  async run(label: string, moment?: () => Promise<unknown>): Promise<void> {
+    const [ledger, random, range] = [this.ledger, this.#random.stream(label), this.range];
+    const { client } = await this.#attach();
+    expect(await ledger.check(client, range), label).toEqual([]);
+    const load = (async () => {
+      for (;;) {
+        if (random.chance(0.05)) await ledger.stream(client, random);
+        if (random.chance(0.3)) await ledger.discard(client, random, range);
+        await ledger.batch(client, random, range);
+      }
+    })().catch(() => undefined);
+    await this.#settled();
+    await this.#checkSnapshots(label);
+    if (moment === undefined) return client.close();
+    const name = await this.#beginSnapshot();
+    await this.#settled(name);
+    ledger.endSnapshot();
+    this.#promised.add(name);
+    await this.writes();
+    await moment();
+    const { snapshots = [] } = (await vmNow(this.#host)).spec;
+    await cutPower(hosts);
+    this.unsettled.push(...snapshots.map(({ state }) => state).filter((it) => it !== 'ready'));
+    await load;
+    ledger.endSnapshot();
+    await boot(hosts);
+  }
+
+  writes(): Promise<void> {
+    const flushes = this.ledger.flushes + 10 + this.#random.below(15);
+    return until('the client has flushed', () => this.ledger.flushes >= flushes);
+  }
+
+  /** The switch follows the commit of the overlay. */
+  async switches(): Promise<void> {
+    const layers = layersOf(await vmNow(this.#host)).length;
+    await this.#beginSnapshot();
+    while (layersOf(await vmNow(this.#host)).length === layers) await sleep(1);
+    await sleep(this.#random.below(this.#random.pick([30, 150])));
+  }
+
+  async merges(index: number): Promise<void> {
+    const api = cluster.api(this.#host);
+    const snapshot = [...this.#promised].at(index) as string;
+    this.#promised.delete(snapshot);
+    let task = await api.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm: 'db', snapshot });
+    // The first report of progress comes after 100 ms, when a small merge has copied most.
+    const isLate = this.#random.chance(0.5);
+    while (isLate && task.endedAt === null && !task.progress.percent) task = await api.task(task);
+    expect(task.error).toBeNull();
+    await sleep(this.#random.below(isLate ? 50 : 150));
+  }
+
+  async #attach() {
+    await until('the guest runs', async () => (await vmNow()).power === 'running');
+    const { id, host } = await vmNow();
+    this.#host = host as string;
+    return shareWithGuest(cluster, this.#host, id, 'disk0');
+  }
+
+  async #beginSnapshot(): Promise<string> {
+    const name = `s${this.#snapshots.size}`;
+    this.#snapshots.set(name, this.ledger.beginSnapshot());
+    await cluster.api(this.#host).call('POST /v1/vms/:vm/snapshots', { vm: 'db', body: { name } });
+    return name;
+  }
+
+  #settled(wanted?: string): Promise<void> {
+    return until('all snapshots are ready', async () => {
+      const { snapshots = [] } = (await vmNow(this.#host)).spec;
+      const isThere = wanted === undefined || snapshots.some(({ name }) => name === wanted);
+      return isThere && snapshots.every(({ state }) => state === 'ready');
+    });
+  }
+
+  async #checkSnapshots(label: string): Promise<void> {
+    const vm = await vmNow(this.#host);
+    const names = (vm.spec.snapshots ?? []).map(({ name }) => name);
+    expect(names, label).toEqual(expect.arrayContaining([...this.#promised]));
+    expect(layersOf(vm), label).toMatchObject(names.map(() => ({ overlay: true })));
+    this.#promised.clear();
+    for (const snapshot of names) {
+      this.#promised.add(snapshot);
+      const served = await serveWithin(60_000, cluster, this.#host, {
+        vm: 'db',
+        disk: 'disk0',
+        snapshot,
+      });
+      const wrong = await this.#snapshots.get(snapshot)?.check(served.client, this.range, true);
+      expect(wrong, `${label}, snapshot ${snapshot}`).toEqual([]);
+      await served.end();
+    }
+  }
+}
+
+it(`keeps flushed blocks and snapshots with overlays in ${layerCuts} power cuts`, {
+  timeout: 0,
+}, async () => {
+  const rounds = new OverlayRounds();
+  // The guest must outlast the pauses of a busy machine.
+  await start(currentProgram, withQemu, '8s');
+  await createFilled(rounds.ledger, rounds.range);
+  await cluster.ask('host-1', 'vm', 'start', 'db');
+  const moments = [
+    () => rounds.switches(),
+    () => rounds.merges(-1),
+    () => rounds.writes(),
+    () => rounds.merges(0),
+  ];
+  for (let cut = 0; cut < layerCuts; cut += 1)
+    await rounds.run(`seed ${seed}, before cut ${cut}`, moments[cut % moments.length]);
+  await rounds.run(`seed ${seed}, at the end`);
+  const { flushes, lostUnflushed } = rounds.ledger;
+  console.log(`${flushes} flushes; ${lostUnflushed} unflushed blocks were lost`);
+  console.log(`The cuts have left snapshots ${rounds.unsettled.join(', ')}`);
+  expect(damageReports(), `seed ${seed}`).toBeNull();
+});
+
+// A table that reached the drive before its data would hide the block below with zeros. A cluster that a table names, but
+// whose refcount is lost, would be used twice in the next round.
+it(`loses no flushed block under qcow2 layers in ${layerCuts} power cuts`, {
+  timeout: 0,
+}, async () => {
+  const [ledger, random] = [new Ledger(), new SeededRandom(seed)];
+  // A cluster gets qcow2 layers until its upgrade from that release is finished.
+  await start(await buildRelease('fb666b244', true), withQemu);
+  for (const host of hosts) await cluster.stopDaemon(host);
+  await boot(hosts);
+  // So large that a layer still gets new clusters at each cut.
+  const range = 8 * blocks;
+  await createFilled(ledger, range);
   for (let cut = 0; cut < layerCuts; cut += 1) {
     if (cut % 2 === 0) {
       await (await open('host-1', 'db')).end();
@@ -392,6 +457,7 @@ it(`loses no flushed block under snapshots in ${layerCuts} power cuts`, {
   const served = await open('host-1', 'db');
   expect(await ledger.check(served.client, range), `seed ${seed}`).toEqual([]);
   await served.end();
+  expect(layersOf(await vmNow()).filter((one) => !('overlay' in one))).toHaveLength(layerCuts / 2);
   console.log(`${ledger.flushes} flushes; ${ledger.lostUnflushed} unflushed blocks were lost`);
   expect(damageReports(), `seed ${seed}`).toBeNull();
 });

@@ -1,5 +1,6 @@
 // Each file of a replica with each kind of damage, on real daemons. Every cell of the matrix is a disk of its own, so one
-// restart of the damaged host tests a whole slice: all files and damages, with one, two and three replicas.
+// restart of the damaged host tests a whole slice: all files and damages, with one, two and three replicas. In one slice
+// the replicas are of overlays, whose damage must never let the older data of their disks show through.
 
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -7,13 +8,12 @@ import { closeSync, existsSync, openSync, readFileSync, readSync } from 'node:fs
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
-import { diskSocket } from '../../../src/daemon/config.ts';
-import type { VmId } from '../../../src/model/ids.ts';
+import { bitmapPlace, overlayBytes, placeOf } from '../../../src/model/storage/overlay-layout.ts';
 import { contentBytes, summaryOffset } from '../../../src/storage/component/layout.ts';
 import { RealCluster, until, withProcessGuests } from '../../e2e/support/real-cluster.ts';
-import { NbdClient } from '../crash/nbd-client.ts';
+import type { NbdClient } from '../crash/nbd-client.ts';
 import { type Damage, damageNames, damages } from './support/damages.ts';
-import { type Served, serve, serveWithin } from './support/served-disk.ts';
+import { type Served, serve, serveWithin, shareWithGuest } from './support/served-disk.ts';
 
 const MiB = 2 ** 20;
 const sizeBytes = 6 * MiB;
@@ -29,20 +29,36 @@ const timings = `timings:
   repairInterval: 500ms
 `;
 
-const parts = {
-  head: { header: 100, bitmap: 8192 + 40, summary: summaryOffset + 1 },
-  data: { data: 2 * MiB + 7, table: sizeBytes + 1, log: contentBytes(sizeBytes) + 60 },
-};
-const hasPlace = (damage: Damage) => /cut|zeroed|flipped/.test(damage);
-const kinds = Object.entries(parts).flatMap(([file, offsets]) =>
-  damageNames.flatMap((damage) =>
-    (hasPlace(damage) ? Object.entries(offsets) : [['whole', 0] as const]).map(
-      ([part, offset]) => ({ file, damage, offset, name: `${file} file, ${damage} (${part})` }),
-    ),
-  ),
-);
+/** The overlay has this place as a hole with its bit. */
+const discarded = 2;
 
-type Cell = (typeof kinds)[number] & {
+function partsOf(isOverlay: boolean) {
+  const objectBytes = isOverlay ? overlayBytes(sizeBytes) : sizeBytes;
+  const content = isOverlay
+    ? {
+        data: placeOf(2 * MiB) + 7,
+        'zeroed blocks': bitmapPlace(0) + (places[discarded] as number) / 4096 / 8,
+      }
+    : { data: 2 * MiB + 7 };
+  return {
+    head: { header: 100, bitmap: 8192 + 40, summary: summaryOffset + 1 },
+    data: { ...content, table: objectBytes + 1, log: contentBytes(objectBytes) + 60 },
+  };
+}
+const hasPlace = (damage: Damage) => /cut|zeroed|flipped/.test(damage);
+const kindsOf = (isOverlay: boolean) =>
+  Object.entries(partsOf(isOverlay)).flatMap(([file, offsets]) =>
+    damageNames.flatMap((damage) =>
+      (hasPlace(damage) ? Object.entries(offsets) : [['whole', 0] as const]).map(
+        ([part, offset]) => ({ file, damage, offset, name: `${file} file, ${damage} (${part})` }),
+      ),
+    ),
+  );
+
+type Cell = ReturnType<typeof kindsOf>[number] & {
+  readonly isOverlay: boolean;
+  /** Its name, once the snapshot is taken. */
+  overlay?: string;
   readonly copies: number;
   readonly vm: string;
   readonly disk: string;
@@ -53,17 +69,21 @@ let cluster: RealCluster;
 afterEach(() => cluster.end());
 
 const api = () => cluster.api(writer);
-const objectOf = ({ vm, disk }: Cell) =>
-  api().call('GET /v1/objects/:object', { object: `${vm}/${disk}` });
+const nameOf = ({ vm, disk, overlay }: Cell) => `${vm}/${overlay ?? disk}`;
+const objectOf = (cell: Cell) => api().call('GET /v1/objects/:object', { object: nameOf(cell) });
+/** Such a cell has a VM of its own, without a guest. */
+const isAlone = ({ copies, isOverlay }: Pick<Cell, 'copies' | 'isOverlay'>) =>
+  copies === 1 || isOverlay;
 const pathOf = (host: string, component: string, file: string) =>
   join(cluster.folder, host, 'data/store/components', `${component}.${file}`);
 const copy = (from: string, to: string) => execFileSync('cp', ['--sparse=always', from, to]);
 
 /** A disk that cannot be opened must not keep others from being read, so each single replica has a VM of its own. */
-async function createCells(): Promise<Cell[]> {
+async function createCells(isOverlay: boolean): Promise<Cell[]> {
+  const kinds = kindsOf(isOverlay);
   const cells: Cell[] = [];
-  for (const copies of [1, 2, 3]) {
-    const perVm = copies === 1 ? 1 : 13;
+  for (const copies of isOverlay ? [1, 2] : [1, 2, 3]) {
+    const perVm = isAlone({ copies, isOverlay }) ? 1 : 13;
     for (let first = 0; first < kinds.length; first += perVm) {
       const vm = `r${copies}-${first}`;
       const own = kinds.slice(first, first + perVm);
@@ -72,7 +92,7 @@ async function createCells(): Promise<Cell[]> {
         stripes: 1,
         ...(copies === 3 && { replicas: 3 }),
       };
-      const disks = Array.from({ length: own.length + (copies === 1 ? 0 : 1) }, () => ({
+      const disks = Array.from({ length: own.length + (perVm === 1 ? 0 : 1) }, () => ({
         sizeBytes,
         policy,
       }));
@@ -87,6 +107,7 @@ async function createCells(): Promise<Cell[]> {
       cells.push(
         ...own.map((kind, at) => ({
           ...kind,
+          isOverlay,
           copies,
           vm,
           disk: `disk${at + skipped}`,
@@ -98,30 +119,46 @@ async function createCells(): Promise<Cell[]> {
   return cells;
 }
 
-/** The guests of VMs with several replicas run, and the test shares their connections. Single replicas are served. */
+/** Gives the disk its older data, and then its overlay. */
+async function takeSnapshot(cell: Cell): Promise<void> {
+  const { client, end } = await serveWithin(120_000, cluster, writer, cell);
+  for (const offset of places) await client.write(offset, randomBytes(4096), true);
+  await end();
+  let task = await api().call('POST /v1/vms/:vm/snapshots', { vm: cell.vm, body: {} });
+  await until(
+    'the snapshot is taken',
+    async () => (task = await api().task(task)).endedAt !== null,
+  );
+  expect(task.error).toBeNull();
+  const { disks } = (await api().vm(cell.vm)).spec;
+  cell.overlay = (disks.find((one) => 'overlay' in one) ?? expect.unreachable()).name;
+}
+
+/** The guests of VMs with several cells run, and the test shares their exports. The other cells are served. */
 async function attach(cells: Cell[]): Promise<Map<Cell, Served>> {
   const open = new Map<Cell, Served>();
   const ids = new Map<string, string>();
   for (const cell of cells) {
-    const { vm, disk, copies } = cell;
-    if (copies === 1) {
+    const { vm, disk } = cell;
+    if (cell.isOverlay) await takeSnapshot(cell);
+    if (isAlone(cell)) {
       open.set(cell, await serveWithin(120_000, cluster, writer, cell));
       continue;
     }
     if (!ids.has(vm))
       ids.set(vm, (await api().call('POST /v1/vms/:vm/start', { vm, body: { on: writer } })).id);
-    const socket = diskSocket(join(cluster.folder, writer, 'data/run'), ids.get(vm) as VmId, disk);
-    const client = await NbdClient.open(socket, '');
-    open.set(cell, { client, end: async () => client.close() });
+    open.set(cell, await shareWithGuest(cluster, writer, ids.get(vm) as string, disk));
   }
   return open;
 }
 
-async function write(open: Map<Cell, Served>, from: number): Promise<void> {
+async function write(open: Map<Cell, Served>, indexes: readonly number[]): Promise<void> {
   for (const [cell, { client }] of open) {
-    for (let at = from; at < places.length; at += 1) {
-      cell.blocks[at] = randomBytes(4096);
-      await client.write(places[at] as number, cell.blocks[at] as Buffer, false);
+    for (const at of indexes) {
+      const isZeroed = cell.isOverlay && at === discarded;
+      cell.blocks[at] = isZeroed ? Buffer.alloc(4096) : randomBytes(4096);
+      if (isZeroed) await client.zero(places[at] as number, 4096, 'trim');
+      else await client.write(places[at] as number, cell.blocks[at], false);
     }
     await client.flush();
   }
@@ -153,14 +190,17 @@ async function readOnVictim(cell: Cell): Promise<Outcome[]> {
   }
 }
 
-function hasBlocks(path: string, { blocks }: Cell): boolean {
+function hasBlocks(path: string, { blocks, isOverlay }: Cell): boolean {
   if (!existsSync(path)) return false;
   const file = openSync(path, 'r');
-  const isRight = places.every((offset, at) => {
+  const has = (offset: number, wanted: Buffer) => {
     const bytes = Buffer.alloc(4096);
     readSync(file, bytes, 0, 4096, offset);
-    return bytes.equals(blocks[at] as Buffer);
-  });
+    return bytes.equals(wanted);
+  };
+  const isRight =
+    places.every((offset, at) => has(isOverlay ? placeOf(offset) : offset, blocks[at] as Buffer)) &&
+    !(isOverlay && has(bitmapPlace(0), Buffer.alloc(4096)));
   closeSync(file);
   return isRight;
 }
@@ -174,28 +214,30 @@ async function isRepaired(cell: Cell): Promise<boolean> {
   return components.length === cell.copies && components.every(isWhole);
 }
 
-const isReported = ({ vm, disk }: Cell): boolean =>
+const isReported = (cell: Cell): boolean =>
   hosts.some((host) =>
     readFileSync(cluster.log(host), 'utf8')
       .split('\n')
       .some(
-        (line) =>
-          /storage\.(replicaDamaged|unreadable)/.test(line) && line.includes(`${vm}/${disk}`),
+        (line) => /storage\.(replicaDamaged|unreadable)/.test(line) && line.includes(nameOf(cell)),
       ),
   );
 
 it.each([
-  ['stopDaemon', 'off'],
-  ['stopDaemon', 'on'],
-  ['killDaemon', 'off'],
-  ['killDaemon', 'on'],
+  ['disks', 'stopDaemon', 'off'],
+  ['disks', 'stopDaemon', 'on'],
+  ['disks', 'killDaemon', 'off'],
+  ['disks', 'killDaemon', 'on'],
+  ['overlays', 'killDaemon', 'off'],
 ] as const)(
-  'has no wrong cell after %s with the VM %s',
+  'has no wrong cell of %s after %s with the VM %s',
   { timeout: 3_600_000 },
-  async (ending, state) => {
+  async (objects, ending, state) => {
+    const isOverlay = objects === 'overlays';
     cluster = new RealCluster();
-    await cluster.start(3, (config) => withProcessGuests(config) + timings);
-    const cells = await createCells();
+    // Only the driver for QEMU has snapshots.
+    await cluster.start(3, (config) => (isOverlay ? config : withProcessGuests(config)) + timings);
+    const cells = await createCells(isOverlay);
     const open = await attach(cells);
     const paths = new Map<Cell, string>();
     for (const cell of cells) {
@@ -205,16 +247,17 @@ it.each([
       paths.set(cell, pathOf(victim, component, cell.file));
     }
     const saved = (cell: Cell) => join(cluster.folder, `${cell.vm}-${cell.disk}.older`);
-    await write(open, 0);
+    // The older version of an overlay has holes where the newer one hides its disk.
+    await write(open, isOverlay ? [0] : [0, 1, 2]);
     await sleep(4000);
     const sources = cells.filter(({ damage }) => damage === 'an older version');
     for (const cell of sources) copy(paths.get(cell) as string, saved(cell));
-    await write(open, 1);
+    await write(open, [1, 2]);
     // The marks are cleared by then. Before that, rot in the only replica could not be told from a torn write.
     await sleep(16_000);
     if (state === 'off') {
       for (const served of open.values()) await served.end();
-      for (const vm of new Set(cells.filter(({ copies }) => copies > 1).map((cell) => cell.vm)))
+      for (const vm of new Set(cells.filter((cell) => !isAlone(cell)).map((cell) => cell.vm)))
         await api().call('POST /v1/vms/:vm/stop', { vm, body: { force: true } });
     }
 

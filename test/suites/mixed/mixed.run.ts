@@ -5,6 +5,8 @@ import { Findings } from '../crash/findings.ts';
 import { runSequence } from './sequence.ts';
 
 const operationsPerSeed = 25;
+/** By the seed's remainder. */
+const firstLayers = ['qcow2', undefined, 'overlay', undefined] as const;
 const total = Number(process.env['OPERATIONS'] ?? 300);
 const firstSeed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 1e6));
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -15,6 +17,7 @@ it(`${total} mixed operations from seed ${firstSeed}`, { timeout: 0 }, async () 
   let seed = firstSeed;
   for (let left = total; left > 0; left -= operationsPerSeed) {
     await runSequence({
+      firstLayers: firstLayers[seed % firstLayers.length],
       seed: seed++,
       steps: Math.min(left, operationsPerSeed),
       hasStandby: true,

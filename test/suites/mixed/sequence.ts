@@ -4,12 +4,14 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError } from '../../../src/api/client/client.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
+import { buildRelease } from '../../e2e/support/releases.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import type { Findings } from '../crash/findings.ts';
 import { Copies } from './copies.ts';
 import type { Instant } from './disk-content.ts';
 import { faults } from './faults.ts';
 import type { Period } from './guest.ts';
+import { checkNewLayers } from './layers.ts';
 import { type Context, type Effect, type OperationName, operations } from './operations.ts';
 import { Promises } from './promises.ts';
 import { expectSpaceBack, recover, usedBytes } from './recovery.ts';
@@ -32,6 +34,8 @@ export interface SequenceOptions {
   readonly steps: readonly Step[] | number;
   /** A second cluster follows the VM's backups. */
   readonly hasStandby?: boolean;
+  /** The VM gets two snapshots before the steps. With `qcow2`, release 0.8.0 takes them, and the cluster is upgraded under the guest. */
+  readonly firstLayers?: 'overlay' | 'qcow2' | undefined;
   readonly findings: Findings;
   readonly print: (line: string) => void;
 }
@@ -52,7 +56,9 @@ export async function runSequence(options: SequenceOptions): Promise<void> {
   const { seed, findings, print } = options;
   const logs = `build/mixed/seed-${seed}`;
   const before = findings.violations.length;
-  await withTestbed(logs, async (testbed) => {
+  const program =
+    options.firstLayers === 'qcow2' ? await buildRelease('fb666b244', true) : undefined;
+  await withTestbed(logs, program, async (testbed) => {
     const sequence = new Sequence(testbed, options);
     const run = options.hasStandby
       ? withStandbySite(
@@ -74,12 +80,14 @@ class Sequence {
   readonly #promises: Promises;
   #place = 'the start';
   #names = 0;
+  #isUpgraded: boolean;
   /** A snapshot may hold the memory of a guest that stays down. */
   #hasSavedPanic = false;
 
   constructor(testbed: Testbed, options: SequenceOptions) {
     this.#testbed = testbed;
     this.#options = options;
+    this.#isUpgraded = options.firstLayers !== 'qcow2';
     this.#copies = new Copies(testbed, options.findings);
     this.#promises = new Promises(testbed, options.findings);
   }
@@ -91,32 +99,59 @@ class Sequence {
   }
 
   async run(standby?: StandbySite): Promise<void> {
-    const { seed, steps, print } = this.#options;
+    const { seed, steps, firstLayers } = this.#options;
     const testbed = this.#testbed;
     const copies = this.#copies;
     const used = testbed.hosts.map(usedBytes);
     let vm = await recover(testbed, copies, true);
     testbed.guest.endPeriod();
+    if (firstLayers !== undefined) vm = await this.#takeFirstSnapshots();
     const fixed = typeof steps === 'number' ? [] : steps;
     let left = typeof steps === 'number' ? steps : steps.flatMap((one) => one.operations).length;
     for (let index = 0; left > 0; index++) {
       const random = new SeededRandom(`${seed}/${index}`);
       const step = fixed[index] ?? drawStep(random, { vm, power: 'running', copies }, left);
-      this.#place = `step ${index + 1} (${stepText(step)})`;
-      print(`${new Date().toISOString().slice(11, 19)} seed ${seed}, ${this.#place}`);
-      vm = await this.#step(step, random);
+      vm = await this.#step(`step ${index + 1}`, step, random);
       await standby?.check(copies, random);
       left -= step.operations.length;
     }
     this.#place = 'the end';
     for (const name of copies.snapshots.keys()) await copies.checkSnapshot(vm, name);
+    if (firstLayers === 'qcow2') await this.#leaveQcow2(vm);
     checkGuest(testbed.guest.endPeriod(), { operations: [] }, []);
     await expectSpaceBack(testbed, used);
     assert.deepEqual(testbed.problems(), []);
   }
 
-  async #step(step: Step, random: SeededRandom): Promise<VmReply> {
+  async #takeFirstSnapshots(): Promise<VmReply> {
     const testbed = this.#testbed;
+    await this.#fixedStep('the first snapshot', 'snapshot');
+    const vm = await this.#fixedStep('the second snapshot', 'snapshot');
+    if (this.#isUpgraded) return vm;
+    this.#place = 'the upgrade';
+    await testbed.upgrade(() => recover(testbed, this.#copies, false));
+    this.#isUpgraded = true;
+    return this.#fixedStep('after the upgrade', 'snapshot');
+  }
+
+  /** Once the last qcow2 layer is merged, the next snapshot has overlays. */
+  async #leaveQcow2(vm: VmReply): Promise<void> {
+    for (let left = this.#copies.snapshots.size; left > 0; left--)
+      await this.#fixedStep('the end', 'removeSnapshot');
+    if (operations.snapshot.isPossible?.({ vm, power: 'running', copies: this.#copies }))
+      await this.#fixedStep('the end', 'snapshot');
+  }
+
+  #fixedStep(label: string, operation: OperationName): Promise<VmReply> {
+    const random = new SeededRandom(`${this.#options.seed}/${label}/${this.#names}`);
+    return this.#step(label, { operations: [operation] }, random);
+  }
+
+  async #step(label: string, step: Step, random: SeededRandom): Promise<VmReply> {
+    const testbed = this.#testbed;
+    const { seed, findings, print } = this.#options;
+    this.#place = `${label} (${stepText(step)})`;
+    print(`${new Date().toISOString().slice(11, 19)} seed ${seed}, ${this.#place}`);
     checkGuest(testbed.guest.endPeriod(), { operations: [] }, []);
     const before = await this.#prepare(step, random);
     const outcomes = await this.#act(step, before, random);
@@ -126,6 +161,7 @@ class Sequence {
     const period = testbed.guest.endPeriod();
     this.#checkKills(step, period);
     checkGuest(period, step, outcomes, hasUsb(step, before));
+    if (this.#isUpgraded) checkNewLayers(before, after, findings);
     const disks = hardDisks(before)
       .filter(({ serial }) => hardDisks(after).some((disk) => disk.serial === serial))
       .filter((_, index) => index === 0 || !step.operations.includes('removeDisk'))

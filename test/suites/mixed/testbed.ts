@@ -151,6 +151,20 @@ export class Testbed {
     this.#cluster.startDaemon(host);
   }
 
+  /** Restarts the daemons with this checkout's program, one after the other. `untilCalm` waits for the cluster after each. */
+  async upgrade(untilCalm: () => Promise<unknown>): Promise<void> {
+    for (const host of this.hosts) {
+      host.program = holdfast;
+      await host.endDaemon();
+      await this.revive(host);
+      await untilCalm();
+    }
+    await this.until('the upgrade is finished', async () => {
+      const { state } = await this.client.call('POST /v1/cluster/upgrade/finish');
+      return state === 'complete' ? null : state;
+    });
+  }
+
   /** Waits until nothing is `missing`. An error of the API counts as something missing. */
   until(what: string, missing: () => Promise<string | null>): Promise<void> {
     const tolerantly = () =>
@@ -188,9 +202,10 @@ function diskRequest(serial: number, sizeBytes: number) {
   return { sizeBytes, serial: String(serial), limits: { iops: usualIops } };
 }
 
-/** The VM is still off. Unless `use` resolves with true, the hosts' logs are kept in `logsFolder`. */
+/** The VM is still off. Unless `use` resolves with true, the hosts' logs are kept in `logsFolder`. `program` is that of an earlier release. */
 export async function withTestbed(
   logsFolder: string,
+  program: string | undefined,
   use: (testbed: Testbed) => Promise<boolean>,
 ): Promise<void> {
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
@@ -207,6 +222,7 @@ export async function withTestbed(
     const cluster = await LabCluster.start({
       lab,
       scenario,
+      program,
       signal: ended.signal,
       guestIntervalMs: null,
       guestNetwork: true,
