@@ -234,20 +234,23 @@ function firstWrites(work: string, writes: number): Row {
   };
 }
 
-const removal: Row = {
-  title: 'Large thin disk: removing a snapshot with changes all over it',
-  unit: 's',
-  disk: 'thinLarge',
-  goal: [thinDisk, atMost(1.5)],
-  async turn(disk, _, kind) {
-    const pieceBytes = 64 * 1024;
-    const skippedBytes = (diskBytes[kind] / changedBytes - 1) * pieceBytes;
-    const job = [`--rw=write:${skippedBytes}`, `--bs=${pieceBytes}`, `--io_size=${changedBytes}`];
-    await disk.snapshot?.();
-    await runFio(disk, job, ['--iodepth=16', '--end_fsync=1']);
-    return [Number(await disk.removeSnapshot?.()) / 1000];
-  },
-};
+/** The changes are evenly spread over the first `rangeBytes` of a disk. */
+function removal(changes: string, rangeBytes: (kind: DiskKind) => number): Row {
+  return {
+    title: `Large thin disk: removing a snapshot with ${changes}`,
+    unit: 's',
+    disk: 'thinLarge',
+    goal: [thinDisk, atMost(1.5)],
+    async turn(disk, _, kind) {
+      const pieceBytes = 64 * 1024;
+      const skippedBytes = (rangeBytes(kind) / changedBytes - 1) * pieceBytes;
+      const job = [`--rw=write:${skippedBytes}`, `--bs=${pieceBytes}`, `--io_size=${changedBytes}`];
+      await disk.snapshot?.();
+      await runFio(disk, job, ['--iodepth=16', '--end_fsync=1']);
+      return [Number(await disk.removeSnapshot?.()) / 1000];
+    },
+  };
+}
 
 const noWorse = [other, atMost(1.05)] as const;
 
@@ -303,7 +306,8 @@ export const rows: readonly Row[] = [
     requests('cached reads', '1 MiB', 4),
     flushed('16 writes and a flush', 16),
   ].map(underManySnapshots),
-  removal,
+  removal('the same changes', () => diskBytes.thinSmall),
+  removal('changes all over it', (kind) => diskBytes[kind]),
   { ...requests('writes', '1 MiB', 4), disk: 'main', goal: [limit, atLeast(0.7)] },
   {
     ...requests('cached reads', '1 MiB', 4),
