@@ -2,7 +2,7 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { promiseText, warningText } from '../../model/snapshots/expiry-text.ts';
+import { promiseText, warningText } from '../../model/storage/snapshot-expiry-text.ts';
 import { expiryLimits, maxSnapshots } from '../../model/vm/snapshot.ts';
 import { assertConfirmed, confirmLoss, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
@@ -11,9 +11,9 @@ import { timeText } from '../shell/texts.ts';
 import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
+import { revertQuestion, snapshotTable } from '../tables/snapshot.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { durationBetween, durationUpTo } from '../values/quantity-arguments.ts';
-import { revertQuestion, snapshotTable } from './snapshot-text.ts';
 
 export function snapshotCommands(session: Session): Command {
   const group = new Command('snapshot')

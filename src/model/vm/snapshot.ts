@@ -62,7 +62,7 @@ export interface Snapshot<Settings> {
   readonly restored?: RestoreSource;
 }
 
-/** See src/model/snapshots/expiry.ts. */
+/** See src/model/storage/snapshot-expiry.ts. */
 export interface SnapshotExpiry {
   /** Counted from the commit that has made the snapshot `ready`, or has set this. */
   readonly afterMs: number;

@@ -7,7 +7,7 @@ import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
-import { expiryAgesKey } from '../../model/snapshots/expiry.ts';
+import { expiryAgesKey } from '../../model/storage/snapshot-expiry.ts';
 import { Jobs } from '../../ports/jobs.ts';
 import { SnapshotExpiries } from './expiry.ts';
 

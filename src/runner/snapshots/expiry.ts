@@ -14,7 +14,7 @@ import {
   expiryAgesKey,
   expiryId,
   expiryObstacle,
-} from '../../model/snapshots/expiry.ts';
+} from '../../model/storage/snapshot-expiry.ts';
 import { runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { Job } from '../../ports/jobs.ts';
 import { forEachOf } from '../../ports/slices.ts';

@@ -2,7 +2,7 @@
 
 import { Type } from 'typebox';
 import { vmNameRule } from '../../model/names.ts';
-import { expiryObstacles } from '../../model/snapshots/expiry.ts';
+import { expiryObstacles } from '../../model/storage/snapshot-expiry.ts';
 import { expiryLimits, maxDescriptionLength, snapshotStates } from '../../model/vm/snapshot.ts';
 import { removalKeys } from '../bin-item.ts';
 import {

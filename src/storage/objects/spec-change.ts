@@ -10,7 +10,6 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import { ownerText } from '../../model/names.ts';
 import { needsOf } from '../../model/needs.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { agesFor, type ExpiryAges, expiryAgesKey } from '../../model/snapshots/expiry.ts';
 import {
   assertNotSuspended,
   isSuspendedByUser,
@@ -25,6 +24,7 @@ import {
   pathWritersKey,
   readPathWriters,
 } from '../../model/storage/path-writers.ts';
+import { agesFor, type ExpiryAges, expiryAgesKey } from '../../model/storage/snapshot-expiry.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { attachmentOf, type DiskAttachment, withAttachment } from '../../model/vm/disk-settings.ts';
 import { hasWork, liveRestoreOf, snapshotWorkKey } from '../../model/vm/snapshot.ts';

@@ -15,8 +15,8 @@ import {
   assertMaySnapshot,
   type SnapshotRequest,
 } from '../../../model/snapshots/edits.ts';
-import { withExpiry } from '../../../model/snapshots/expiry.ts';
 import { assertWholeSnapshot } from '../../../model/standby/recovery-points.ts';
+import { withExpiry } from '../../../model/storage/snapshot-expiry.ts';
 import { maxDescriptionLength } from '../../../model/vm/snapshot.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import { flatMapOf, inSlices } from '../../../ports/slices.ts';

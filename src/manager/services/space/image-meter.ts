@@ -6,8 +6,8 @@ import { rbdDisks } from '../../../model/vm/vm.ts';
 import type { ImageSpace } from '../../../ports/disk-provider.ts';
 import type { Job } from '../../../ports/jobs.ts';
 import { forEachOf } from '../../../ports/slices.ts';
+import type { HostReply } from '../../../schema/cluster/cluster.ts';
 import type { HostContext } from '../../context/host.ts';
-import type { HostInfo } from '../../replies.ts';
 import { firstHostFor } from './storage-duty.ts';
 import { spaceKey } from './totals.ts';
 
@@ -34,10 +34,10 @@ interface Reading extends Target {
 
 export class ImageMeter {
   readonly #context: HostContext;
-  readonly #hosts: () => readonly HostInfo[];
+  readonly #hosts: () => readonly HostReply[];
   #readings = new Map<string, Reading>();
 
-  constructor(context: HostContext, hosts: () => readonly HostInfo[]) {
+  constructor(context: HostContext, hosts: () => readonly HostReply[]) {
     const { jobs, settings } = context;
     this.#context = context;
     this.#hosts = hosts;

@@ -5,9 +5,9 @@ import type { StoreId, VmId } from '../../../model/ids.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
 import type { ImageSpace } from '../../../ports/disk-provider.ts';
+import type { HostReply } from '../../../schema/cluster/cluster.ts';
 import type { ReplicaSpace } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
-import type { HostInfo } from '../../replies.ts';
 import { ImageMeter } from './image-meter.ts';
 import { type Measured, spaceKey } from './totals.ts';
 
@@ -36,7 +36,7 @@ export class UsedSpace {
   readonly #images: ImageMeter;
   readonly #replicas = new Map<StoreId, readonly ReplicaSpace[]>();
 
-  constructor(context: HostContext, hosts: () => readonly HostInfo[]) {
+  constructor(context: HostContext, hosts: () => readonly HostReply[]) {
     this.#context = context;
     this.#images = new ImageMeter(context, hosts);
     this.#peer = typedPeer(context.peer);

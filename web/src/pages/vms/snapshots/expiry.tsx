@@ -2,7 +2,7 @@
 
 import { Timer } from 'lucide-preact';
 import { readDuration } from '../../../../../src/model/quantities.ts';
-import { expiryText, promiseText } from '../../../../../src/model/snapshots/expiry-text.ts';
+import { expiryText, promiseText } from '../../../../../src/model/storage/snapshot-expiry-text.ts';
 import { roughDuration } from '../../../../../src/model/text/rough-duration.ts';
 import { capitalised } from '../../../../../src/model/text/state-words.ts';
 import { expiryLimits } from '../../../../../src/model/vm/snapshot.ts';

@@ -3,8 +3,8 @@
 import { Camera, Trash2 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { readDuration } from '../../../../../src/model/quantities.ts';
-import { warningText } from '../../../../../src/model/snapshots/expiry-text.ts';
 import { keepTimeText } from '../../../../../src/model/storage/bin-text.ts';
+import { warningText } from '../../../../../src/model/storage/snapshot-expiry-text.ts';
 import type { ListedSnapshot, SnapshotWarning } from '../../../../../src/schema/vm/snapshots.ts';
 import { call, path } from '../../../api/client.ts';
 import { useResource } from '../../../api/resource.ts';

@@ -1,12 +1,12 @@
 // When snapshots remove themselves. The definition has what was asked for, and the VM's metadata has the ages, so that their
 // hourly change is no change of the definition. See docs/internals/protocols/snapshot-expiry.md.
 
-import { snapshotsUnder } from '../storage/disk-items.ts';
-import type { MoveState } from '../storage/disk-move.ts';
+import { readySnapshot } from '../snapshots/chain.ts';
+import { savedMemoryOf } from '../snapshots/saved-memory.ts';
 import type { SnapshotExpiry } from '../vm/snapshot.ts';
 import type { VmSnapshot, VmSpec } from '../vm/vm.ts';
-import { readySnapshot } from './chain.ts';
-import { savedMemoryOf } from './saved-memory.ts';
+import { snapshotsUnder } from './disk-items.ts';
+import type { MoveState } from './disk-move.ts';
 
 /** A key in the metadata of the runner's service. Its value is `ExpiryAges`. */
 export const expiryAgesKey = 'snapshotAges';

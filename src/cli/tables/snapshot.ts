@@ -1,6 +1,6 @@
 // Snapshots as text.
 
-import { expiryText } from '../../model/snapshots/expiry-text.ts';
+import { expiryText } from '../../model/storage/snapshot-expiry-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { disksAddedSince } from '../../model/vm/snapshot.ts';
 import type { ListedSnapshot } from '../../schema/vm/snapshots.ts';

@@ -1,8 +1,8 @@
 // What the command line and the web UI say about the expiry of snapshots.
 
-import { keepTimeText } from '../storage/bin-text.ts';
 import { roughDuration } from '../text/rough-duration.ts';
-import type { ExpiryObstacle } from './expiry.ts';
+import { keepTimeText } from './bin-text.ts';
+import type { ExpiryObstacle } from './snapshot-expiry.ts';
 
 const obstacleTexts: Readonly<Record<ExpiryObstacle, string>> = {
   'recycle-bin': 'kept for the recycle bin',
