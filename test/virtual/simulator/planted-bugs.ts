@@ -656,7 +656,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'await objects.overwrite(layer, header);',
     replace: 'void header;',
     foundBy: ['no-lost-write'],
-    scenario: 'vm-operations/snapshots-through-failovers.yaml',
+    failingTest: { file: 'test/virtual/cluster/snapshots/snapshots.test.ts', title: 'empties the' },
   },
   {
     name: 'layer is dropped without a merge',

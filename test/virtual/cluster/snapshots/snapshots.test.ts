@@ -39,6 +39,15 @@ it('keeps a chain through a migration and a failover, reverts with a host down, 
   expect([web.listed(), web.objects()]).toEqual([[], ['disk0', 'disk1']]);
 });
 
+it('empties the layer in a revert that keeps nothing in the recycle bin', async () => {
+  const web = await webWithSnapshots(true);
+  await web.create('a');
+  await web.writes();
+  await web.revert('a', true);
+  await web.writes();
+  web.cluster.assertSafe();
+});
+
 it('clears an interrupted snapshot of a VM that HA has given up', async () => {
   const web = await webWithSnapshots(true, { maxRestarts: 0 });
   const interrupt = interrupter(web, 'crash');
