@@ -44,6 +44,7 @@ import { HostRemoval } from './hosts/removal.ts';
 import { listSites, setHostSite } from './hosts/sites.ts';
 import { createLoadStats } from './monitoring/load/stats.ts';
 import { createObservers } from './monitoring/observers.ts';
+import { SpaceReport } from './monitoring/space/report.ts';
 import { FirewallGroups } from './network/firewall/groups.ts';
 import { PrivateNetworks } from './network/private-network/networks.ts';
 import { BackupTests } from './recovery/backup/boot-test/backup-tests.ts';
@@ -271,6 +272,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // Observation
     tasks: context.tasks,
     stats: createLoadStats(context),
+    usedSpace: new SpaceReport(context),
     ...createObservers(context, capacity, parts.history),
     history: parts.history,
     recoveries: () => ha.recoveries(),

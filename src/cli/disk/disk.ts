@@ -15,6 +15,7 @@ import { defined } from '../shell/settings.ts';
 import { diskCommand, vmCommand } from '../shell/subjects.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { diskEntries, diskTable, withoutParts } from '../tables/disk.ts';
+import { sortOption, usedNote, usedSpaceOf, withUsed } from '../tables/used-space.ts';
 import { resultOf, waitForTask } from '../tasks/wait-for-task.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 import { addAccept } from './accept-command.ts';
@@ -182,12 +183,14 @@ function addMove(disk: Command, session: Session): void {
 function addList(disk: Command, session: Session): void {
   disk
     .command('list')
-    .description('List the disks of VMs, with their replicas and state')
+    .description('List the disks of VMs, with their space, replicas and state')
     .argument('[vm]', 'only the disks of this VM')
     .option('--layers', 'also list the layers and the other objects of snapshots')
     .addOption(new Option('--vm <name>').hideHelp()) // as `object list` has it
     .addOption(watchOption())
-    .examples('holdfast disk list', 'holdfast disk list web')
+    .addOption(sortOption())
+    .note(usedNote)
+    .examples('holdfast disk list --sort used', 'holdfast disk list web')
     .action(async (name, options) => {
       if (name !== undefined && options.vm !== undefined) throw new UsageError('Name only one VM.');
       const vm = name ?? options.vm;
@@ -200,7 +203,13 @@ function addList(disk: Command, session: Session): void {
           const usesCeph = vms.some(({ spec }) => spec.disks.some((one) => 'image' in one));
           const storages = usesCeph ? await client.call('GET /v1/storages') : [];
           const entries = diskEntries(vms, objects, storages);
-          return options.layers ? entries : withoutParts(entries);
+          const space = await usedSpaceOf(client, vm);
+          const byName = new Map(space.vms.map(({ name, disks }) => [name, disks]));
+          return withUsed(
+            options.layers ? entries : withoutParts(entries),
+            (entry) => byName.get(entry.vm)?.find((one) => one.disk === entry.disk),
+            options.sort,
+          );
         },
         text: (disks) => diskTable(session.io, disks),
       });

@@ -9,8 +9,8 @@ import type { ProjectChangeBody } from '../../schema/access/projects.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { showReply } from '../shell/watch.ts';
 import { changeText, printSaved } from '../tables/pending.ts';
+import { sortOption, usedNote, usedSpaceOf, withUsed } from '../tables/used-space.ts';
 import { excessText, projectTable, projectText } from './project-text.ts';
 
 const names = (text: string): string[] =>
@@ -87,8 +87,15 @@ export function projectCommands(session: Session): Command {
   group
     .command('list')
     .description('List the projects, with their usage')
-    .examples('holdfast project list')
-    .action(() => showReply(session, { text: projectTable }, 'GET /v1/projects'));
+    .addOption(sortOption())
+    .note(usedNote)
+    .examples('holdfast project list', 'holdfast project list --sort used')
+    .action(async ({ sort }) => {
+      const projects = await session.call('GET /v1/projects');
+      const space = await usedSpaceOf(await session.client());
+      const spaceOf = ({ name }: { name: string }) => space.projects.find((it) => it.name === name);
+      session.print(withUsed(projects, spaceOf, sort), (all) => projectTable(session.io, all));
+    });
 
   group
     .command('show')

@@ -3,17 +3,21 @@
 import { quotaKinds, quotaNames, usageText } from '../../model/settings/projects.ts';
 import type { ProjectReply } from '../../schema/access/projects.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
+import { type Used, usedCells } from '../tables/used-space.ts';
 
-export function projectTable(io: Io, projects: readonly ProjectReply[]): string {
+export function projectTable(io: Io, projects: readonly (ProjectReply & Used)[]): string {
   if (projects.length === 0)
     return 'There are no projects. Create one with `holdfast project create`.\n';
-  const rows = projects.map((one) => [
-    one.name,
-    String(one.vms),
-    ...quotaKinds.map((kind) => usageText(kind, one)),
-  ]);
-  return columns(io, ['NAME', 'VMS', 'VCPUS', 'MEMORY', 'DISK'], rows);
+  const used = usedCells(projects);
+  return tableOf(io, projects, (one) => ({
+    NAME: one.name,
+    VMS: one.vms,
+    VCPUS: usageText('cpus', one),
+    MEMORY: usageText('memoryBytes', one),
+    DISK: usageText('diskBytes', one),
+    ...used(one),
+  }));
 }
 
 export function projectText(project: ProjectReply): string {

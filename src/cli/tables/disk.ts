@@ -9,6 +9,7 @@ import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { tableOf } from '../shell/tables.ts';
 import { failures } from './policy.ts';
+import { type Used, usedCells } from './used-space.ts';
 
 /** What does not apply to a kind of disk is null. */
 export interface DiskEntry {
@@ -119,11 +120,13 @@ function stateOf(object: ObjectReply | undefined): DiskEntry['state'] {
   return object.problems.length === 0 ? 'ok' : 'degraded';
 }
 
-export function diskTable(io: Io, disks: readonly DiskEntry[]): string {
+export function diskTable(io: Io, disks: readonly (DiskEntry & Used)[]): string {
   if (disks.length === 0) return 'There are no disks.\n';
+  const used = usedCells(disks);
   return tableOf(io, disks, (disk) => ({
     DISK: `${disk.vm}/${disk.disk}`,
     SIZE: disk.sizeBytes === null ? '-' : roundSize(disk.sizeBytes),
+    ...used(disk),
     TOLERATES: disk.policy === null ? '-' : failures(disk.policy),
     HOSTS: disk.hosts.join(',') || '-',
     REQUIRED: disk.required ? 'yes' : 'no',

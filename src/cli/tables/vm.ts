@@ -23,18 +23,23 @@ import { phaseText } from './migration.ts';
 import { replicas } from './object.ts';
 import { failures } from './policy.ts';
 import { passedLines } from './pools.ts';
+
 import { snapshotNames } from './snapshot.ts';
+
+import { type Used, usedCells } from './used-space.ts';
+
 import { backupCell, backupRows, liveRestoreText } from './vm-backups.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
 import { serviceCell, serviceRows } from './vm-service.ts';
 import { wordText } from './vm-word.ts';
 
-export function vmTable(io: Io, vms: readonly VmReply[]): string {
+export function vmTable(io: Io, vms: readonly (VmReply & Used)[]): string {
   if (vms.length === 0) return 'There are no VMs. Create one with `holdfast vm create`.\n';
   const hasProjects = vms.some(({ spec }) => spec.project !== undefined);
   const hasTags = vms.some(({ spec }) => spec.tags !== undefined);
   const hasServices = vms.some(({ spec }) => hasChecks(spec));
   const hasBackups = vms.some(({ backups }) => backups?.lastGoodAt || backups?.failure);
+  const used = usedCells(vms);
   const table = tableOf(io, vms, (vm) => ({
     NAME: vm.name,
     ...(hasProjects && { PROJECT: vm.spec.project ?? '-' }),
@@ -48,6 +53,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
       .filter((disk) => !('media' in disk))
       .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
       .join(' + '),
+    ...used(vm),
     ADDRESSES: addressesOf(vm).slice(0, 2).join(',') || '-',
     ...(hasBackups && { BACKUP: backupCell(io, vm) }),
     ...(hasTags && { TAGS: vm.spec.tags?.join(',') ?? '-' }),

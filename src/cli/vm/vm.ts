@@ -12,6 +12,7 @@ import { vmCommand } from '../shell/subjects.ts';
 import { binItemId, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
+import { sortOption, usedNote, usedSpaceOf, withUsed } from '../tables/used-space.ts';
 import { vmTable, vmText } from '../tables/vm.ts';
 import { tagsArgument } from '../values/setting-options.ts';
 
@@ -57,16 +58,26 @@ function addInspection(vm: Command, session: Session): void {
     .addOption(watchOption())
     .option('--project <project>', 'only the VMs of this project')
     .option('--search <text>', 'only VMs with this in their name, id, tags, IP or MAC addresses')
+    .addOption(sortOption())
+    .note(usedNote)
     .examples(
       'holdfast vm list',
       'holdfast vm list --tags prod',
       'holdfast vm list --search 10.0.0.12',
+      'holdfast vm list --sort used',
       'holdfast vm ls --watch',
     )
-    .action(async ({ watch, tags, project, search }) => {
+    .action(async ({ watch, tags, project, search, sort }) => {
       await showView(session, {
         watch,
-        load: (client) => client.call('GET /v1/vms', { query: { tags, project, search } }),
+        async load(client) {
+          const [vms, space] = await Promise.all([
+            client.call('GET /v1/vms', { query: { tags, project, search } }),
+            usedSpaceOf(client),
+          ]);
+          const byVm = new Map(space.vms.map((one) => [one.vm, one]));
+          return withUsed(vms, ({ id }) => byVm.get(id), sort);
+        },
         text(vms) {
           if (vms.length > 0 || (tags ?? search) === undefined) return vmTable(session.io, vms);
           if (search === undefined) return 'No VM has these tags.\n';

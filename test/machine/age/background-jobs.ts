@@ -89,5 +89,6 @@ export const unplayedJobs: Readonly<Record<string, readonly string[]>> = {
     'path-writers',
     'port-checks',
     'private-networks',
+    'space-history',
   ],
 };

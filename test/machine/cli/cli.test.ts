@@ -347,9 +347,7 @@ describe('vm', () => {
     await runVm('db');
     await crash('host-2', 'host-3');
     await run('vm stop db --force');
-    expect((await run('vm list')).out).toMatch(
-      /\ndb .* inaccessible +96 MiB +4 MiB +- +.*power-off/,
-    );
+    expect((await run('vm list')).out).toMatch(/\ndb .* inaccessible +96 MiB +4 MiB .*power-off/);
   });
 
   it('list and show, for programs', async () => {

@@ -98,7 +98,7 @@ it('lists the disks of all VMs or of one, with those at paths', async () => {
   const { cli, addVm } = await twoVms();
   await addVm('app', { disks: [...webVm.disks, { path: '/mnt/a', format: 'raw' }] });
   const { out } = await cli('disk list');
-  expect(out).toMatch(/^db\/disk0 +4 MiB +1 failure +host-1,host-2 +yes +ok$/m);
+  expect(out).toMatch(/^db\/disk0 +4 MiB .* 1 failure +host-1,host-2 +yes +ok$/m);
   expect(out).toMatch(/^app\/disk1 .* \/mnt\/a \(raw\)$/m);
   expect(JSON.parse((await cli('disk ls app -o json')).out)).toMatchObject([
     { vm: 'app', disk: 'disk0', kind: 'disk' },

@@ -55,6 +55,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/hosts/:host': lazy(async () => (await import('../pages/hosts/host-page.tsx')).HostPage),
   '/storage': storage,
   '/storage/space': storage,
+  '/storage/usage': storage,
   '/storage/storages': storage,
   '/shares': lazy(async () => (await import('../pages/shares/shares-page.tsx')).SharesPage),
   '/shares/:share': lazy(async () => (await import('../pages/shares/shares-page.tsx')).SharePage),

@@ -28,6 +28,7 @@ export const pageTargets: Readonly<Record<string, string>> = {
   '/updates': 'operating/upgrade.md#update-the-cluster',
   '/storage': 'operating/storage.md',
   '/storage/space': 'operating/capacity.md#see-what-is-used',
+  '/storage/usage': 'operating/capacity.md#what-fills-the-storage',
   '/storage/storages': 'operating/ceph.md',
   '/shares': 'operating/shares.md',
   '/private-networks': 'operating/private-networks.md',

@@ -8,6 +8,7 @@ import {
   StatsQuerySchema,
   VmStatsSchema,
 } from '../../../schema/monitoring/stats.ts';
+import { UsedSpaceQuerySchema, UsedSpaceSchema } from '../../../schema/storage/used-space.ts';
 import type { RouteTable } from '../route.ts';
 
 export const monitoringRoutes = {
@@ -51,6 +52,14 @@ export const monitoringRoutes = {
     members: 'filtered',
     summary: 'Get the present load of all hosts and VMs.',
     reply: ClusterLoadSchema,
+  },
+  'GET /v1/used-space': {
+    role: 'viewer',
+    members: 'filtered',
+    summary: 'Get the space that each VM, disk and project uses, and its growth.',
+    operationId: 'getUsedSpace',
+    query: UsedSpaceQuerySchema,
+    reply: UsedSpaceSchema,
   },
   'GET /v1/openapi.json': {
     role: 'viewer',

@@ -32,6 +32,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
     'GET /v1/hosts/:host/stats': ({ params, query }) =>
       manager.stats.ofHost(params.host, { ...query, after: Number(query.after ?? -1) }),
     'GET /v1/cluster/load': () => manager.stats.latest(),
+    'GET /v1/used-space': ({ query }) => manager.usedSpace.of(query.vm),
     'GET /v1/openapi.json': async (_request, reply) => {
       description ??= describe(app);
       return reply.type('application/json; charset=utf-8').send(await description);
@@ -57,7 +58,9 @@ async function stateOf(manager: Manager, app: App): Promise<State> {
     snapshot.status.storages &&
     (await containment.awaited('the metrics of storages', () => manager.storages.list()));
   const storages = all?.filter(({ type }) => type === 'ceph') ?? [];
-  return { ...snapshot, ...lists, storages, requests: app.admission.queue, containment };
+  const spaces =
+    (await containment.awaited('the metrics of used space', () => manager.usedSpace.own())) ?? [];
+  return { ...snapshot, ...lists, storages, spaces, requests: app.admission.queue, containment };
 }
 
 /** No details, because probes need no login. */

@@ -17,6 +17,7 @@ import { loopDelay } from '../../../platform/loop-delay.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { StandbyReply } from '../../../schema/standby/standbys.ts';
 import type { StorageReply } from '../../../schema/storage/ceph.ts';
+import type { SpaceFigures, VmSpace } from '../../../schema/storage/used-space.ts';
 import type { DeviceView } from '../../../storage/api/storage.ts';
 import { type RequestQueue, requestClasses } from '../load/request-queue.ts';
 
@@ -30,6 +31,7 @@ export interface State extends Snapshot {
   readonly schedules: readonly ScheduleInfo[];
   readonly backupAges: readonly VmAges[];
   readonly standbys: readonly StandbyReply[];
+  readonly spaces: readonly VmSpace[];
   readonly pools: readonly PoolCount[];
   readonly requests: Pick<RequestQueue, 'waiting' | 'shed'>;
   /** Only those on Ceph. */
@@ -381,6 +383,34 @@ const guestMetrics: readonly StateMetric[] = [
   perDisk('vm_disk_written_bytes_total', 'Data written to the disk.', (it) => it.writtenBytes),
 ];
 
+const perVmSpace = per<VmSpace>(['vm', 'vm_id', 'project'], ({ spaces }) =>
+  spaces.map((it) => [[it.name, it.vm, it.project ?? ''], it]),
+);
+const perDiskSpace = per<SpaceFigures>(['vm', 'vm_id', 'disk'], ({ spaces }) =>
+  spaces.flatMap(({ name, vm, disks }) => disks.map((it) => [[name, vm, it.disk], it] as const)),
+);
+
+const spaceMetrics: readonly StateMetric[] = [
+  perVmSpace('vm_provisioned_bytes', "The size of the VM's disks.", (it) => it.sizeBytes),
+  perVmSpace(
+    'vm_used_bytes',
+    "One copy of the VM's data, with that of its snapshots. Absent while that is unknown.",
+    (it) => it.usedBytes,
+  ),
+  perVmSpace(
+    'vm_used_growth_bytes',
+    'The change of that in the last 30 days, or since the host has records.',
+    (it) => it.growthBytes,
+  ),
+  perVmSpace('vm_snapshot_bytes', "The space of the VM's snapshots.", (it) => it.snapshotBytes),
+  perDiskSpace('vm_disk_size_bytes', 'The size of the disk.', (it) => it.sizeBytes),
+  perDiskSpace(
+    'vm_disk_used_bytes',
+    "One copy of the disk's data, with that of its snapshots.",
+    (it) => it.usedBytes,
+  ),
+];
+
 const storageMetrics: readonly StateMetric[] = [
   {
     name: 'holdfast_storage_usable',
@@ -627,6 +657,7 @@ export const stateMetrics: readonly StateMetric[] = [
   ...requestMetrics,
   ...vmMetrics,
   ...guestMetrics,
+  ...spaceMetrics,
   ...storageMetrics,
   ...backupMetrics,
   ...standbyMetrics,

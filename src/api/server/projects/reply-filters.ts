@@ -53,6 +53,11 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/tasks': null,
   'GET /v1/cluster': ownStatus,
   'GET /v1/cluster/load': ({ vms }, scope) => ({ vms: ofOwnVms(vms, scope) }),
+  'GET /v1/used-space': async ({ growthSince, vms, projects }, scope) => ({
+    growthSince,
+    vms: await ofOwnVmsInSlices(vms, scope),
+    projects: projects.filter(({ name }) => scope.has(name)),
+  }),
   'GET /v1/cluster/upgrade': ({ conversion: _, ...status }) => status,
   'GET /v1/hosts': async (all, scope) => plainHosts(all, scope, await ownVms(scope)),
   'GET /v1/projects': (all, scope) => all.filter(({ name }) => scope.has(name)),

@@ -67,6 +67,9 @@ export function Capacity({ status: { capacity } }: { status: ClusterReply }) {
               totalBytes={storage.totalBytes}
             />
             <Forecast storage={storage} />
+            <p>
+              <a href="/storage/usage">Largest VMs</a>
+            </p>
           </dd>
         </div>
         <div>

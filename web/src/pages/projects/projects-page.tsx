@@ -1,8 +1,10 @@
 // The projects: their usage, what they may use, and their members.
 
 import { FolderKanban, Pencil, Trash2, UserPlus, X } from 'lucide-preact';
+import { growthText } from '../../../../src/model/monitoring/growth-text.ts';
 import { allowanceKinds, quotaKinds, usageText } from '../../../../src/model/settings/projects.ts';
 import type { ProjectReply } from '../../../../src/schema/access/projects.ts';
+import type { SpaceFigures, UsedSpaceReply } from '../../../../src/schema/storage/used-space.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { refusal } from '../../api/session.ts';
@@ -12,8 +14,9 @@ import { CreateButton, DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { confirmChange } from '../../components/saved.ts';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
-import { plural } from '../../format.ts';
+import { plural, sizeOrDash } from '../../format.ts';
 import { filterLabels } from '../firewall/card/security-values.ts';
+import { spacePolling } from '../storage/used-columns.tsx';
 import { GrantDialog, labels, ProjectDialog } from './project-dialogs.tsx';
 
 function Member({
@@ -59,7 +62,14 @@ function Violations({ violations }: ProjectReply) {
   );
 }
 
-function ProjectCard({ project }: { project: ProjectReply }) {
+function usedText({ usedBytes, growthBytes }: SpaceFigures): string {
+  const growth = growthBytes === null ? '' : ` (growth: ${growthText(growthBytes)})`;
+  return sizeOrDash(usedBytes) + growth;
+}
+
+function ProjectCard(props: { project: ProjectReply; space: UsedSpaceReply | undefined }) {
+  const { project } = props;
+  const space = props.space?.projects.find((one) => one.name === project.name);
   const { name, vms, grants } = project;
   const remove = () =>
     confirmChange({
@@ -93,6 +103,7 @@ function ProjectCard({ project }: { project: ProjectReply }) {
         items={[
           ['VMs', vms],
           ...quotaKinds.map((kind) => [labels[kind], usageText(kind, project)] as const),
+          space !== undefined && ['Used space', usedText(space)],
           ...allowanceKinds.map(
             (kind) => [labels[kind], project[kind].join(', ') || 'None'] as const,
           ),
@@ -109,6 +120,7 @@ function ProjectCard({ project }: { project: ProjectReply }) {
 }
 
 export function ProjectsPage() {
+  const space = useResource('GET /v1/used-space', spacePolling).data;
   const create = (
     <CreateButton needs="POST /v1/projects" dialog={<ProjectDialog />}>
       Create project
@@ -123,7 +135,9 @@ export function ProjectsPage() {
               A project gives a team its own VMs, networks and quotas.
             </EmptyState>
           ) : (
-            projects.map((project) => <ProjectCard key={project.name} project={project} />)
+            projects.map((project) => (
+              <ProjectCard space={space} key={project.name} project={project} />
+            ))
           )
         }
       </Loaded>

@@ -1,4 +1,4 @@
-// Storage: the objects of the built-in store, the space of its devices, and the named storages.
+// Storage: the objects of the built-in store, the space of its devices, what uses it, and the named storages.
 
 import { useLocation } from 'preact-iso';
 import { CreateButton } from '../../components/dialog-button.tsx';
@@ -9,16 +9,19 @@ import { RecoverAllDialog } from './recover-all-dialog.tsx';
 import { RecoverDialog } from './recover-dialog.tsx';
 import { Space } from './space.tsx';
 import { AddStorageDialog, Storages } from './storages.tsx';
+import { SpaceUsage } from './usage.tsx';
 
 export function StoragePage() {
   const { path, query, route } = useLocation();
   const { recover, recoverAll } = query;
   const isStorages = path === '/storage/storages';
   const isSpace = path === '/storage/space';
-  const isObjects = !isStorages && !isSpace;
+  const isUsage = path === '/storage/usage';
+  const isObjects = !isStorages && !isSpace && !isUsage;
   const tabs = [
     { label: 'Objects', href: '/storage', isCurrent: isObjects },
     { label: 'Space', href: '/storage/space', isCurrent: isSpace },
+    { label: 'Usage', href: '/storage/usage', isCurrent: isUsage },
     { label: 'Storages', href: '/storage/storages', isCurrent: isStorages },
   ];
   const add = (
@@ -34,6 +37,7 @@ export function StoragePage() {
       {isObjects && <FoundReplicas />}
       {isObjects && <Objects />}
       {isSpace && <Space />}
+      {isUsage && <SpaceUsage />}
       {isStorages && <Storages />}
     </Page>
   );

@@ -13,6 +13,7 @@ import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
 import { plural } from '../../format.ts';
+import { spacePolling } from '../storage/used-columns.tsx';
 import { Batches } from './list/batches.tsx';
 import { addressesOf, selectionColumn, vmColumns } from './list/columns.tsx';
 import { SelectionBar } from './list/selection-bar.tsx';
@@ -41,6 +42,7 @@ function search(vms: readonly VmReply[], query: string): readonly VmReply[] {
 
 function VmList({ all }: { all: readonly VmReply[] }) {
   const load = useResource('GET /v1/cluster/load', { when: () => false }).data;
+  const space = useResource('GET /v1/used-space', spacePolling).data;
   const [query, setQuery] = useState('');
   const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
   const [word, setWord] = useState<string | null>(null);
@@ -51,8 +53,8 @@ function VmList({ all }: { all: readonly VmReply[] }) {
   // No action reaches a VM that the search hides.
   const selected = found.filter(({ id }) => ids.has(id));
   const columns = useMemo(
-    () => [selectionColumn(found, ids, setIds), ...vmColumns(load)],
-    [found, ids, load],
+    () => [selectionColumn(found, ids, setIds), ...vmColumns(load, space)],
+    [found, ids, load, space],
   );
   return (
     <div class="stack vm-list">

@@ -4,12 +4,14 @@ import { ArrowRightLeft, Disc3, Maximize2, Pencil, Plus, Trash2, Unlink } from '
 import type { ComponentType } from 'preact';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
+import { useResource } from '../../../api/resource.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { openDialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { actionsColumn, type Column, TableCard } from '../../../components/table.tsx';
 import { DriveButton, InsertDialog } from '../../images/insert-dialog.tsx';
+import { growthColumn, spacePolling, usedColumn } from '../../storage/used-columns.tsx';
 import { lockReason } from '../removal-lock.tsx';
 import {
   AddDiskDialog,
@@ -57,6 +59,8 @@ function Actions({ vm, disk }: DiskDialogProps) {
 }
 
 export function Disks({ vm }: { vm: VmReply }) {
+  const space = useResource('GET /v1/used-space', { query: { vm: vm.id }, ...spacePolling }).data;
+  const spaceOf = ({ name }: Disk) => space?.vms[0]?.disks.find(({ disk }) => disk === name);
   const columns: readonly Column<Disk>[] = [
     {
       header: 'Disk',
@@ -77,6 +81,8 @@ export function Disks({ vm }: { vm: VmReply }) {
         <span class="nowrap">{'sizeBytes' in disk ? roundSize(disk.sizeBytes) : '–'}</span>
       ),
     },
+    { ...usedColumn(spaceOf), secondary: true },
+    { ...growthColumn(spaceOf), secondary: true },
     {
       header: 'Bus',
       secondary: true,

@@ -3,6 +3,7 @@
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import { addressesOf, isDown } from '../../../../../src/model/vm/vm-words.ts';
 import type { ClusterLoadReply } from '../../../../../src/schema/monitoring/stats.ts';
+import type { UsedSpaceReply } from '../../../../../src/schema/storage/used-space.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { path } from '../../../api/client.ts';
 import { badge, type Word } from '../../../components/badge.tsx';
@@ -10,6 +11,7 @@ import { Progress } from '../../../components/progress.tsx';
 import type { Column } from '../../../components/table.tsx';
 import { plural } from '../../../format.ts';
 import { LastBackup } from '../../backups/backup-ages.tsx';
+import { usedColumn } from '../../storage/used-columns.tsx';
 import { RemovalLock } from '../removal-lock.tsx';
 import { safetyOf, stateOf } from '../vm-state.tsx';
 import { gravityOf } from './troubles.tsx';
@@ -95,7 +97,16 @@ const trailing: readonly Column<VmReply>[] = [
   },
 ];
 
-export function vmColumns(load: ClusterLoadReply | undefined): Column<VmReply>[] {
+export function vmColumns(
+  load: ClusterLoadReply | undefined,
+  space: UsedSpaceReply | undefined,
+): Column<VmReply>[] {
+  const spaces = new Map(space?.vms.map((one) => [one.vm, one]));
+  const used = {
+    ...usedColumn((vm: VmReply) => spaces.get(vm.id)),
+    secondary: true,
+    width: '80px',
+  };
   const samples = new Map(load?.vms.map((sample) => [sample.vm, sample]));
   const sampleOf = (vm: VmReply) =>
     vm.power === 'off' || isDown(vm) ? undefined : samples.get(vm.id);
@@ -123,7 +134,7 @@ export function vmColumns(load: ClusterLoadReply | undefined): Column<VmReply>[]
     secondary: true,
     width: '84px',
   };
-  return [...leading, cpu, memory, ...trailing];
+  return [...leading, cpu, memory, used, ...trailing];
 }
 
 /** "Select all" means `shown`, the VMs that match the search. */
