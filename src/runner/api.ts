@@ -449,6 +449,8 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   diskIo(vm: VmId): DiskIo[];
   /** The same for its disks on Ceph and at paths; null if that is unknown at the moment. Never rejects. */
   directIo(vm: VmId): Promise<DiskIo[] | null>;
+  /** What the guest's process has counted on all its disks, with their waits; null if that is unknown. Never rejects. */
+  guestIo(vm: VmId): Promise<DiskIo[] | null>;
   /** Returns why no guest can boot from `boot` on this host; null: it may. */
   bootProblem(boot: Boot): Promise<string | null>;
   /** Why this host cannot use a disk at this path; null if it can. */

@@ -252,6 +252,11 @@ export function createRunner(context: RunnerContext): Runner {
     guest: (vm) => vms.get(vm)?.guest ?? null,
     usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
     diskIo: (vm) => servedIo(context, vms.get(vm)),
+    guestIo: async (vm) =>
+      (await vms
+        .get(vm)
+        ?.guest?.diskIo?.()
+        .catch(() => null)) ?? null,
     directIo: (vm) => directIo(context, vms.get(vm)),
     offer: parts.offer,
     capacity: () => guests.capacity(),

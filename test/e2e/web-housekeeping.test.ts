@@ -1,4 +1,4 @@
-// An admin looks after snapshots, in Chromium and on a simulated cluster.
+// An admin looks after snapshots, space and load, in Chromium and on a simulated cluster.
 //
 // @coveredBy test/machine/cli/projects/snapshots.test.ts
 
@@ -61,4 +61,36 @@ it('takes a snapshot that expires, and finds and removes an old one', async () =
   await submit();
   await page.getByText('Removed snapshot forgotten of db').waitFor();
   expect(manager.vm('db').spec.snapshots).toBeUndefined();
+});
+
+it('says what fills the storage and what is slow, one click from the overview', async () => {
+  const { page, run, cluster, open, row } = await signedIn();
+  await run('policy create thick --thick');
+  await run('vm create big --memory 96M --disk 16M --policy thick');
+  cluster.machine('host-1').guest('web').diskIo = () => {
+    const requests = Math.floor(cluster.now());
+    const timed = (ms: number) => ({ requests, totalMs: ms * requests });
+    const waits = { read: timed(1), write: timed(2), flush: timed(40) };
+    return [{ disk: 'disk0', reads: 0, readBytes: 0, writes: 0, writtenBytes: 0, waits }];
+  };
+  await cluster.run(60_000);
+  const firstRow = () => page.getByRole('row').nth(1).innerText();
+
+  await open('Largest VMs');
+  await row(/^shop /);
+  expect(await firstRow()).toMatch(/^big\s.*16(\.\d)? MiB/s);
+  await page.screenshot({ path: '/tmp/wt/keep-tmp/usage.png' });
+  await open('VMs');
+  await row(/big .* 16(\.\d)? MiB/);
+  await page.screenshot({ path: '/tmp/wt/keep-tmp/vms.png' });
+
+  await open('Overview');
+  await open('Busiest and slowest VMs');
+  await row(/40 ms flush/);
+  expect(await firstRow()).toMatch(/^web\s/);
+  await page.screenshot({ path: '/tmp/wt/keep-tmp/load.png' });
+  await open('web');
+  await page.getByRole('heading', { name: 'Disk latency' }).waitFor();
+  await page.getByRole('heading', { name: 'Disk latency' }).scrollIntoViewIfNeeded();
+  await page.screenshot({ path: '/tmp/wt/keep-tmp/charts.png' });
 });

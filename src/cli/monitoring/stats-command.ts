@@ -1,6 +1,7 @@
 // `holdfast vm stats` and `holdfast host stats`: the load over time.
 
 import { type Command, Option } from '@commander-js/extra-typings';
+import { measureText } from '../../model/monitoring/busiest.ts';
 import { type LoadRange, loadRangeNames } from '../../model/monitoring/load-ranges.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { LoadSample, VmStatsReply } from '../../schema/monitoring/stats.ts';
@@ -64,6 +65,11 @@ function table(samples: readonly LoadSample[], range?: LoadRange): string {
   const [from, to] = range === 'day' || range === 'month' ? [5, 16] : [11, 19];
   const rate = (bytes: number | null) =>
     bytes === null ? '-' : `${roundSize(Math.round(bytes))}/s`;
+  // A host's samples have neither.
+  const diskMeasures = (['iops', 'latency'] as const).filter((name) =>
+    samples.some((sample) => measureText(name, sample) !== null),
+  );
+  const diskHeads = diskMeasures.map((name) => name.toUpperCase());
   const rows = samples
     .slice(range ? 0 : -shownSamples)
     .map((sample) => [
@@ -73,13 +79,14 @@ function table(samples: readonly LoadSample[], range?: LoadRange): string {
       rate(sample.diskWriteBytesPerSecond),
       rate(sample.networkReceiveBytesPerSecond),
       rate(sample.networkTransmitBytesPerSecond),
+      ...diskMeasures.map((name) => measureText(name, sample) ?? '-'),
       guestMemoryText(sample) ?? '',
     ]);
   const hasMemory = samples.some((sample) => guestMemoryText(sample) !== null);
   const line = (cells: string[]) =>
     cells
-      .map((cell) => cell.padEnd(13))
+      .map((cell) => `${cell} `.padEnd(13))
       .join('')
       .trimEnd();
-  return `${[[...heads, hasMemory ? 'MEMORY USED' : ''], ...rows].map(line).join('\n')}\n`;
+  return `${[[...heads, ...diskHeads, hasMemory ? 'MEMORY USED' : ''], ...rows].map(line).join('\n')}\n`;
 }

@@ -29,6 +29,7 @@ const parts: Parts = {
   timeline: async () => (await import('../history/timeline-command.ts')).addTimeline,
   why: async () => (await import('../monitoring/why.ts')).addVmWhy,
   stats: async () => (await import('../monitoring/stats-command.ts')).addVmStats,
+  top: async () => (await import('../monitoring/top-command.ts')).addTop,
   set: async () => (await import('./vm-set.ts')).addSet,
   cdrom: async () => (await import('../images/cdrom-commands.ts')).addCdrom,
   'console logs screenshot vnc': async () =>

@@ -20,6 +20,8 @@ export interface GuestMeasurement {
   /** Null: the driver cannot tell, or did not answer in time. */
   readonly usage: GuestUsage | null;
   readonly disks: readonly DiskIo[];
+  /** As the guest's process counts them, with their waits. */
+  readonly guestDisks: readonly DiskIo[];
 }
 
 export type Counts<Key extends string> = ReadonlyMap<Key, number>;

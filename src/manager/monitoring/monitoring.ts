@@ -138,9 +138,10 @@ export class HostMonitoring {
   async #measure(guest: RunningVm): Promise<GuestMeasurement> {
     const { runner, clock } = this.#context;
     const { vm, name, cpus, memoryBytes, ready, service } = guest;
-    const [usage, direct] = await Promise.all([
+    const [usage, direct, guestDisks] = await Promise.all([
       within(clock, partTimeoutMs, this.#readUsage(vm)),
       within(clock, partTimeoutMs, runner.directIo(vm)),
+      within(clock, partTimeoutMs, runner.guestIo(vm)),
     ]);
     return {
       vm,
@@ -151,6 +152,7 @@ export class HostMonitoring {
       service,
       usage,
       disks: [...runner.diskIo(vm), ...(direct ?? [])],
+      guestDisks: guestDisks ?? [],
     };
   }
 

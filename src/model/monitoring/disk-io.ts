@@ -8,6 +8,16 @@ export interface IoCounters {
   writtenBytes: number;
 }
 
+export const requestKinds = ['read', 'write', 'flush'] as const;
+export type RequestKind = (typeof requestKinds)[number];
+
+/** A guest's completed requests, and the sum of the times from their arrival in its process to their completion. */
+export type DiskWaits = Readonly<
+  Record<RequestKind, { readonly requests: number; readonly totalMs: number }>
+>;
+
 export interface DiskIo extends Readonly<IoCounters> {
   readonly disk: string;
+  /** Only a guest's process measures these. */
+  readonly waits?: DiskWaits;
 }

@@ -36,12 +36,17 @@ export async function blockIo(qmp: QmpClient): Promise<DiskIo[]> {
     const id = path.find((part) => part.startsWith(prefix));
     if (id === undefined) return [];
     const count = (key: string) => Number((stats as QmpObject | undefined)?.[key] ?? 0);
+    const waits = (kind: string) => ({
+      requests: count(`${kind}_operations`),
+      totalMs: count(`${kind}_total_time_ns`) / 1e6,
+    });
     return {
       disk: id.slice(prefix.length),
       reads: count('rd_operations'),
       readBytes: count('rd_bytes'),
       writes: count('wr_operations'),
       writtenBytes: count('wr_bytes'),
+      waits: { read: waits('rd'), write: waits('wr'), flush: waits('flush') },
     };
   });
 }

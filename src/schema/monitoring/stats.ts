@@ -36,6 +36,10 @@ const VmSampleSchema = closed({
   ),
   diskReadBytesPerSecond: numberOrNull('Reads from its disks.'),
   diskWriteBytesPerSecond: numberOrNull('Writes to its disks.'),
+  diskIops: optional(Type.Number(), 'Reads and writes in a second.'),
+  diskReadLatencyMs: optional(Type.Number(), 'Mean time of a read. Absent if none has ended.'),
+  diskWriteLatencyMs: optional(Type.Number(), 'Mean time of a write. Absent if none has ended.'),
+  diskFlushLatencyMs: optional(Type.Number(), 'Mean time of a flush. Absent if none has ended.'),
   networkReceiveBytesPerSecond: numberOrNull('Traffic to the guest, on its bridged cards.'),
   networkTransmitBytesPerSecond: numberOrNull('Traffic from the guest, on its bridged cards.'),
   memoryUsedBytes: optional(
@@ -84,7 +88,8 @@ export const ClusterLoadSchema = closed({
     }),
   ),
   vms: objects('The latest sample of each VM that runs on them.', {
-    vm: text('Id of the VM.'),
+    ...vmIdAndName,
+    host: text('Host that runs it.'),
     ...VmSampleSchema.properties,
   }),
 });
@@ -93,3 +98,4 @@ export type LoadSample = Infer<typeof VmSampleSchema>;
 export type VmStatsReply = Infer<typeof VmStatsSchema>;
 export type HostStatsReply = Infer<typeof HostStatsSchema>;
 export type ClusterLoadReply = Infer<typeof ClusterLoadSchema>;
+export type VmLoad = ClusterLoadReply['vms'][number];

@@ -78,6 +78,8 @@ test.each([
     const written = (await ask('query-blockstats')).filter(({ stats }) => stats.wr_bytes > 0);
     expect(written.map((drive) => drive['node-name'])).toContain('disk0');
     expect(written.map((drive) => drive['node-name'])).not.toContain('swap');
+    const waits = (await there.guest.diskIo())?.find(({ disk }) => disk === 'disk0')?.waits;
+    expect(waits?.write.totalMs).toBeGreaterThan(0);
     await there.guest.kill();
   },
 );

@@ -9,6 +9,7 @@ import {
   Disc3,
   FolderKanban,
   FolderSymlink,
+  Gauge,
   HardDrive,
   LayoutDashboard,
   LifeBuoy,
@@ -38,6 +39,7 @@ const failovers = lazy(
 export const pages: Readonly<Record<string, ComponentType>> = {
   '/vms': lazy(async () => (await import('../pages/vms/vm-list-page.tsx')).VmListPage),
   '/vms/:vm/:tab?': lazy(async () => (await import('../pages/vms/vm-page.tsx')).VmPage),
+  '/load': lazy(async () => (await import('../pages/vms/load-page.tsx')).LoadPage),
   '/snapshots': lazy(
     async () => (await import('../pages/vms/snapshots/snapshots-page.tsx')).SnapshotsPage,
   ),
@@ -125,6 +127,7 @@ const navigation: readonly MenuGroup[] = [
   {
     title: 'Activity',
     entries: [
+      { label: 'Busiest VMs', href: '/load', icon: Gauge },
       { label: 'Tasks', href: '/tasks', icon: ListChecks },
       { label: 'Events', href: '/events', icon: ScrollText },
       { label: 'Failovers', href: '/failovers', icon: LifeBuoy },
@@ -142,7 +145,7 @@ const navigation: readonly MenuGroup[] = [
 ];
 
 const memberPages =
-  /^\/(vms|images|import|shares|private-networks|firewall|pools|backups|snapshots|recycle-bin|failovers|availability|events|tasks|projects|users)(\/|$)/;
+  /^\/(vms|load|images|import|shares|private-networks|firewall|pools|backups|snapshots|recycle-bin|failovers|availability|events|tasks|projects|users)(\/|$)/;
 
 /** The other pages need a role for the cluster. */
 export const isOpenPage = (path: string): boolean => !isMember() || memberPages.test(path);

@@ -3,6 +3,7 @@
 import 'uplot/dist/uPlot.min.css';
 import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
+import { latencyText } from '../../../src/model/monitoring/busiest.ts';
 import { type LoadRange, loadRanges } from '../../../src/model/monitoring/load-ranges.ts';
 import { roundSize } from '../../../src/model/quantities.ts';
 import type { LoadSample } from '../../../src/schema/monitoring/stats.ts';
@@ -63,10 +64,34 @@ const memory: Kind = {
   format: roundSize,
 };
 
+const decimalSteps = [0.1, 1, 10, 100, 1000, 10_000, 100_000].flatMap((it) => [it, 2 * it, 5 * it]);
+
+/** Only a VM has these. */
+const diskKinds: readonly Kind[] = [
+  {
+    title: 'Disk latency',
+    series: [
+      ['Read', 'diskReadLatencyMs'],
+      ['Write', 'diskWriteLatencyMs'],
+      ['Flush', 'diskFlushLatencyMs'],
+    ],
+    format: latencyText,
+    leastMax: 2,
+    steps: decimalSteps,
+  },
+  {
+    title: 'IOPS',
+    series: [['Reads and writes', 'diskIops']],
+    format: (value) => `${Math.round(value)}`,
+    leastMax: 10,
+    steps: decimalSteps,
+  },
+];
+
 export function kindsFor(samples: readonly LoadSample[]): readonly Kind[] {
-  return samples.some(({ memoryUsedBytes }) => memoryUsedBytes !== undefined)
-    ? [...kinds, memory]
-    : kinds;
+  const isMeasured = ({ series }: Kind) =>
+    samples.some((sample) => series.some(([, key]) => sample[key] !== undefined));
+  return [...kinds, ...[...diskKinds, memory].filter(isMeasured)];
 }
 
 /** An empty sample breaks the line where nothing was measured. */

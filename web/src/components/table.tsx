@@ -15,6 +15,8 @@ export interface Column<Row> {
   readonly cell: (row: Row) => ComponentChildren;
   /** Makes the column sortable. */
   readonly sortBy?: (row: Row) => string | number;
+  /** The first click on its header puts the largest value first. */
+  readonly startsDescending?: boolean;
   readonly align?: 'end';
   /** Left out on a narrow screen. */
   readonly secondary?: boolean;
@@ -75,6 +77,7 @@ export function HeaderCells<Row>(props: {
   return props.columns.map((column) => {
     const { header } = column;
     const isDescending = props.sort?.header === header ? props.sort.isDescending : null;
+    const next = isDescending === null ? column.startsDescending === true : !isDescending;
     const Arrow = isDescending ? ArrowDown : ArrowUp;
     const order = isDescending ? 'descending' : 'ascending';
     return (
@@ -86,10 +89,7 @@ export function HeaderCells<Row>(props: {
         aria-sort={isDescending === null ? undefined : order}
       >
         {column.sortBy ? (
-          <button
-            type="button"
-            onClick={() => props.onSort({ header, isDescending: isDescending === false })}
-          >
+          <button type="button" onClick={() => props.onSort({ header, isDescending: next })}>
             {header}
             {isDescending !== null && <Arrow size={13} aria-hidden="true" />}
           </button>

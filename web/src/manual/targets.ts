@@ -15,6 +15,7 @@ export const pageTargets: Readonly<Record<string, string>> = {
   '/vms/*/screen': 'operating/console.md#the-screen-in-the-web-ui',
   '/vms/*/agent': 'operating/guest-agent.md',
   '/vms/*/timeline': 'operating/history.md#timelines',
+  '/load': 'operating/monitoring.md#find-busy-and-slow-vms',
   '/snapshots': 'operating/snapshots.md#find-old-and-large-snapshots',
   '/recycle-bin': 'operating/undo.md',
   '/images': 'operating/images.md',

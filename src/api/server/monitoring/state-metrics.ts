@@ -9,7 +9,12 @@ import type { DeliveryStatus } from '../../../manager/monitoring/delivery-queue.
 import type { Containment } from '../../../manager/services/containment.ts';
 import type { ScheduleInfo, VmAges } from '../../../manager/services/records/schedule-info.ts';
 import { eventTypes } from '../../../model/events.ts';
-import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
+import {
+  type DiskIo,
+  type DiskWaits,
+  type RequestKind,
+  requestKinds,
+} from '../../../model/monitoring/disk-io.ts';
 import { kindOf, type WarningCode, warningCodes } from '../../../model/monitoring/warning-kinds.ts';
 import { tally } from '../../../model/primitives/totals.ts';
 import { failureCosts, redundancyStates, repairWaitReasons } from '../../../model/redundancy.ts';
@@ -98,6 +103,13 @@ const perGuest = per<GuestMeasurement>(['vm', 'vm_id'], ({ guests }) =>
 );
 const perDisk = per<DiskIo>(['vm', 'vm_id', 'disk'], ({ guests }) =>
   guests.flatMap(({ name, vm, disks }) => disks.map((it) => [[name, vm, it.disk], it] as const)),
+);
+const perRequestKind = per<DiskWaits[RequestKind]>(['vm', 'vm_id', 'disk', 'kind'], ({ guests }) =>
+  guests.flatMap(({ name, vm, guestDisks }) =>
+    guestDisks.flatMap(({ disk, waits }) =>
+      waits ? requestKinds.map((kind) => [[name, vm, disk, kind], waits[kind]] as const) : [],
+    ),
+  ),
 );
 const perStorage = per<StorageReply>(['storage'], ({ storages }) =>
   storages.map((it) => [[it.name], it]),
@@ -381,6 +393,16 @@ const guestMetrics: readonly StateMetric[] = [
   perDisk('vm_disk_read_bytes_total', 'Data read from the disk.', (it) => it.readBytes),
   perDisk('vm_disk_writes_total', 'Completed writes to the disk.', (it) => it.writes),
   perDisk('vm_disk_written_bytes_total', 'Data written to the disk.', (it) => it.writtenBytes),
+  perRequestKind(
+    'vm_disk_requests_total',
+    "The guest's completed requests, by kind: read, write or flush.",
+    (it) => it.requests,
+  ),
+  perRequestKind(
+    'vm_disk_request_seconds_total',
+    'The sum of the times of these requests. Divided by their number, it is the mean latency.',
+    (it) => it.totalMs / 1000,
+  ),
 ];
 
 const perVmSpace = per<VmSpace>(['vm', 'vm_id', 'project'], ({ spaces }) =>

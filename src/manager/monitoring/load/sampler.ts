@@ -1,6 +1,12 @@
 // Samples the counters of this machine, its guests and its devices into the archive. It sends nothing to other hosts.
 
 import type { StoreId } from '../../../model/ids.ts';
+import {
+  type DiskIo,
+  type IoCounters,
+  type RequestKind,
+  requestKinds,
+} from '../../../model/monitoring/disk-io.ts';
 import { type LoadRange, loadRanges } from '../../../model/monitoring/load-ranges.ts';
 import { settledTime, within } from '../../../ports/clock.ts';
 import type { LoadCounters } from '../../../ports/hypervisor/load.ts';
@@ -20,11 +26,22 @@ const ticksPerSave = 6;
 /** Guests wait for the next daemon meanwhile. */
 const lastSaveMs = 250;
 
+/** The rest of a sample does not wait for longer than this for a guest's process. */
+const waitsTimeoutMs = 1000;
+
+interface Counters extends LoadCounters {
+  /** Only of a guest: its reads and writes. */
+  readonly requests?: number | null;
+  readonly waits?: readonly DiskIo[] | null;
+}
+
 interface Source {
   readonly epoch: number;
-  last: { readonly atMs: number; readonly counters: LoadCounters } | null;
+  last: { readonly atMs: number; readonly counters: Counters } | null;
   isReading: boolean;
 }
+
+type Read = (last: Counters | undefined) => Promise<Counters>;
 
 export class LoadSampler {
   readonly #context: ManagerContext;
@@ -77,15 +94,15 @@ export class LoadSampler {
     if (++this.#ticks % ticksPerSave === 0) void this.#save();
     const before = this.#sources;
     this.#sources = new Map();
-    const sample = (id: string, epoch: number, read: () => Promise<LoadCounters>): void => {
+    const sample = (id: string, epoch: number, read: Read): void => {
       const known = before.get(id);
       const source = known?.epoch === epoch ? known : { epoch, last: null, isReading: false };
       this.#sources.set(id, source);
       if (!source.isReading) void job.contain(id, () => this.#sample(id, source, read));
     };
-    if (load !== undefined) sample(machineSeries, 0, load.counters);
+    if (load !== undefined) sample(machineSeries, 0, () => load.counters());
     for (const guest of runner.running())
-      sample(guest.vm, guest.epoch, () => this.#countersOf(guest));
+      sample(guest.vm, guest.epoch, (last) => this.#countersOf(guest, last));
     this.#sampleDevices(job);
   }
 
@@ -103,10 +120,10 @@ export class LoadSampler {
     for (const store of before.keys()) if (!this.#meters.has(store)) usedSpace.note(store, null);
   }
 
-  async #sample(id: string, source: Source, read: () => Promise<LoadCounters>): Promise<void> {
+  async #sample(id: string, source: Source, read: Read): Promise<void> {
     const { clock } = this.#context;
     source.isReading = true;
-    const counters = await read().finally(() => (source.isReading = false));
+    const counters = await read(source.last?.counters).finally(() => (source.isReading = false));
     const { last } = source;
     const atMs = clock.now();
     source.last = { atMs, counters };
@@ -115,15 +132,20 @@ export class LoadSampler {
     this.#archive.add(id, rowOf(at, last.counters, counters, atMs - last.atMs));
   }
 
-  async #countersOf({ vm, cpus }: RunningVm): Promise<LoadCounters> {
-    const { runner } = this.#context;
+  async #countersOf({ vm, cpus }: RunningVm, last: Counters | undefined): Promise<Counters> {
+    const { runner, clock } = this.#context;
     const usage = await runner.usage(vm).catch(() => null); // the guest may just have exited
     const direct = await runner.directIo(vm);
     // A total without some of the disks would jump when they are counted again.
     const disks = direct === null ? [] : [...runner.diskIo(vm), ...direct];
-    const total = (key: 'readBytes' | 'writtenBytes'): number | null =>
+    const total = (key: keyof IoCounters): number | null =>
       disks.length === 0 ? null : disks.reduce((sum, disk) => sum + disk[key], 0);
+    const requests = disks.length === 0 ? null : (total('reads') ?? 0) + (total('writes') ?? 0);
+    // The process of a guest without I/O is not asked.
+    const isIdle = last?.waits && requests === last.requests;
     return {
+      requests,
+      waits: isIdle ? last.waits : await within(clock, waitsTimeoutMs, runner.guestIo(vm)),
       cpuMs: usage === null ? null : usage.cpuMs / cpus,
       readBytes: total('readBytes'),
       writtenBytes: total('writtenBytes'),
@@ -147,12 +169,12 @@ export class LoadSampler {
   }
 }
 
-function rowOf(at: number, from: LoadCounters, to: LoadCounters, elapsedMs: number): Row {
+function rowOf(at: number, from: Counters, to: Counters, elapsedMs: number): Row {
   /** Per second. Null also if the counter has restarted. */
-  const rate = (key: Exclude<keyof LoadCounters, 'memory'>): number | null => {
-    const [first, last] = [from[key], to[key]];
+  const rate = (key: Exclude<keyof Counters, 'memory' | 'waits'>, per = 1): number | null => {
+    const [first = null, last = null] = [from[key], to[key]];
     if (first === null || last === null || last < first) return null;
-    return Math.round(((last - first) * 1000) / elapsedMs);
+    return Math.round(((last - first) * 1000 * per) / elapsedMs) / per;
   };
   const cpuMs = rate('cpuMs');
   const { memory } = to;
@@ -167,10 +189,31 @@ function rowOf(at: number, from: LoadCounters, to: LoadCounters, elapsedMs: numb
     rate('transmittedBytes'),
     memory && memory.totalBytes - memory.availableBytes,
     memory?.totalBytes ?? null,
+    ...(to.requests === undefined
+      ? []
+      : [rate('requests', 10), ...requestKinds.map((kind) => meanWaitUs(kind, from, to))]),
   ];
 }
 
-function sampleOf([at, , cpu, read, written, received, sent, used, total]: Row): LoadSample {
+/** Of the requests that have ended in between, on the disks that both have. Null if there was none. */
+function meanWaitUs(kind: RequestKind, from: Counters, to: Counters): number | null {
+  let [requests, totalMs] = [0, 0];
+  for (const { disk, waits } of to.waits ?? []) {
+    const [first, last] = [
+      from.waits?.find((it) => it.disk === disk)?.waits?.[kind],
+      waits?.[kind],
+    ];
+    if (!first || !last || last.requests <= first.requests || last.totalMs < first.totalMs)
+      continue;
+    requests += last.requests - first.requests;
+    totalMs += last.totalMs - first.totalMs;
+  }
+  return requests === 0 ? null : Math.round((1000 * totalMs) / requests);
+}
+
+function sampleOf([at, , cpu, read, written, received, sent, used, total, ...io]: Row): LoadSample {
+  const [iops = null, readUs = null, writeUs = null, flushUs = null] = io;
+  const ms = (us: number): number => Math.round(us) / 1000;
   return {
     at,
     cpuPercent: cpu ?? null,
@@ -178,6 +221,10 @@ function sampleOf([at, , cpu, read, written, received, sent, used, total]: Row):
     diskWriteBytesPerSecond: written ?? null,
     networkReceiveBytesPerSecond: received ?? null,
     networkTransmitBytesPerSecond: sent ?? null,
+    ...(iops !== null && { diskIops: iops }),
+    ...(readUs !== null && { diskReadLatencyMs: ms(readUs) }),
+    ...(writeUs !== null && { diskWriteLatencyMs: ms(writeUs) }),
+    ...(flushUs !== null && { diskFlushLatencyMs: ms(flushUs) }),
     ...(total
       ? { memoryUsedBytes: Math.round(used ?? 0), memoryTotalBytes: Math.round(total) }
       : {}),

@@ -25,10 +25,14 @@ interface Period {
   readonly range?: LoadRange;
 }
 
+interface OwnLoad extends Pick<ClusterLoadReply, 'hosts'> {
+  readonly vms: readonly (LoadSample & { readonly vm: VmId })[];
+}
+
 interface StatsMessages {
   'stats.vm': Message<Period & { readonly vm: VmId }, readonly LoadSample[]>;
   'stats.host': Message<Period, readonly LoadSample[]>;
-  'stats.latest': Message<null, ClusterLoadReply>;
+  'stats.latest': Message<null, OwnLoad>;
 }
 
 export function createLoadStats(context: ManagerContext) {
@@ -55,7 +59,7 @@ export function createLoadStats(context: ManagerContext) {
     return sampler.samples(id, range ?? 'hour', Math.max(after, start));
   }
 
-  function ownLatest(): ClusterLoadReply {
+  function ownLatest(): OwnLoad {
     const machine = sampler.latest(machineSeries);
     return {
       hosts: machine === null ? [] : [{ host: self, ...machine }],
@@ -99,10 +103,15 @@ export function createLoadStats(context: ManagerContext) {
     },
 
     async latest(): Promise<ClusterLoadReply> {
-      const parts = await askEach(members(), 'stats.latest', null);
+      const hosts = members();
+      const parts = await askEach(hosts, 'stats.latest', null);
+      const named = (host: HostId, sample: OwnLoad['vms'][number]) => {
+        const name = context.storage.vm(sample.vm)?.name;
+        return name === undefined ? [] : { name, host, ...sample };
+      };
       return {
         hosts: parts.flatMap((part) => part?.hosts ?? []),
-        vms: parts.flatMap((part) => part?.vms ?? []),
+        vms: hosts.flatMap((host, at) => parts[at]?.vms.flatMap((it) => named(host, it)) ?? []),
       };
     },
   };

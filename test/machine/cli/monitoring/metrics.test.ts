@@ -60,6 +60,11 @@ async function scrape(): Promise<string> {
   cluster.world.load('web').setCpuShare(0.5, cluster.world.time.now());
   await cluster.run(3000);
   cluster.world.load('web').setCpuShare(0, cluster.world.time.now());
+  // A simulated guest does not time its requests.
+  const timed = { requests: 4, totalMs: 2 };
+  const waits = { read: timed, write: timed, flush: timed };
+  const counters = { disk: 'disk0', reads: 4, readBytes: 0, writes: 4, writtenBytes: 0 };
+  cluster.machine('host-1').guest('web').diskIo = () => [{ ...counters, waits }];
   const { type, body } = await send('GET /metrics');
   expect(type).toMatch(/^text\/plain; version=0\.0\.4/);
   return body.replaceAll(manager.vm('web').id, 'ID');

@@ -51,6 +51,40 @@ it("puts a VM's series together from its hosts, and names one that is down", asy
   expect((await run('host stats h9')).err).toContain('has no host h9');
 });
 
+it('ranks VMs by the latency of their slowest kind of request', async () => {
+  const { cluster, runVm, run, json, send } = await served();
+  expect((await run('vm top')).out).toContain('No running VM');
+  const flushMs = { app: 2, db: 40 };
+  for (const [name, host] of [
+    ['app', 'host-2'],
+    ['db', 'host-1'],
+  ] as const) {
+    await runVm(name, host);
+    cluster.machine(host).guest(name).diskIo = () => {
+      const requests = Math.floor(cluster.now());
+      const each = (ms: number) => ({ requests, totalMs: ms * requests });
+      const waits = {
+        read: { requests: 0, totalMs: 0 },
+        write: each(3),
+        flush: each(flushMs[name]),
+      };
+      return [{ disk: 'disk0', reads: 0, readBytes: 0, writes: 0, writtenBytes: 0, waits }];
+    };
+  }
+  await cluster.run(30_000);
+  expect((await run('vm top --sort latency')).out).toMatch(
+    /^NAME .*\ndb +host-1 .* 40 ms flush .*\napp +host-2 .* 3 ms write .*\n$/,
+  );
+  const top = await json('vm top --sort latency -n 1');
+  expect(top).toMatchObject([{ name: 'db', diskWriteLatencyMs: 3, diskFlushLatencyMs: 40 }]);
+  expect(top[0].diskIops).toBeGreaterThan(0);
+  expect(top[0]).not.toHaveProperty('diskReadLatencyMs');
+  expect((await run('vm stats db --range day')).out).toContain('40 ms flush');
+  expect((await send('GET /metrics')).body).toMatch(
+    /^holdfast_vm_disk_request_seconds_total\{vm="db",.*kind="flush"\} [1-9]/m,
+  );
+});
+
 it('shows the load of a machine although its files cannot be used', async () => {
   const cluster = new Cluster({ hosts: 3 });
   const none = await loadCounters(testFolder());

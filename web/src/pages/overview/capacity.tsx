@@ -87,6 +87,9 @@ export function Capacity({ status: { capacity } }: { status: ClusterReply }) {
               fraction={cpus.used / cpus.total}
               text={`${plural(cpus.used, 'vCPU')} on ${plural(cpus.total, 'CPU')}`}
             />
+            <p>
+              <a href="/load">Busiest and slowest VMs</a>
+            </p>
           </dd>
         </div>
       </dl>

@@ -15,6 +15,7 @@ export function usedColumn<Row>(figuresOf: FiguresOf<Row>): Column<Row> {
   return {
     header: 'Used',
     cell: (row) => <span class="nowrap">{sizeOrDash(figuresOf(row)?.usedBytes ?? null)}</span>,
+    startsDescending: true,
     sortBy: (row) => figuresOf(row)?.usedBytes ?? -1,
   };
 }
@@ -26,6 +27,7 @@ export function growthColumn<Row>(figuresOf: FiguresOf<Row>): Column<Row> {
       const bytes = figuresOf(row)?.growthBytes ?? null;
       return <span class="nowrap">{bytes === null ? '–' : growthText(bytes)}</span>;
     },
+    startsDescending: true,
     sortBy: (row) => figuresOf(row)?.growthBytes ?? Number.NEGATIVE_INFINITY,
   };
 }
