@@ -65,7 +65,7 @@ it('takes a snapshot that expires, and finds and removes an old one', async () =
 
 it('says what fills the storage and what is slow, one click from the overview', async () => {
   const { page, run, cluster, open, row } = await signedIn();
-  await run('policy create thick --thick');
+  await run('policy create thick --failures-to-tolerate 1 --thick');
   await run('vm create big --memory 96M --disk 16M --policy thick');
   cluster.machine('host-1').guest('web').diskIo = () => {
     const requests = Math.floor(cluster.now());
@@ -79,18 +79,14 @@ it('says what fills the storage and what is slow, one click from the overview', 
   await open('Largest VMs');
   await row(/^shop /);
   expect(await firstRow()).toMatch(/^big\s.*16(\.\d)? MiB/s);
-  await page.screenshot({ path: '/tmp/wt/keep-tmp/usage.png' });
   await open('VMs');
   await row(/big .* 16(\.\d)? MiB/);
-  await page.screenshot({ path: '/tmp/wt/keep-tmp/vms.png' });
 
   await open('Overview');
   await open('Busiest and slowest VMs');
   await row(/40 ms flush/);
   expect(await firstRow()).toMatch(/^web\s/);
-  await page.screenshot({ path: '/tmp/wt/keep-tmp/load.png' });
   await open('web');
   await page.getByRole('heading', { name: 'Disk latency' }).waitFor();
   await page.getByRole('heading', { name: 'Disk latency' }).scrollIntoViewIfNeeded();
-  await page.screenshot({ path: '/tmp/wt/keep-tmp/charts.png' });
 });

@@ -2,7 +2,6 @@
 
 import { expect, it } from 'vitest';
 import { loadCounters } from '../../../../src/platform/linux/load-counters.ts';
-import { VirtualHistoryFiles } from '../../../../src/simulator/world/disk/history-files.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { testFolder } from '../run-cli.ts';
 import { served } from '../served-cluster.ts';
@@ -13,11 +12,17 @@ const MiB = 2 ** 20;
 it('counts one copy of each disk with its layers, and its growth, also while a host is down', async () => {
   const cluster = new Cluster({ hosts: 3 });
   const counters = await loadCounters(testFolder());
-  const files = new VirtualHistoryFiles();
+  const texts = new Map<string, string>();
+  const files = {
+    list: async () => [...texts.keys()],
+    read: async (name: string) => texts.get(name) ?? '',
+    append: async (name: string, text: string) => void texts.set(name, text),
+    remove: async (name: string) => void texts.delete(name),
+  };
   cluster.machine('host-1').virtual.load = { counters: async () => counters, files };
   const { addVm, run, json, crash, manager } = await served(cluster);
   const hosts = ['host-2', 'host-3', 'host-1'];
-  await run('policy create wide --stripes 2 --thick');
+  await run('policy create wide --failures-to-tolerate 1 --stripes 2 --thick');
   await addVm('app', { hosts, swapBytes: 16 * MiB });
   await addVm('big', { hosts, disks: [{ sizeBytes: 8 * MiB, policy: 'wide' }] });
   await cluster.run(70_000);
