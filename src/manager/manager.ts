@@ -177,6 +177,15 @@ function plannedDowntime(context: ManagerContext, capacity: Capacity, downtime: 
   };
 }
 
+function statusRequests(context: ManagerContext) {
+  return {
+    status: (vms: readonly VmInfo[] = context.views.infos()) => atOnce(clusterStatus(context, vms)),
+    summary: clusterSummary.bind(null, context),
+    causesOf: causesOf.bind(null, context),
+    snapshotWarnings: snapshotWarnings.bind(null, context),
+  };
+}
+
 /** A new feature adds its line to the result. */
 export function createManager(context: ManagerContext, parts: HostedParts) {
   const { ha, events, forwarding } = context;
@@ -252,10 +261,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Hosts and the cluster
     projects: new Projects(context),
-    status: (vms: readonly VmInfo[] = context.views.infos()) => atOnce(clusterStatus(context, vms)),
-    summary: clusterSummary.bind(null, context),
-    causesOf: causesOf.bind(null, context),
-    snapshotWarnings: snapshotWarnings.bind(null, context),
+    ...statusRequests(context),
     hosts: context.hosts,
     address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),

@@ -250,14 +250,7 @@ export function createRunner(context: RunnerContext): Runner {
     },
     isHere: (vm) => vms.has(vm),
     guest: (vm) => vms.get(vm)?.guest ?? null,
-    usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
-    diskIo: (vm) => servedIo(context, vms.get(vm)),
-    guestIo: async (vm) =>
-      (await vms
-        .get(vm)
-        ?.guest?.diskIo?.()
-        .catch(() => null)) ?? null,
-    directIo: (vm) => directIo(context, vms.get(vm)),
+    ...guestCounters(context, vms),
     offer: parts.offer,
     capacity: () => guests.capacity(),
     bootProblem: (boot) => guests.bootProblem(boot),
@@ -282,6 +275,22 @@ export function createRunner(context: RunnerContext): Runner {
       return fencing.hasLeft;
     },
     detach: () => detach(context, parts),
+  };
+}
+
+function guestCounters(
+  context: RunnerContext,
+  vms: ReturnType<typeof createParts>['vms'],
+): Pick<Runner, 'usage' | 'diskIo' | 'guestIo' | 'directIo'> {
+  return {
+    usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
+    diskIo: (vm) => servedIo(context, vms.get(vm)),
+    guestIo: async (vm) =>
+      (await vms
+        .get(vm)
+        ?.guest?.diskIo?.()
+        .catch(() => null)) ?? null,
+    directIo: (vm) => directIo(context, vms.get(vm)),
   };
 }
 

@@ -77,7 +77,9 @@ function objectBytes(reports: readonly Report[]): Map<string, number> {
   const stripesOf = new Map<string, number[]>();
   for (const { components } of reports) {
     for (const [key, stripe, stripes, bytes] of components) {
-      const known = stripesOf.getOrInsertComputed(key, () => new Array<number>(stripes).fill(-1));
+      const known = stripesOf.getOrInsertComputed(key, () =>
+        Array.from({ length: stripes }, () => -1),
+      );
       // While an object changes its layout, the hosts may have measured different ones.
       if (known.length === stripes) known[stripe] = Math.max(known[stripe] ?? 0, bytes);
     }

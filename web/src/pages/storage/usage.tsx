@@ -79,7 +79,10 @@ function Tables({ vms, projects, growthSince }: UsedSpaceReply) {
       {projects.length > 0 && (
         <TableCard
           title="Projects"
-          columns={[fieldColumn('Project', 'name'), ...figureColumns(projects)]}
+          columns={[
+            fieldColumn<ProjectSpace, 'name'>('Project', 'name'),
+            ...figureColumns(projects),
+          ]}
           rows={projects}
         />
       )}
