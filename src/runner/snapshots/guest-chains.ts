@@ -33,7 +33,10 @@ export class GuestChains {
     const { storage } = this.#context;
     const layers = entry.guest?.layers;
     // The store takes the overlays of each disk from this host's copy of the record, which must therefore be the newest.
-    await storage.spareDisks.refresh(entry.vm, entry.epoch);
+    // A copy without objects opens none, and such a guest must go on where no record can be written.
+    const known = storage.vm(entry.vm)?.spec.disks;
+    if (known === undefined || objectDisks(known).length > 0)
+      await storage.spareDisks.refresh(entry.vm, entry.epoch);
     if (layers === undefined) return open();
     const disks = await open();
     const all = objectDisks(storage.vm(entry.vm)?.spec.disks ?? []);

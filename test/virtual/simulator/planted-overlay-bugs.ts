@@ -17,7 +17,7 @@ export const overlayBugs: readonly PlantedBug[] = [
     why: 'the guest writes to an overlay that the former daemon has committed as merged',
     file: 'runner/snapshots/guest-chains.ts',
     find: 'await storage.spareDisks.refresh(entry.vm, entry.epoch);',
-    replace: '',
+    replace: 'void entry;',
     foundBy: ['no-lost-write'],
     failingTest: { file: 'test/virtual/cluster/snapshots/adopted-merge.test.ts', title: 'commit' },
   },
