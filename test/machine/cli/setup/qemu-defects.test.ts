@@ -80,6 +80,7 @@ it('refuses to grow the disk of a guest whose QEMU would hang, and blocks nothin
 
 it('does not repeat a merge that would pause the guest for too long', async () => {
   const { cluster, manager, done } = await clusterOn('10.0.2');
+  cluster.workload.forcesQcow2 = true;
   await done(manager.snapshots.create('web', { name: 'before' }, null));
   const { layers } = cluster.machine('host-1').guest('web');
   const seenBy = layers.seenBy.bind(layers);

@@ -46,7 +46,7 @@ test('data and tables are translated, and other blocks get no place', async () =
     fence: record.fence,
     io: { read: (offset, length, done) => done(null, bytes.subarray(offset, offset + length)) },
     options: {
-      isLayer: true,
+      layer: 'qcow2',
       clock: { now: () => 0, after() {} },
       change: async (_object, edit) => (record = edit(record)),
     },

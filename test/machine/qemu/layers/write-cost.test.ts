@@ -23,8 +23,8 @@ async function exportedLayer(isLayer = true) {
   empty();
   const socket = join(tempFolder(), 'layer.sock');
   const plane = exportsHere({ clock, log: new MemoryLog(), streams: createStreams() }, null);
-  const options = { path: socket, exportName: 'layer', readOnly: false, isFlash: false, isLayer };
-  const server = await plane.serve(object, options);
+  const options = { path: socket, exportName: 'layer', readOnly: false, isFlash: false };
+  const server = await plane.serve(object, { ...options, ...(isLayer && { layer: 'qcow2' }) }, {});
   onTestFinished(() => server.close());
   const node = layerNode('layer', nbdNode({ name: 'layer', socket }), null);
   const image = `json:${JSON.stringify(node)}`;

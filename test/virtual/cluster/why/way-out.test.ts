@@ -157,7 +157,7 @@ it.each(isLongRun ? states : sample)('when $name', async (state) => {
 it('covers every reason for which a VM stays down', () => {
   const notDown = `running migrating hung image-missing other-partition unprotected protection-pending degraded not-redundant no-failover
     unreadable backup-failing live-restore disk-detached nic-detached panicked frozen out-of-space path-lost path-unshared path-unstable watchdog-off cpu-unlimited device-absent basic-cpu unencrypted network-faulty storage-link-lost service-starting service-failing service-unknown
-    breaks-project disk-too-large duplicate-identity firewall-behind host-lacks-cpu qemu-defect repair-lacks-space report-failed needs-fence`;
+    breaks-project disk-too-large duplicate-identity firewall-behind host-lacks-cpu qemu-defect repair-lacks-space report-failed needs-fence snapshot-old`;
   const besideMain = 'pool-empty votes-lost standby-failed standby-incomplete standby-late';
   const passing =
     'starting stopping restarting creating removing host-silent daemon-silent lock no-master';
