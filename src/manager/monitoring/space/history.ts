@@ -32,10 +32,14 @@ export class SpaceHistory {
     this.#context = context;
     this.#measure = measure;
     const files = context.load?.files;
-    if (files === undefined) return;
     // The sampler of the load reports files that cannot be used.
-    const run = () => this.#record(files).catch(() => undefined);
-    context.jobs.start('space-history', { intervalMs, isOptional: true, run }, firstRunMs);
+    const run = async () => void (files && (await this.#record(files).catch(() => undefined)));
+    const isWanted = (): boolean => files !== undefined;
+    context.jobs.start(
+      'space-history',
+      { intervalMs, isOptional: true, isWanted, run },
+      firstRunMs,
+    );
   }
 
   async #record(files: HistoryFiles): Promise<void> {
