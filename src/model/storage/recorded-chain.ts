@@ -40,7 +40,7 @@ export function baseObjectOf(record: NamespaceRecord, name: string): ObjectId | 
   return overlay && record.disks[disks.findIndex((one) => one.name === overlay.of)];
 }
 
-/** In the order of `record.disks`. */
+/** The disk objects of the definition, in the order of `record.disks`. */
 function disksIn(record: NamespaceRecord): ObjectDisk[] {
   return objectDisks(specOf(record).disks ?? []);
 }
