@@ -77,7 +77,8 @@ export const fenceTimings = {
   runMs: { status: 30_000, off: 50_000 },
   /** For how long a host that has agreed keeps from siding with the silent host. It outlasts the run. */
   promiseMs: 60_000,
-  /** For how long after an order the silence of another host is blamed on it. A new master repeats the order well within it. */
+  /** If another host falls silent within this time after a fence order, the agent may have powered off the wrong host.
+   * A new master repeats the order well within this time. */
   blameMs: 180_000,
   /** Each host checks one agent in this time. */
   checkIntervalMs: 300_000,

@@ -20,7 +20,7 @@ export type ExpiryObstacle = (typeof expiryObstacles)[number];
 
 export type ExpiringSnapshot = VmSnapshot & { readonly expiry: SnapshotExpiry };
 
-/** An expiry that is set again gets another id, so no age of the former one counts for it. */
+/** Identifies a snapshot's expiry. Setting the expiry again changes this id, so the time starts from zero. */
 export const expiryId = ({ id, expiry }: ExpiringSnapshot): string => `${id}.${expiry.serial}`;
 
 /** The snapshots whose time is running. That of a new one begins when it has been taken. */

@@ -27,7 +27,7 @@ export interface ViewRequest {
 }
 
 export interface StoreMerge {
-  /** Rejects if the merge has failed. */
+  /** How much of the overlay has been copied. Rejects if the merge has failed. */
   progress(): Promise<MergeProgress>;
   /** When this resolves, the disk has the same flushed content without the overlay as with it, and that stays so until `end`. */
   complete(): Promise<void>;

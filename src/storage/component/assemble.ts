@@ -64,7 +64,7 @@ export async function assemble(options: AssemblyOptions): Promise<Assembly> {
   }
 }
 
-/** The next sync would succeed without the records that a failed one has dropped. */
+/** Syncs a ring that an earlier opening has left. A failure is remembered, because the next sync would succeed without the lost records. */
 async function syncLeftRing(disk: LocalDisk, name: string, ring: DiskFile): Promise<void> {
   try {
     await syncFile(ring);

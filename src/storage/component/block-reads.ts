@@ -166,7 +166,7 @@ export class BlockReads {
 const wholeReads = new WeakMap<LocalDisk, Semaphore>();
 const maxWholeReads = 4;
 
-/** Runs work that has a whole ring or log in memory. After a power cut all replicas of a device are opened at once, so they take turns. */
+/** Limits how many whole rings or logs of one device are in memory at once. After a power cut, all its replicas are opened together. */
 export function inTurnOn<Result>(disk: LocalDisk, work: () => Promise<Result>): Promise<Result> {
   return wholeReads.getOrInsertComputed(disk, () => new Semaphore(maxWholeReads)).run(work);
 }

@@ -40,7 +40,7 @@ export async function readChain(chain: Chain, range: Range): Promise<Uint8Array>
   return read.bytes;
 }
 
-/** See `BlockDevice.emptyBytes`. */
+/** How many bytes at the start of the range are known to read as zeros through the whole chain, without reading their data. */
 export async function emptyInChain({ base, overlays }: Chain, range: Range): Promise<number> {
   let empty = range;
   for (const overlay of overlays.toReversed()) {

@@ -35,7 +35,7 @@ export function newLayer(
   return { name, sizeBytes, policy, media: 'layer', of: disk.name, snapshot, ...kind };
 }
 
-/** An RBD image has no policy, so its layer gets that of saved memory. */
+/** The storage policy for a disk's layer. An RBD image has none, so its layer gets the policy that the VM's saved memory would get. */
 function policyOf(context: RunnerContext, vm: VmId, disk: ObjectDisk | RbdDisk) {
   if (!isRbdDisk(disk)) return disk.policy;
   const { disks } = viewOf(context, vm).spec;

@@ -48,7 +48,7 @@ export class Ring {
   #pausedUntilMs = 0;
   #removals = 0;
   #isClosed = false;
-  /** The file was found after a failed sync, and nothing was written since. */
+  /** The ring's file was opened after a sync of its replica had failed, and has got no write since. */
   #isSuspect: boolean;
 
   constructor(parts: RingParts) {
