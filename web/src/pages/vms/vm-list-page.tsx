@@ -4,6 +4,7 @@ import './vms.css';
 import { Import, Monitor, SearchX } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { ErrorBoundary, lazy, useLocation } from 'preact-iso';
+import { matchesWord, selectionWord, splitWords } from '../../../../src/model/vm/selection.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
@@ -22,20 +23,17 @@ import { safetyOf, stateOf } from './vm-state.tsx';
 
 const CreateDialog = lazy(async () => (await import('./create-dialog.tsx')).CreateDialog);
 
-/** Every word must occur. `tag:NAME` matches only that whole tag. */
+/** Every word must occur. One with a key, such as `tag:prod`, matches as in a selection. */
 function search(vms: readonly VmReply[], query: string): readonly VmReply[] {
-  const words = query.toLowerCase().match(/\S+/g);
-  if (words === null) return vms;
+  const words = splitWords(query).filter(Boolean);
+  if (words.length === 0) return vms;
+  const keyed = words.flatMap((word) => selectionWord(word) ?? []);
+  const plain = words.filter((word) => !selectionWord(word)).map((word) => word.toLowerCase());
   return vms.filter((vm) => {
-    const tags = (vm.spec.tags ?? []).map((tag) => tag.toLowerCase());
     const text =
-      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${safetyOf(vm)[0]} ${addressesOf(vm).join(' ')} ${tags.join(' ')}`.toLowerCase();
-    return words.every((word) =>
-      word.startsWith('project:')
-        ? vm.spec.project === word.slice(8)
-        : word.startsWith('tag:')
-          ? tags.includes(word.slice(4))
-          : text.includes(word),
+      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${safetyOf(vm)[0]} ${addressesOf(vm).join(' ')} ${vm.spec.tags?.join(' ') ?? ''}`.toLowerCase();
+    return (
+      keyed.every((word) => matchesWord(vm, word)) && plain.every((word) => text.includes(word))
     );
   });
 }
