@@ -10,6 +10,7 @@ export const features = {
   overlays: { level: 8, subject: 'An overlay of a snapshot' },
   snapshotExpiry: { level: 8, subject: 'The expiry of a snapshot' },
   snapshotWarning: { level: 8, subject: 'Changing when the status warns of a snapshot' },
+  cloneChanges: { level: 8, subject: 'Giving a clone a project or a size' },
   partialChange: {
     level: 8,
     subject: 'Changing a part of a setting through a host that cannot reach the VM',

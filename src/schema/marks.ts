@@ -19,6 +19,8 @@ export type Mark =
   /** A number: a VM's CPU weight or limit. */
   | 'cpuShare'
   | 'project'
+  /** The project that a copy of the request's VM goes to. */
+  | 'copyProject'
   | 'task'
   /** An item of the recycle bin. */
   | 'binItem'

@@ -1,12 +1,15 @@
 // `holdfast vm clone`: a copy of a VM, template or snapshot.
 
 import type { Command } from '@commander-js/extra-typings';
+import { limits } from '../../model/limits.ts';
 import { cloudInitOf } from '../create/vm-create.ts';
+import { wholeNumber } from '../shell/arguments.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { each, filterIpArgument, ipArgument } from '../values/device-arguments.ts';
+import { memorySize } from '../values/quantity-arguments.ts';
 import { tagsArgument } from '../values/setting-options.ts';
 
 export function addClone(vm: Command, session: Session): void {
@@ -15,6 +18,13 @@ export function addClone(vm: Command, session: Session): void {
     .argument('<vm>', 'name or id of the source, which may be running')
     .argument('<new-name>', 'name of the clone', vmName)
     .option('--snapshot <snapshot>', 'clone the source as it was at this snapshot')
+    .option('--project <project>', "its project (default: the source's)")
+    .option(
+      '--cpus <number>',
+      "number of vCPUs (default: the source's)",
+      wholeNumber(1, limits.maxCpus),
+    )
+    .option('--memory <size>', "memory size, such as 4GiB (default: the source's)", memorySize)
     .option('--storage <storage>', "the storage for its disks, or builtin (default: the source's)")
     .option('--policy <name>', "storage policy of its disks (default: the source's)")
     .option('--full', 'copy all data (default: disks that stay in their Ceph storage are linked)')
@@ -48,13 +58,14 @@ export function addClone(vm: Command, session: Session): void {
     .examples(
       'holdfast vm clone debian web1 --ip 192.0.2.51/24,gateway=192.0.2.1 --start',
       'holdfast vm clone db db-test --snapshot before-upgrade --policy single',
+      'holdfast vm clone debian db --project shop --cpus 4 --memory 8GiB',
       'holdfast vm clone web web-template --template',
     )
-    .action(async (source, name, { wait, sshKey, ip, userData, filterIp, ...plain }) => {
+    .action(async (source, name, { wait, sshKey, ip, userData, filterIp, memory, ...plain }) => {
       const cloudInit = await cloudInitOf(defined({ sshKey, ip, userData }));
       const begun = await session.call('POST /v1/vms/:vm/clone', {
         vm: source,
-        body: { name, ...plain, cloudInit, addresses: filterIp },
+        body: { name, ...plain, memoryBytes: memory, cloudInit, addresses: filterIp },
       });
       if (!wait) return session.print(begun, () => `Cloning ${source}: task ${begun.id}.\n`);
       const { vm: id, host, notes, lacks, linked } = await resultOf(session, begun);

@@ -29,6 +29,13 @@ export const CloneRequestSchema = closed({
     'Clone the VM as it was at this snapshot.',
     'its present state',
   ),
+  project: optional(
+    marked('copyProject', Name),
+    "The clone's project, whose quota and limits apply. A member needs the role `operator` in both projects.",
+    "the source's",
+  ),
+  cpus: optional(settingSchemas.cpus, 'Number of vCPUs.', "the source's"),
+  memoryBytes: optional(settingSchemas.memoryBytes, 'Memory size.', "the source's"),
   storage: optional(
     marked('storage', Name),
     "The Ceph storage of the clone's disks, or `builtin`.",

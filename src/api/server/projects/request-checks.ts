@@ -153,6 +153,11 @@ export const requestChecks: Record<Mark, Check | null> = {
     else delete holder[key];
   },
 
+  copyProject: ifGiven(({ scope }, name) => {
+    if (!scope.sees(name)) throw unknownProject(name);
+    scope.enter(name, targetOf(scope).vm);
+  }),
+
   newVm: (request, { name }) => assertNameFree(request, name ?? request.restoredName),
 
   dependency: ifGiven(({ scope, planned, present }, name) => {

@@ -147,12 +147,13 @@ export class Scope {
   }
 
   shown<Event extends ClusterEvent>(event: Event): Event {
-    // The old values of a VM that has joined the project are those of another.
+    // The old values or the source of a VM that has joined the project belong to another project.
     const former = event.details?.['formerProject'];
+    const how = event.type === 'vm.cloned' ? 'cloned' : 'moved';
     if (typeof former === 'string' && !this.sees(former))
       return {
         ...event,
-        text: `VM ${event.vmName} was moved into the project`,
+        text: `VM ${event.vmName} was ${how} into the project`,
         details: undefined,
       };
     if (plainEvents.test(event.type)) return event;

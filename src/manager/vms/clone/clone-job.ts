@@ -60,7 +60,12 @@ export class CloneJob {
     }
     const { vm, ...outcome } = created;
     const from = `${snapshot === undefined ? '' : `snapshot ${snapshot} of `}${capture.spec.name}`;
-    const details = { source: source.vm, snapshot: snapshot ?? null };
+    const { project: former = '' } = source.spec;
+    const details = {
+      source: source.vm,
+      snapshot: snapshot ?? null,
+      ...((this.#request.project ?? former) !== former && { formerProject: former }),
+    };
     const lack = outcome.lacks ? `. It ${lackText(outcome.lacks)}` : '';
     this.#context.emit(
       'vm.cloned',

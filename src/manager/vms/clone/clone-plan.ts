@@ -1,5 +1,6 @@
 // The definition of a clone: that of a copy with a new identity, and with what its user has chosen.
 
+import { unknownProject } from '../../../model/settings/projects.ts';
 import {
   askedParents,
   type LinkParents,
@@ -7,7 +8,9 @@ import {
   maxParentSnapshots,
   whyNoParent,
 } from '../../../model/storage/links.ts';
+import { counted } from '../../../model/text/counted.ts';
 import { isFirmwareState, tpmName } from '../../../model/vm/firmware.ts';
+import { cpusOf, withSize } from '../../../model/vm/machine-settings.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { CloneRequestBody } from '../../../schema/vm/clone.ts';
@@ -25,7 +28,8 @@ export function planClone(
   const { template = false, tags, description } = wanted;
   if (template && wanted.start === true) throw refused('start', 'a template cannot be started');
   const own: string[] = [];
-  const spec = withCloudInit(source.spec, wanted);
+  const sized = resized(withCloudInit(source.spec, wanted), wanted, own);
+  const spec = inProject(context, sized, wanted, own);
   if (spec.tpm === true && wanted.keepTpm !== true)
     own.push("It has a new TPM, without its source's keys");
   const origin = spec.template ? 'templateClone' : 'clone';
@@ -76,6 +80,37 @@ export function fullCopyNotes(
 export function isCopied(spec: VmSpec, name: string, { keepTpm }: CloneRequestBody): boolean {
   if (!isFirmwareState({ name })) return true;
   return name === tpmName ? spec.tpm === true && keepTpm === true : spec.firmware === 'uefi';
+}
+
+/** A topology or a maximum that the new size does not fit is left out. */
+function resized(source: VmSpec, wanted: CloneRequestBody, notes: string[]): VmSpec {
+  const { cpus = source.cpus, memoryBytes = source.memoryBytes } = wanted;
+  const { topology, maxCpus, maxMemoryBytes, ...spec } = withSize(source, { cpus, memoryBytes });
+  const hasTopology = topology !== undefined && cpusOf(topology) === cpus;
+  if (topology && !hasTopology)
+    notes.push(`It lacks its source's CPU topology, which does not fit ${counted(cpus, 'vCPU')}`);
+  return {
+    ...spec,
+    ...(hasTopology && { topology }),
+    ...(maxCpus !== undefined && maxCpus >= cpus && { maxCpus }),
+    ...(maxMemoryBytes !== undefined && maxMemoryBytes >= memoryBytes && { maxMemoryBytes }),
+  };
+}
+
+/** A clone that leaves its source's project must not bind that project's VMs, or wait for them. */
+function inProject(
+  { settings }: HostContext,
+  source: VmSpec,
+  { project }: CloneRequestBody,
+  notes: string[],
+): VmSpec {
+  if (project === undefined || project === source.project) return source;
+  if (settings.get('project', project) === null) throw unknownProject(project);
+  if (source.project === undefined) return { ...source, project };
+  const { after, together, separate, separateRequired: _, separateBy: __, ...spec } = source;
+  if (after?.length || (together ?? separate) !== undefined)
+    notes.push("It lacks its source's start order and groups, which belong to another project");
+  return { ...spec, project };
 }
 
 /** Leaves out the addresses that the user replaces. */

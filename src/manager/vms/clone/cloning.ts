@@ -24,8 +24,11 @@ export function createCloning(context: ManagerContext) {
     check: (view, { request }) => check(context, view, request),
     work: (view, { request }, task) => new CloneJob(context, request, task).run(view),
   });
-  return (nameOrId: string, request: CloneRequestBody, user: string | null) =>
-    clone.request(nameOrId, user, () => ({ request }));
+  return async (nameOrId: string, request: CloneRequestBody, user: string | null) => {
+    if ((request.project ?? request.cpus ?? request.memoryBytes) !== undefined)
+      context.upgrade.require('cloneChanges');
+    return clone.request(nameOrId, user, () => ({ request }));
+  };
 }
 
 /** Refuses a mistake before the source is frozen or waited for. The creation checks again. */

@@ -6,12 +6,14 @@ import { type Bound, namedOptions, SelectField } from '../../components/fields.t
 
 export function ProjectField({
   emptyLabel = 'None',
+  isForCopy = false,
   ...props
-}: Bound<string> & { emptyLabel?: string }) {
+}: Bound<string> & { emptyLabel?: string; isForCopy?: boolean }) {
   const mayMove = refusal({ role: 'operator' }) === null;
   const all = useResource('GET /v1/projects', { ...once, isEnabled: mayMove });
   const names = mayMove ? (all.data ?? []).map(({ name }) => name) : operatedProjects();
-  if (mayMove ? names.length === 0 : names.length < 2 || shownVm.value !== null) return null;
-  const options = namedOptions(['', ...names], mayMove ? emptyLabel : 'Choose one');
+  if (mayMove ? names.length === 0 : names.length < 2 || (shownVm.value !== null && !isForCopy))
+    return null;
+  const options = namedOptions(['', ...names], mayMove || isForCopy ? emptyLabel : 'Choose one');
   return <SelectField label="Project" options={options} {...props} />;
 }

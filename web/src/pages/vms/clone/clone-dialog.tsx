@@ -8,6 +8,7 @@ import { Dialog } from '../../../components/dialog.tsx';
 import {
   type Bound,
   CheckField,
+  NumberField,
   SelectField,
   TextField,
   useForm,
@@ -17,8 +18,9 @@ import { Notice } from '../../../components/states.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { useCardContext } from '../../firewall/card/card-context.ts';
 import { staticAddressOf } from '../../firewall/card/security-values.ts';
+import { ProjectField } from '../../projects/project-field.tsx';
 import { toastWarning } from '../change-report.ts';
-import { CloudInitFields } from '../settings-fields.tsx';
+import { CloudInitFields, mebibyte } from '../settings-fields.tsx';
 import { PlacementFields } from '../storage-fields.tsx';
 import { cloneRequest, emptyCloneForm } from './clone-values.ts';
 
@@ -39,12 +41,14 @@ type AddressProps = Bound<Readonly<Record<string, string>>> & {
   /** What cloud-init gives the first card. */
   readonly staticAddress: string | undefined;
   readonly isTemplate: boolean;
+  /** The name of the clone's project. */
+  readonly target: string;
 };
 
 /** The source keeps its addresses, so each card with an IP filter needs new ones. */
-function AddressFields({ vm, staticAddress, isTemplate, value, onChange }: AddressProps) {
-  const { nics = [], project: name = '' } = vm.spec;
-  const { project } = useCardContext(name, vm, { needsGroups: false });
+function AddressFields({ vm, target, staticAddress, isTemplate, value, onChange }: AddressProps) {
+  const { nics = [] } = vm.spec;
+  const { project } = useCardContext(target, vm, { needsGroups: false });
   const filtered = nics.filter((nic) => nic.bridge && [nic.filter, project?.filter].includes('ip'));
   const defaultOf = (nic: object) => (nic === nics[0] ? staticAddress : undefined);
   const cutOff = filtered.filter((nic) => !value[nic.name]?.trim() && !defaultOf(nic));
@@ -99,6 +103,17 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
           {...bind('snapshot')}
         />
       )}
+      <div class="grid fields">
+        <ProjectField isForCopy emptyLabel="The source's" {...bind('project')} />
+        <NumberField label="vCPUs" min={1} placeholder={`${vm.spec.cpus}`} {...bind('cpus')} />
+        <NumberField
+          label="Memory (MiB)"
+          min={16}
+          step="any"
+          placeholder={`${vm.spec.memoryBytes / mebibyte}`}
+          {...bind('memoryMiB')}
+        />
+      </div>
       <PlacementFields defaultLabel="The source's" {...bind('placement')} />
       {vm.spec.disks.some((disk) => 'image' in disk) && (
         <CheckField
@@ -118,6 +133,7 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
       {(vm.unreadable ?? vm.liveRestore) && <SkipUnreadableField {...bind('skipUnreadable')} />}
       <AddressFields
         vm={vm}
+        target={form.project || (vm.spec.project ?? '')}
         staticAddress={staticAddressOf(form.cloudInit) || undefined}
         isTemplate={form.outcome === 'template'}
         {...bind('addresses')}

@@ -8,6 +8,10 @@ export const emptyCloneForm = {
   name: '',
   /** Empty: the present state. */
   snapshot: '',
+  /** Each is empty for the source's. */
+  project: '',
+  cpus: '',
+  memoryMiB: '',
   /** Empty: that of each disk. */
   placement: { storage: '', policy: '' },
   cloudInit: noCloudInit,
@@ -23,7 +27,7 @@ type CloneForm = typeof emptyCloneForm;
 
 /** `firstCard` gets the address; it is not `nic0` if that card was removed. */
 export function cloneRequest(form: CloneForm, firstCard = 'nic0'): CloneRequestBody {
-  const { snapshot, full, keepTpm, skipUnreadable, outcome } = form;
+  const { snapshot, project, cpus, memoryMiB, full, keepTpm, skipUnreadable, outcome } = form;
   const { cloudInit } = cloudInitRequest(form.cloudInit);
   const address = cloudInit?.ip?.['nic0'];
   const addresses = given(
@@ -31,7 +35,9 @@ export function cloneRequest(form: CloneForm, firstCard = 'nic0'): CloneRequestB
   ) as Record<string, string[]>;
   return {
     name: form.name.trim(),
-    ...given({ snapshot, ...form.placement }),
+    ...given({ snapshot, project, ...form.placement }),
+    ...(cpus !== '' && { cpus: Number(cpus) }),
+    ...(memoryMiB !== '' && { memoryBytes: Math.round(Number(memoryMiB) * 2 ** 20) }),
     ...(cloudInit && {
       cloudInit: { ...cloudInit, ...(address && { ip: { [firstCard]: address } }) },
     }),
