@@ -5,6 +5,7 @@
 // made up. Each VM has one mirrored disk, and a fifth of the VMs have placement rules.
 
 import assert from 'node:assert';
+import { DataLossModel } from '../../src/ha/capacity/data-loss.ts';
 import { FailureModel } from '../../src/ha/capacity/failure-model.ts';
 import { type SnapshotSource, takeSnapshot } from '../../src/ha/capacity/snapshot.ts';
 import { toleranceOf } from '../../src/ha/capacity/tolerance.ts';
@@ -133,7 +134,7 @@ function* lost(
   members: Parameters<typeof whatIf>[1],
   request: Parameters<typeof whatIf>[2],
 ) {
-  const failures = yield* whatIf(source, members, request);
+  const failures = yield* whatIf(source, members, request, new DataLossModel());
   return `up to ${Math.max(...failures.map(({ lostCount }) => lostCount))} VMs down`;
 }
 

@@ -30,6 +30,13 @@ export interface Quorum {
   readonly spare: number;
 }
 
+/** Where the latest writes of one stripe are. They are lost when each source has lost one of its hosts. */
+export interface StripeSources {
+  readonly disk: string;
+  /** A current replica has one host, and a partial replica with its base has two. */
+  readonly sources: readonly { readonly hosts: readonly HostId[]; readonly isReachable: boolean }[];
+}
+
 /** The worst first. `lost`: no copy of the latest writes is left. `unavailable`: one is left, but out of reach.
  * `stopped`: an object that the VM requires has no majority of its voters. */
 export const failureCosts = ['lost', 'unavailable', 'stopped'] as const;

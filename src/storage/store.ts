@@ -31,7 +31,7 @@ import { createDiskSizes } from './objects/disk-sizes.ts';
 import { misplacedDisks } from './objects/misplaced-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { acceptBlocks } from './repair/accept.ts';
-import { repairOutlook, vmOutlooks } from './repair/outlook.ts';
+import { dataSources, repairOutlook, vmOutlooks } from './repair/outlook.ts';
 import { siteOutlook } from './repair/site-outlook.ts';
 import { unpin } from './repair/unpin.ts';
 import { createSalvage } from './salvage/salvage.ts';
@@ -270,6 +270,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     misplacedDisks: (vm) => misplacedDisks(parts, vm),
     conversion: () => objectViews.conversion(),
     repairs: () => repairOutlook(parts),
+    dataSources: () => dataSources(parts),
     vmOutlooks: () => vmOutlooks(parts),
     siteOutlook: () => siteOutlook(parts),
   };

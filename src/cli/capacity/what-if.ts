@@ -15,7 +15,7 @@ type Failure = WhatIfReply['failures'][number];
 export function addWhatIf(cluster: Command, session: Session): void {
   cluster
     .command('what-if')
-    .description('Show which VMs would be down if hosts failed, and why')
+    .description('Show which VMs would be down or lose data if hosts failed, and why')
     .argument('[hosts...]', 'hosts that fail at once (default: each host and each site in turn)')
     .option(
       '--site <sites>',
@@ -68,24 +68,29 @@ function failureText(io: Io, failure: Failure): string {
   if (failure.unknown !== undefined) return `${inline(failure.unknown)}\n`;
   const down = lostCount === 0 ? 'none' : io.style('red', String(lostCount));
   const summary = `If ${inline(nameOf(failure, ' and '))} failed, HA would restart ${counted(restarted, 'VM')}, and ${down} would be down.\n`;
-  if (lostCount === 0) return summary;
+  const losses = failure.losingData.map(({ name, disk }) => [name, disk]);
+  const data = losses.length === 0 ? '' : `\n${columns(io, ['LOSES DATA', 'DISK'], losses)}`;
+  if (lostCount === 0) return summary + data;
   const rows = lost.map(({ name, host, cause, text }) => [name, host ?? '-', cause, text]);
-  return `${summary}\n${columns(io, ['VM', 'HOST', 'CAUSE', 'REASON'], rows)}`;
+  return `${summary}\n${columns(io, ['VM', 'HOST', 'CAUSE', 'REASON'], rows)}${data}`;
 }
 
 function surveyText(io: Io, failures: readonly Failure[]): string {
   if (failures.length === 0) return 'There are no two hosts that could fail.\n';
   const rows = failures.map((failure) => {
-    const { restarted, lostCount, lost } = failure;
-    if (failure.unknown !== undefined) return [nameOf(failure, '+'), '?', '?', 'unknown from here'];
+    const { restarted, lostCount, lost, losingDataCount: losing } = failure;
+    if (failure.unknown !== undefined)
+      return [nameOf(failure, '+'), '?', '?', '?', 'unknown from here'];
     const shown = lost.slice(0, 3).map(({ name, cause }) => `${name} (${cause})`);
     const more = lostCount > shown.length ? [`${lostCount - shown.length} more`] : [];
     const down = lost[0]?.isProtected === true ? io.style('red', String(lostCount)) : lostCount;
-    return [nameOf(failure, '+'), restarted, down, [...shown, ...more].join(', ') || '-'];
+    const data = losing > 0 ? io.style('red', String(losing)) : losing;
+    return [nameOf(failure, '+'), restarted, down, data, [...shown, ...more].join(', ') || '-'];
   });
-  const table = columns(io, ['FAILURE', 'RESTARTED', 'DOWN', 'VMS DOWN'], rows);
-  const worst = failures.reduce((a, b) => (b.lostCount > a.lostCount ? b : a));
-  if (worst.lostCount === 0) return table;
+  const table = columns(io, ['FAILURE', 'RESTARTED', 'DOWN', 'LOSE DATA', 'VMS DOWN'], rows);
+  const costOf = (it: Failure): number => it.lostCount + it.losingDataCount;
+  const worst = failures.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));
+  if (costOf(worst) === 0) return table;
   const which = worst.site === null ? worst.hosts.join(' ') : `--site ${worst.site}`;
   return `${table}\nFor the reasons, name a failure: \`holdfast cluster what-if ${inline(which)}\`\n`;
 }

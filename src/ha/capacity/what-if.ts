@@ -5,6 +5,7 @@ import { assertKnownSite } from '../../model/host-sites.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Work } from '../../ports/slices.ts';
 import type { FailureOutcome, LostVm, WhatIfBody } from '../../schema/cluster/capacity.ts';
+import type { DataLossModel } from './data-loss.ts';
 import { FailureModel } from './failure-model.ts';
 import { type SnapshotSource, takeSnapshot } from './snapshot.ts';
 import { combinations } from './tolerance.ts';
@@ -24,6 +25,7 @@ export function* whatIf(
   source: SnapshotSource,
   members: readonly Member[],
   request: WhatIfBody,
+  data: DataLossModel,
 ): Work<FailureOutcome[]> {
   const named = namedFailure(members, request);
   const failures = named === null ? survey(members, request.pairs === true) : [named];
@@ -32,10 +34,16 @@ export function* whatIf(
   for (const failure of failures) {
     const { restarted, lost } = yield* model.outcome(failure.hosts);
     yield;
-    const listed = lost
-      .toSorted(protectedFirst)
-      .slice(0, named === null ? maxListedVms : undefined);
-    outcomes.push({ ...failure, restarted, lostCount: lost.length, lost: listed });
+    const most = named === null ? maxListedVms : undefined;
+    const losses = data.losses(failure.hosts);
+    outcomes.push({
+      ...failure,
+      restarted,
+      lostCount: lost.length,
+      lost: lost.toSorted(protectedFirst).slice(0, most),
+      losingDataCount: losses.length,
+      losingData: losses.slice(0, most),
+    });
   }
   return outcomes;
 }

@@ -65,16 +65,25 @@ export const WhatIfSchema = closed({
       Type.Array(LostVm),
       'These VMs, protected ones first. At most 10, unless the request names hosts or sites.',
     ),
+    losingDataCount: integer('Number of VMs that would lose data, whether they run or not.'),
+    losingData: objects('These VMs. At most 10, unless the request names hosts or sites.', {
+      vm: field(VmIdText, 'Id of the VM.'),
+      name: text('Name of the VM.'),
+      disk: text('A disk whose latest writes have no copy on another host.'),
+    }),
   }),
 });
 
 export const ToleranceSchema = closed({
-  hostFailures: integer('All protected VMs survive the failure of any this many hosts.'),
-  isExact: boolean('False: it may be more, but there are too many combinations to check.'),
-  isIdle: optional(
-    Type.Boolean(),
-    'True if no protected VM is running, so that no failure costs one.',
+  hostFailures: integer(
+    'All protected VMs, and the data of all VMs, survive the failure of any this many hosts.',
   ),
+  protectedHostFailures: optional(
+    Type.Integer(),
+    'The number for the protected VMs alone, if that is higher.',
+  ),
+  isExact: boolean('False: it may be more, but there are too many combinations to check.'),
+  isIdle: optional(Type.Boolean(), 'True if no protected VM is running.'),
   limit: textOrNull('Why one more is not tolerated.'),
 });
 

@@ -41,7 +41,7 @@ export type SiteReadiness = Infer<typeof SiteReadinessSchema>;
 
 export const ReadinessSchema = closed({
   isReady: boolean(
-    'No loss of one host, witness or device would stop a mirrored VM or take its data, and HA could restart the protected VMs.',
+    'No loss of one host, witness or device would stop a VM or take its data, and HA could restart the protected VMs.',
   ),
   text: text('The same in words, with the remedies. The wording may change between releases.'),
   secondsLeft: integerOrNull(
@@ -56,7 +56,7 @@ export const ReadinessSchema = closed({
       stopped: integer('Other VMs, which it could stop by taking the majority of their votes.'),
       inaccessible: integer('VMs that are inaccessible already.'),
       unmirrored: integer(
-        'VMs with an object whose policy tolerates no failure. Such objects are not judged.',
+        'VMs with an object whose policy tolerates no failure. Such objects count in `risks`, and not in the other numbers here.',
       ),
     }),
     'Numbers of VMs.',

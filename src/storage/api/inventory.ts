@@ -11,7 +11,12 @@ import type {
 } from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
-import type { Exposure, RepairWaitReason, SiteRiskReason } from '../../model/redundancy.ts';
+import type {
+  Exposure,
+  RepairWaitReason,
+  SiteRiskReason,
+  StripeSources,
+} from '../../model/redundancy.ts';
 import type { GuestPlaces, UnreadableDisk } from '../../model/text/unreadable-text.ts';
 import type { Work } from '../../ports/slices.ts';
 import type { Accessibility } from './access.ts';
@@ -251,6 +256,8 @@ export interface StorageInventory {
   /** Returns a function for one pass over many VMs, which share its view of the hosts. Null: the VM is unknown, or is being
    * created or removed. */
   vmOutlooks(): (vm: VmId) => VmOutlook | null;
+  /** The stripes of all VMs and templates, whether they run or not. */
+  dataSources(): Work<VmStripe[]>;
   /** What the loss of each site would cost now. The result keeps the present state of the hosts, so use it for one status only.
    * Null if no host has a site, or if all hosts are at one site. */
   siteOutlook(): SiteOutlook | null;
@@ -297,13 +304,20 @@ export interface DiskRepair {
   readonly wait: RepairWait | null;
 }
 
+export interface VmStripe extends StripeSources {
+  readonly vm: VmId;
+  readonly name: string;
+}
+
 /** What the next failure would cost a VM, and how it regains what it lacks. */
 export interface VmOutlook {
   readonly isAccessible: boolean;
   /** The policy of one of its objects tolerates no failure. */
   readonly isUnmirrored: boolean;
-  /** Empty if it is inaccessible. */
+  /** Of the objects whose policy tolerates a failure. Empty if the VM is inaccessible. */
   readonly exposures: readonly Exposure[];
+  /** Of all its objects. */
+  readonly allExposures: readonly Exposure[];
   readonly disks: readonly DiskRepair[];
   /** What repair waits for, with one entry for each of the VM's objects that lacks a vote. */
   readonly votes: readonly RepairWait[];

@@ -10,10 +10,11 @@ import {
   majority,
   type NamespaceRecord,
 } from '../../model/record.ts';
-import { type Exposure, failureCosts } from '../../model/redundancy.ts';
+import { type Exposure, failureCosts, type StripeSources } from '../../model/redundancy.ts';
+import { isScratch, specOf } from '../../model/vm/vm.ts';
 import type { StoreReachable } from './accessibility.ts';
 
-interface ExposureView {
+export interface ExposureView {
   readonly isReachable: StoreReachable;
   /** The store is out of reach, and known not to return. */
   readonly isDead: (host: HostId, store: StoreId) => boolean;
@@ -23,21 +24,46 @@ interface ExposureView {
 
 type Failure = Pick<Exposure, 'host' | 'store'>;
 
-/** One entry for each failure that costs anything, with its worst cost. Objects whose policy tolerates no failure are left out. */
+/** One entry for each failure that costs anything, with its worst cost. Objects whose policy tolerates no failure are left out,
+ * unless `withUnmirrored` is set. */
 export function exposuresOf(
   vm: NamespaceRecord,
   disks: readonly DiskRecord[],
   view: ExposureView,
+  withUnmirrored = false,
 ): Exposure[] {
   const all: Exposure[] = [];
-  for (const record of [vm, ...disks]) {
-    if (record.policy.failuresToTolerate === 0) continue;
+  for (const record of [vm, ...lastingDisks(vm, disks)]) {
+    if (record.policy.failuresToTolerate === 0 && !withUnmirrored) continue;
     if (vm.optional?.includes(record.id) !== true) all.push(...ofVotes(record, view));
     if (record.kind !== 'disk') continue;
     const stripes = record.blueprint.mirrors[0]?.stripes.length ?? 0;
     for (let stripe = 0; stripe < stripes; stripe += 1) all.push(...ofStripe(record, stripe, view));
   }
   return all.length === 0 ? all : worstOf(all);
+}
+
+export function stripeSourcesOf(
+  vm: NamespaceRecord,
+  disks: readonly DiskRecord[],
+  view: ExposureView,
+): StripeSources[] {
+  return lastingDisks(vm, disks).flatMap((record) =>
+    (record.blueprint.mirrors[0]?.stripes ?? []).map((_, stripe) => ({
+      disk: record.name,
+      sources: sourcesOf(record, stripe, view).map((parts) => ({
+        hosts: parts.map(({ host }) => host),
+        isReachable: parts.every(({ host, store }) => view.isReachable(host, store)),
+      })),
+    })),
+  );
+}
+
+/** A scratch disk is made anew at each start, so it has no data to lose. */
+function lastingDisks(vm: NamespaceRecord, disks: readonly DiskRecord[]): DiskRecord[] {
+  const isScratchDisk = ({ name }: DiskRecord): boolean =>
+    specOf(vm).disks?.some((it) => it.name === name && isScratch(it)) === true;
+  return disks.filter((it) => it.policy.failuresToTolerate > 0 || !isScratchDisk(it));
 }
 
 /** A host keeps its votes on its main device, so the loss of either takes them. */
@@ -59,9 +85,7 @@ function ofStripe(record: DiskRecord, stripe: number, view: ExposureView): Expos
     .filter((one) => record.inSync.includes(one.id) && isHere(one));
   const [first] = serving;
   if (first === undefined || serving.some(({ host }) => host !== first.host)) return [];
-  const sources = sourcesOf(record, stripe, view).filter((parts) =>
-    parts.every(({ host, store }) => !view.isDead(host, store)),
-  );
+  const sources = sourcesOf(record, stripe, view);
   // A base that has left together with its writer fits only if that had no write in flight.
   const unproven = record.partials?.find((one) => one.stripe === stripe && one.proof !== undefined);
   const isCertain = ([one]: readonly Component[]): boolean => one !== unproven;
@@ -92,7 +116,9 @@ function sourcesOf(
   const whole = replicas.filter(isCurrent).map((one) => [one]);
   const pair = mergeablePair(record, stripe);
   const isSound = pair?.every(({ host, store }) => !view.hasFailed(host, store));
-  return pair !== null && isSound ? [...whole, pair] : whole;
+  return (pair !== null && isSound ? [...whole, pair] : whole).filter((parts) =>
+    parts.every(({ host, store }) => !view.isDead(host, store)),
+  );
 }
 
 function takes(failure: Failure, { host, store }: Component): boolean {

@@ -16,10 +16,10 @@ import { keptName, keptSpare, neededDisks } from '../../model/storage/kept-spare
 import { namesText } from '../../model/text/names-text.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
-import type { DiskRepair, RepairWait, VmOutlook } from '../api/inventory.ts';
+import type { DiskRepair, RepairWait, VmOutlook, VmStripe } from '../api/inventory.ts';
 import { deviceWith } from '../devices/report.ts';
 import { objectAccessibility, vmAccessibility } from '../directory/accessibility.ts';
-import { exposuresOf } from '../directory/exposure.ts';
+import { type ExposureView, exposuresOf, stripeSourcesOf } from '../directory/exposure.ts';
 import { stripeMargins } from '../directory/redundancy.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { ObjectParts } from '../objects/parts.ts';
@@ -80,9 +80,7 @@ export function repairOutlook(sources: Sources): Work<DiskRepair[]> {
   );
 }
 
-export function vmOutlooks(sources: Sources): (vm: VmId) => VmOutlook | null {
-  const view = viewOf(sources);
-  const { directory, isReachable, absence, heartbeats, isMember } = sources;
+function exposureViewOf({ isReachable, absence, heartbeats, isMember }: Sources): ExposureView {
   // A silent host may return with all its data, however long it has been away.
   const isDead = (host: HostId, store: StoreId): boolean =>
     !isMember(host) || (heartbeats.isReachable(host) && absence.isGone(host, store));
@@ -90,16 +88,36 @@ export function vmOutlooks(sources: Sources): (vm: VmId) => VmOutlook | null {
     const report = heartbeats.lastFrom(host)?.store;
     return report !== undefined && deviceWith(report, store)?.problem !== null;
   };
+  return { isReachable, isDead, hasFailed };
+}
+
+export function dataSources(sources: Sources): Work<VmStripe[]> {
+  const { directory } = sources;
+  const view = exposureViewOf(sources);
+  return flatMapOf([...directory.namespaces()], (vm) => {
+    if (vm.lifecycle !== 'ready') return [];
+    const disks = vm.disks.flatMap((object) => directory.disk(object) ?? []);
+    return stripeSourcesOf(vm, disks, view).map((it) => ({ vm: vm.vm, name: vm.name, ...it }));
+  });
+}
+
+export function vmOutlooks(sources: Sources): (vm: VmId) => VmOutlook | null {
+  const view = viewOf(sources);
+  const exposureView = exposureViewOf(sources);
+  const { directory, isReachable } = sources;
   return (id) => {
     const vm = directory.namespace(id);
     if (vm?.lifecycle !== 'ready') return null;
     const disks = vm.disks.flatMap((object) => directory.disk(object) ?? []);
     const isAccessible = vmAccessibility(directory, vm, isReachable).accessible;
-    const records = [vm, ...disks];
+    const isUnmirrored = [vm, ...disks].some(({ policy }) => policy.failuresToTolerate === 0);
+    const exposures = isAccessible ? exposuresOf(vm, disks, exposureView) : [];
     return {
       isAccessible,
-      isUnmirrored: records.some(({ policy }) => policy.failuresToTolerate === 0),
-      exposures: isAccessible ? exposuresOf(vm, disks, { isReachable, isDead, hasFailed }) : [],
+      isUnmirrored,
+      exposures,
+      allExposures:
+        isAccessible && isUnmirrored ? exposuresOf(vm, disks, exposureView, true) : exposures,
       disks: repairsOf(view, vm),
       votes: [vm, ...disksOf(directory, vm)].flatMap(
         (record) => voteWaitOf(view, vm, record) ?? [],

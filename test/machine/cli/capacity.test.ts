@@ -23,7 +23,7 @@ it('shows what failures would cost, guards the reserve and balances', async () =
   expect(await run('cluster what-if --check')).toMatchObject({
     status: 1,
     out: expect.stringMatching(
-      /host-1 +1 +1 +web \(unprotected\)\n.*site east +0 +2 +db \(storage\).*--site east/s,
+      /host-1 +1 +1 +0 +web \(unprotected\)\n.*site east +0 +2 +3 +db \(storage\).*--site east/s,
     ),
   });
   expect(await run('cluster what-if host-1 --check')).toMatchObject({ status: 0 });

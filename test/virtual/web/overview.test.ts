@@ -75,7 +75,7 @@ it('does not merge away a host whose unprotected VM would stay down', async () =
   ]);
 });
 
-it('has a row for each site of several hosts, and claims no more about its data than the API does', async () => {
+it('has a row for each site of several hosts', async () => {
   const { answers, table, crash } = await setUp(
     { hosts: 5, witnesses: ['host-5'], sites: ['west', 'west', 'east', 'east', 'office'] },
     ['host-1', 'host-3', 'host-5'],
@@ -89,12 +89,7 @@ it('has a row for each site of several hosts, and claims no more about its data 
   const [failures, readiness, witnesses] = await answers();
   const rows = failureRows(failures, readiness, witnesses);
   const rowOf = (label: string) => rows.find((it) => it.label === label);
-  expect(rowOf('Site west')).toMatchObject({ down: 1, losingData: 1, isLowerBound: true });
-  expect(failureRows(failures, { ...readiness, risks: [] }, witnesses)[0]).toMatchObject({
-    label: 'Site west',
-    losingData: null,
-    tone: 'warning',
-  });
+  expect(rowOf('Site west')).toMatchObject({ down: 1, losingData: 1 });
   expect(rowOf('Site office')).toBeUndefined();
   expect(rowOf('Witness host-5')?.texts.join()).toContain('losing site office');
 });
@@ -110,9 +105,13 @@ it('shows no number that the API has not given', async () => {
     losingData: null,
     texts: ['Ask on host-1.'],
   });
-  const risks = [{ host: 'host-3', device: null, cost: 'lost', vms: 4, text: 'lost' }];
-  const cutShort = failureRows(others, { ...readiness, risks, moreRisks: 1 }, []);
-  expect(cutShort.map((it) => it.losingData)).toEqual([4, null]);
+});
+
+it('counts the data of an unmirrored VM as lost with its host', async () => {
+  const { cluster, table } = await setUp({ hosts: 3 });
+  const policy = { failuresToTolerate: 0, stripes: 1 };
+  await cluster.makeWeb({ name: 'lone', disks, policy, hosts: ['host-2'] });
+  expect((await table())[0]).toEqual(['host-2', 0, 0, 1, 1, 'danger']);
 });
 
 it('merges problems of one kind, but not outages that began at different times', async () => {

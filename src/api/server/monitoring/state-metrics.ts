@@ -150,7 +150,7 @@ const clusterMetrics: readonly StateMetric[] = [
   ),
   single(
     'ready_for_next_failure',
-    'Whether all mirrored VMs would survive the loss of any one host or device. Absent while that is unknown.',
+    'Whether all VMs would survive the loss of any one host or device. Absent while that is unknown.',
     ({ readiness, toleratedHostFailures }) =>
       readiness?.isReady && toleratedHostFailures === null ? null : (readiness?.isReady ?? null),
   ),

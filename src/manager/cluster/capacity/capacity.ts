@@ -1,5 +1,6 @@
 // Capacity management as users see it: what-if, admission control and balancing.
 
+import { DataLossModel } from '../../../ha/capacity/data-loss.ts';
 import { whatIf } from '../../../ha/capacity/what-if.ts';
 import { isDisarmed } from '../../../model/settings/settings.ts';
 import { inSlices } from '../../../ports/slices.ts';
@@ -36,7 +37,10 @@ export function createCapacity(context: VmContext & { readonly admission: Admiss
   const loads = new Loads(context);
   const balancing = new Balancing(context, loads);
   const forecaster = new Forecaster(context);
+  const dataLosses = async (): Promise<DataLossModel> =>
+    inSlices(clock, DataLossModel.of(await inSlices(clock, storage.dataSources())));
   return {
+    dataLosses,
     admission: context.admission,
     balancing,
     forecast: () => forecaster.forecast(),
@@ -48,7 +52,9 @@ export function createCapacity(context: VmContext & { readonly admission: Admiss
       const members = ha
         .hosts()
         .map((it) => ({ host: it.host, site: sites.get(it.host) ?? null, isUp: isOnline(it) }));
-      const failures = await inSlices(clock, whatIf(snapshotSource(context), members, request));
+      const data = await dataLosses();
+      const work = whatIf(snapshotSource(context), members, request, data);
+      const failures = await inSlices(clock, work);
       const reply = { isDisarmed: isDisarmed(settings, clock.wallTime()), failures };
       return withinSight(reply, context);
     },

@@ -58,7 +58,9 @@ export class ClusterHealth {
     const forecast = looksAhead
       ? await containment.awaited('the forecast', this.#capacity.forecast)
       : undefined;
-    const { tolerance, warnings = [] } = forecast ?? {};
+    const { warnings = [] } = forecast ?? {};
+    const data = forecast && (await containment.awaited('the forecast', this.#capacity.dataLosses));
+    const tolerance = forecast && data?.limited(forecast.tolerance);
     const vms = await this.#vms();
     const readiness = looksAhead && (await this.readinessOf(vms, { tolerance }));
     const status = await inSlices(clock, clusterStatus(this.#context, vms));

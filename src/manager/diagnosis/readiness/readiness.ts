@@ -34,7 +34,8 @@ interface Hit extends Exposure {
 
 /** Why the failure of one host would leave protected VMs down; null if it would not, or if that is not known. */
 export function failoverLimit(tolerance: Tolerance | undefined): string | null {
-  return tolerance?.hostFailures === 0 && tolerance.isIdle !== true ? tolerance.limit : null;
+  if (tolerance === undefined || tolerance.isIdle === true) return null;
+  return (tolerance.protectedHostFailures ?? tolerance.hostFailures) === 0 ? tolerance.limit : null;
 }
 
 /** For the status and the metrics. Undefined if it cannot be judged: a VM that was left out might be the one at risk. */
@@ -56,34 +57,35 @@ function* readinessOf(
   const counts = { lost: 0, unavailable: 0, stopped: 0, inaccessible: 0, unmirrored: 0 };
   const byRisk = new Map<string, Hit[]>();
   const exposed: VmOutlook[] = [];
+  let accepted = 0;
   yield* forEachOf(vms, ({ id, name, power }) => {
     const outlook = outlookOf(id);
     if (outlook === null) return;
-    const { exposures, isAccessible, isUnmirrored } = outlook;
+    const { exposures, allExposures, isAccessible, isUnmirrored } = outlook;
     if (!isAccessible) counts.inaccessible += 1;
     if (isUnmirrored) counts.unmirrored += 1;
-    const worst = failureCosts.find((cost) => exposures.some((one) => one.cost === cost));
-    if (worst === undefined) return;
-    counts[worst] += 1;
-    exposed.push(outlook);
-    for (const one of exposures)
+    for (const one of allExposures)
       append(byRisk, `${one.host} ${one.store} ${one.cost}`, {
         ...one,
         name,
         isOff: power === 'off',
       });
+    // No repair ends the risk that a policy accepts, so the counts that raise alerts leave it out.
+    const worst = failureCosts.find((cost) => exposures.some((one) => one.cost === cost));
+    if (worst === undefined) return void (accepted += Math.min(allExposures.length, 1));
+    counts[worst] += 1;
+    exposed.push(outlook);
   });
   const risks = yield* risksOf(context, [...byRisk.values()], hidesDevices);
   const remedies = remediesOf(exposed);
   const lacksRoom = failoverLimit(tolerance) !== null;
-  const isReady = exposed.length === 0 && counts.inaccessible === 0 && !lacksRoom;
+  const isReady = byRisk.size === 0 && counts.inaccessible === 0 && !lacksRoom;
   const reasons = [
     ...(counts.inaccessible > 0 ? [`${vmsAre(counts.inaccessible)} inaccessible already`] : []),
     ...(exposed.length === 0 && lacksRoom ? ['protected VMs would stay down'] : []),
+    ...(accepted > 0 ? [`${vmsAre(accepted)} not mirrored`] : []),
     ...remedies.map(({ text }) => text),
   ];
-  const exception =
-    counts.unmirrored > 0 ? `, except that ${vmsAre(counts.unmirrored)} not mirrored` : '';
   const ofSites = context.storage.siteOutlook();
   const whole = hidesDevices ? {} : { cluster: { caKeyHolders: context.caKeyHolders() ?? [] } };
   const isOutside = ({ id }: Pick<VmInfo, 'id'>): boolean =>
@@ -94,9 +96,9 @@ function* readinessOf(
   return {
     isReady,
     text: isReady
-      ? `ready for the next failure${exception}`
+      ? 'ready for the next failure'
       : ['not ready for the next failure', ...reasons].join('; '),
-    secondsLeft: isReady ? 0 : counts.inaccessible > 0 ? null : secondsLeftOf(remedies),
+    secondsLeft: isReady ? 0 : counts.inaccessible + accepted > 0 ? null : secondsLeftOf(remedies),
     vms: counts,
     risks: risks.slice(0, maxRisks),
     moreRisks: Math.max(0, risks.length - maxRisks),

@@ -53,18 +53,40 @@ it('is ready, says what a failure has left exposed, and is ready again after the
   expect(await readiness()).toMatchObject({ isReady: true, risks: [], remedies: [] });
 });
 
-it('leaves out what a policy does not protect, but is not ready while a protected VM would stay down', async () => {
+it('counts the data of an unmirrored VM in the readiness, the tolerance and what-if, even if it is off', async () => {
   const { cluster, readiness } = await setUp({ hosts: 3 });
   const policy = { failuresToTolerate: 0, stripes: 1 };
   await cluster.makeWeb({ name: 'lone', disks, policy, hosts: ['host-2'] });
-  expect((await readiness()).text).toBe(
-    'ready for the next failure, except that 1 VM is not mirrored',
-  );
+  const { manager } = cluster.machine('host-1');
+  const status = await cluster.wait(manager.health.status());
+  expect(status).toMatchObject({
+    tolerance: { hostFailures: 0, limit: 'if host-2 failed, VM lone would lose data' },
+    readiness: {
+      text: 'not ready for the next failure; 1 VM is not mirrored',
+      vms: { lost: 0, unmirrored: 1 },
+    },
+  });
+  expect(status.readiness?.risks[0]?.text).toBe('losing host-2 would lose data of VM lone');
+  expect(status.problems.map(({ code }) => code)).not.toContain('no-failover');
+  const { failures } = await cluster.wait(manager.capacity.whatIf({}));
+  expect(failures.map((it) => it.losingDataCount)).toEqual([0, 1, 0]);
   await cluster.machine('host-2').startVm('lone');
   await cluster.run(2000);
   expect((await readiness()).text).toBe(
-    'not ready for the next failure; protected VMs would stay down',
+    'not ready for the next failure; protected VMs would stay down; 1 VM is not mirrored',
   );
+});
+
+it('tolerates only one host failure while the two replicas of a stopped VM are all it has', async () => {
+  const cluster = await Cluster.started({ hosts: 3 });
+  await cluster.makeWeb({ name: 'idle', disks, hosts: ['host-1', 'host-2', 'host-3'] });
+  const { manager } = cluster.machine('host-1');
+  expect((await cluster.wait(manager.health.status())).tolerance).toMatchObject({
+    hostFailures: 1,
+    limit: 'if host-1 and host-2 failed, VM idle would lose data',
+  });
+  const { failures } = await cluster.wait(manager.capacity.whatIf({ pairs: true }));
+  expect(failures.map((it) => it.losingDataCount)).toEqual([1, 0, 0]);
 });
 
 it('counts down to the retreat of votes, and then no longer names the witness for a running VM', async () => {

@@ -18,7 +18,7 @@ const maxFailures = 100;
 const maxLost = 20;
 
 export function Outcome({ failure, isPartial }: { failure: Failure; isPartial: boolean }) {
-  const { lost, lostCount, restarted, unknown } = failure;
+  const { lost, lostCount, losingData, losingDataCount, restarted, unknown } = failure;
   if (unknown !== undefined)
     return (
       <div class="outcome">
@@ -32,8 +32,11 @@ export function Outcome({ failure, isPartial }: { failure: Failure; isPartial: b
   return (
     <div class="outcome">
       <div class="row">
+        {losingDataCount > 0 && (
+          <Badge tone="danger">Data of {plural(losingDataCount, 'VM')} lost</Badge>
+        )}
         {lostCount === 0 ? (
-          <Badge tone={isPartial ? 'warning' : 'good'}>
+          <Badge tone={isPartial ? 'warning' : losingDataCount > 0 ? 'neutral' : 'good'}>
             {isPartial ? 'Uncertain during the split' : 'No VM stays down'}
           </Badge>
         ) : (
@@ -49,6 +52,11 @@ export function Outcome({ failure, isPartial }: { failure: Failure; isPartial: b
         </p>
       ))}
       {lostCount > shown.length && <p class="muted">and {lostCount - shown.length} more</p>}
+      {losingData.slice(0, maxLost).map(({ vm, name, disk }) => (
+        <p key={vm}>
+          <a href={path`/vms/${name}`}>{name}</a>: The latest writes of {disk} have no other copy.
+        </p>
+      ))}
     </div>
   );
 }
@@ -80,7 +88,11 @@ function Outcomes({ request }: { request: WhatIfBody }) {
           <TableCard
             label="Outcomes"
             columns={columnsOf(limitation !== undefined)}
-            rows={failures.toSorted((a, b) => b.lostCount - a.lostCount).slice(0, maxFailures)}
+            rows={failures
+              .toSorted(
+                (a, b) => b.losingDataCount - a.losingDataCount || b.lostCount - a.lostCount,
+              )
+              .slice(0, maxFailures)}
             rowKey={({ hosts, site }) => `${site} ${hosts.join()}`}
             empty={<EmptyState title="No such failure is possible now" />}
           />
@@ -113,7 +125,7 @@ export function WhatIf({ status: { hosts, tolerance } }: { status: ClusterReply 
           title={
             tolerance.hostFailures === 0
               ? 'The cluster tolerates no further host failure'
-              : `All protected VMs survive the failure of any ${tolerance.hostFailures === 1 ? 'one host' : plural(tolerance.hostFailures, 'host')}`
+              : `All protected VMs and all data survive the failure of any ${tolerance.hostFailures === 1 ? 'one host' : plural(tolerance.hostFailures, 'host')}`
           }
         >
           {tolerance.limit !== null && <Sentence text={tolerance.limit} />}

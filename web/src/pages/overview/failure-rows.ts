@@ -1,5 +1,5 @@
-// The rows of the table of failures. What-if says which running VMs would restart or stay down, and the readiness says
-// whose data is at risk. This file only joins and orders the two answers.
+// The rows of the table of failures. What-if says which VMs would restart, stay down or lose data, and the readiness adds
+// devices and the VMs that are off. This file only joins and orders the two answers.
 
 import { append } from '../../../../src/model/primitives/multimap.ts';
 import { sum } from '../../../../src/model/primitives/totals.ts';
@@ -18,8 +18,6 @@ export interface FailureRow {
   /** VMs that are off, and could not be started afterwards. */
   readonly off: number;
   readonly losingData: number | null;
-  /** More VMs than `losingData` may lose data. */
-  readonly isLowerBound?: boolean;
   /** Absent: no protected VM would stay down, and no data is at risk. */
   readonly tone?: 'danger' | 'warning' | undefined;
   /** What the API says about the failure, as clauses or sentences. */
@@ -39,44 +37,31 @@ const offOf = (risks: readonly Risk[]): number => sum(risks.map(({ off }) => off
 function rowOf(
   kind: FailureRow['kind'],
   label: string,
-  { unknown, restarted, lostCount, lost }: FailureOutcome,
-  data: Pick<FailureRow, 'off' | 'losingData' | 'texts' | 'isLowerBound'>,
+  { unknown, restarted, lostCount, lost, losingDataCount: losingData }: FailureOutcome,
+  data: Pick<FailureRow, 'off' | 'texts'>,
 ): FailureRow {
   if (unknown !== undefined) {
     const counts = { restarted: null, down: null, off: 0, losingData: null };
     return { kind, label, ...counts, tone: 'warning', texts: [unknown], lost: [] };
   }
   const isCostly = data.texts.length > 0 || lost.some(({ isProtected }) => isProtected);
-  const tone = data.losingData ? 'danger' : isCostly ? 'warning' : undefined;
-  return { kind, label, restarted, down: lostCount, lost, tone, ...data };
+  const tone = losingData > 0 ? 'danger' : isCostly ? 'warning' : undefined;
+  return { kind, label, restarted, down: lostCount, losingData, lost, tone, ...data };
 }
 
 function hostRow(outcome: FailureOutcome, readiness: Readiness, isWitness: boolean): FailureRow {
   const [host] = outcome.hosts;
   const risks = readiness.risks.filter((it) => it.host === host && it.device === null);
-  // The status lists the worst risks first, so only a list that ends in lost data may have left some of that out.
-  const isCutShort = readiness.moreRisks > 0 && readiness.risks.at(-1)?.cost === 'lost';
   return rowOf('host', isWitness ? `Witness ${host}` : `${host}`, outcome, {
     off: offOf(risks),
-    losingData: losingDataOf(risks) || (isCutShort ? null : 0),
     texts: risks.map(({ text }) => text),
   });
 }
 
-/** The API says whether the data would be out of reach without a site. It predicts the loss of data only for each host. */
-function siteRow(outcome: FailureOutcome, { risks, sites }: Readiness): FailureRow {
+function siteRow(outcome: FailureOutcome, { sites }: Readiness): FailureRow {
   const own = sites?.risks.filter(({ site }) => site === outcome.site) ?? [];
-  const ofHosts = outcome.hosts.map((host) =>
-    losingDataOf(risks.filter((it) => it.host === host && it.device === null)),
-  );
-  const least = Math.max(0, ...ofHosts);
-  const isSafe = sites !== undefined && own.every(({ vms }) => vms === 0);
-  return rowOf('site', `Site ${outcome.site}`, outcome, {
-    off: 0,
-    losingData: least || (isSafe ? 0 : null),
-    isLowerBound: least > 0,
-    texts: own.map(({ text }) => text),
-  });
+  const texts = own.map(({ text }) => text);
+  return rowOf('site', `Site ${outcome.site}`, outcome, { off: 0, texts });
 }
 
 function deviceRows({ risks }: Readiness): FailureRow[] {

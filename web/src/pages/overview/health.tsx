@@ -97,7 +97,7 @@ export function Tiles({ status }: { status: ClusterReply }) {
             isDisarmed
               ? 'Only once HA is armed again'
               : tolerance.hostFailures === 0
-                ? 'The next could leave VMs down'
+                ? `The next could ${tolerance.protectedHostFailures ? 'cost data' : 'leave VMs down'}`
                 : 'With all protected VMs restarted'
           }
           href="/what-if"

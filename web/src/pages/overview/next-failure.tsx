@@ -66,7 +66,7 @@ const columns: readonly Column<FailureRow>[] = [
   {
     header: 'VMs lose data',
     align: 'end',
-    cell: (row) => <Count count={row.losingData} prefix={row.isLowerBound && '≥ '} tone="data" />,
+    cell: (row) => <Count count={row.losingData} tone="data" />,
     sortBy: ({ losingData }) => losingData ?? -1,
   },
 ];
@@ -94,16 +94,13 @@ function detailsOf({ texts, lost, down }: FailureRow) {
 export function NextFailure({ status, readiness }: { status: ClusterReply; readiness: Readiness }) {
   const [isUnfolded, unfold] = useState(false);
   const whatIf = useWhatIf({});
-  const { isReady, text, vms, sites } = readiness;
+  const { isReady, text, risks, sites } = readiness;
   const witnesses = status.hosts.flatMap(({ name, isWitness }) => (isWitness ? name : []));
   const rows = whatIf.data ? failureRows(whatIf.data.failures, readiness, witnesses) : [];
-  const tone = isReady ? 'good' : vms.lost > 0 ? 'danger' : 'warning';
+  const tone = isReady ? 'good' : risks[0]?.cost === 'lost' ? 'danger' : 'warning';
   const notes = [
     asSentence(text),
     sites && `Sites: ${sentence(sites.text)}`,
-    !isReady &&
-      vms.unmirrored > 0 &&
-      `The data of ${plural(vms.unmirrored, 'unmirrored VM')} is not judged.`,
     whatIf.data?.isDisarmed && 'HA is disarmed. The table assumes that it is armed.',
     whatIf.data?.limitation,
   ];
