@@ -112,6 +112,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PUT /v1/cluster/repair/partial-replicas': { enabled: true },
   'PUT /v1/cluster/recycle-bin': { keepMs: 2_592_000_000 },
   'PATCH /v1/vms/:vm/snapshots/:snapshot': { expiresInMs: 259_200_000 },
+  'PUT /v1/cluster/audit-retention': { keepMs: 63_072_000_000 },
   'PUT /v1/cluster/snapshot-warning': { afterMs: 259_200_000 },
   'POST /v1/recycle-bin/:item/restore': { name: 'web-old' },
   'PATCH /v1/cluster/repair': { priority: 'high' },

@@ -5,6 +5,7 @@ import { atOnce } from '../ports/slices.ts';
 import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
 import { createPlanning } from './apply/planner.ts';
 import { type Capacity, createCapacity } from './cluster/capacity/capacity.ts';
+import { createAuditRetention } from './cluster/history/audit-retention.ts';
 import type { ClusterHistory } from './cluster/history/history.ts';
 import { HostNetworks } from './cluster/host-network/host-networks.ts';
 import type { PlannedDowntime } from './cluster/maintenance/planned-downtime.ts';
@@ -281,6 +282,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     usedSpace: new SpaceReport(context),
     ...createObservers(context, capacity, parts.history),
     history: parts.history,
+    auditRetention: createAuditRetention(context),
     recoveries: () => ha.recoveries(),
     events: () => events.all(),
     onEvent: events.onEvent.bind(events),

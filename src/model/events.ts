@@ -287,6 +287,8 @@ export const eventTypes = {
   'audit.download': 'A file or folder was requested from a backup.',
   'audit.console': "A VM's display was opened, or its serial console got input.",
   'audit.login': 'A user logged in.',
+  'audit.trimmed':
+    'A host removed audit records before their time, for lack of room. It says so once a day.',
   'audit.refused': 'A login or a change of an account failed, or a change was refused to its user.',
 } as const;
 

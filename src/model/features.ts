@@ -10,6 +10,7 @@ export const features = {
   overlays: { level: 8, subject: 'An overlay of a snapshot' },
   snapshotExpiry: { level: 8, subject: 'The expiry of a snapshot' },
   snapshotWarning: { level: 8, subject: 'Changing when the status warns of a snapshot' },
+  auditRetention: { level: 8, subject: 'Changing how long audit records stay' },
   cloneChanges: { level: 8, subject: 'Giving a clone a project or a size' },
   partialChange: {
     level: 8,

@@ -14,6 +14,10 @@ export const irreversible = {
     route: 'POST /v1/cluster/upgrade/finish',
     loss: 'No host can run an earlier release afterwards.',
   },
+  'cluster audit-retention': {
+    route: 'PUT /v1/cluster/audit-retention',
+    loss: 'With a shorter time, the audit records that are older are deleted.',
+  },
   'host remove': {
     route: 'DELETE /v1/hosts/:host',
     loss: "The host's replicas are given up, and it can join again only after a reinstallation.",

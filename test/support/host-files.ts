@@ -53,7 +53,7 @@ const fileKinds: readonly FileKind[] = [
   },
   { path: 'context\\.yaml', protection: 'People edit it, and the daemon does not read it.' },
   {
-    path: 'data/history/.+\\.log',
+    path: 'data/history/.+\\.(log|changes|logins|refusals)',
     protection: 'Each line has a checksum, and other hosts have copies of the events.',
     test: matrix,
   },

@@ -24,19 +24,21 @@ export type HistoryUpdate =
 
 export function historyPage(
   client: ApiClient,
-  { vms, hosts, types, ...page }: PageQuery,
+  { vms, hosts, users, types, ...page }: PageQuery,
 ): Promise<HistoryPageReply> {
-  return client.call('GET /v1/history', { query: { ...page, vm: vms, host: hosts, type: types } });
+  return client.call('GET /v1/history', {
+    query: { ...page, vm: vms, host: hosts, user: users, type: types },
+  });
 }
 
 /** Ends only by `signal`. */
 export async function* followHistory(
   sockets: readonly string[],
-  { vms, hosts, types }: EventFilter,
+  { vms, hosts, users, types }: EventFilter,
   options: FollowOptions,
 ): AsyncGenerator<HistoryUpdate, void, void> {
   const sent = requestOf('GET /v1/history/stream', {
-    query: { vm: vms, host: hosts, type: types },
+    query: { vm: vms, host: hosts, user: users, type: types },
   });
   let previous = '';
   for await (const line of followLines(sockets, sent, options)) {

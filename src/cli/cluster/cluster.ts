@@ -23,6 +23,8 @@ const parts: Parts = {
   address: async () => (await import('./address.ts')).addAddress,
   'rotate-ca': async () => (await import('./rotate-ca.ts')).addRotateCa,
   encryption: async () => (await import('./encryption.ts')).addEncryption,
+  'audit-retention': async () =>
+    (await import('../history/retention-command.ts')).addAuditRetention,
   admission: async () => (await import('../capacity/admission.ts')).addAdmission,
   migration: async () => (await import('../migration/migration-limits.ts')).addMigrationLimits,
   repair: async () => (await import('./repair.ts')).addRepair,

@@ -22,6 +22,7 @@ export function eventCommand(session: Session): Command {
     .option('--until <time>', 'before a duration ago, or before a UTC time', pointInTime)
     .option('--vm <vms>', 'only events of these VMs, separated by commas', list)
     .option('--host <hosts>', 'only events that these hosts observed', list)
+    .option('--user <users>', 'only audit records of these users', list)
     .option('--type <types>', 'only these types, or groups such as failover', list)
     .option(
       '-n, --limit <count>',
@@ -35,10 +36,11 @@ export function eventCommand(session: Session): Command {
       'holdfast events',
       'holdfast events --since 2h --vm web',
       'holdfast events --since 2026-01-31 --until "2026-01-31 14:30" --type failover,host.failed',
+      'holdfast events --user alice --since 30d',
       '# One JSON object per line',
       'holdfast events --follow --output json',
     )
-    .action(async ({ vm, host, type, limit, follow, ...period }) => {
+    .action(async ({ vm, host, user, type, limit, follow, ...period }) => {
       if (period.until !== undefined && follow === true) {
         throw new UsageError('--until and --follow exclude each other.');
       }
@@ -46,7 +48,7 @@ export function eventCommand(session: Session): Command {
       if (since !== undefined && until !== undefined && since >= until) {
         throw new UsageError('--since must be earlier than --until.');
       }
-      const filter = { since, until, vms: vm, hosts: host, types: type };
+      const filter = { since, until, vms: vm, hosts: host, users: user, types: type };
       const isPlain = [limit, ...Object.values(filter)].every((value) => value === undefined);
       const follows = follow ?? isPlain;
       const printer = new EventPrinter(session, await session.client(), filter);

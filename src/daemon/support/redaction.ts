@@ -22,6 +22,7 @@ const publicSettings = new Set([
   'repairPriority',
   'recycleBin',
   'snapshotWarning',
+  'auditRetention',
   'partialReplicas',
   'migrationRate',
   'storageMonitors',

@@ -31,6 +31,8 @@ export interface EventFilter {
   /** Each with the time of its creation, because an earlier project may have had its name. */
   readonly projects?: readonly { readonly name: string; readonly since: number }[] | undefined;
   readonly hosts?: readonly string[] | undefined;
+  /** Names or ids. Only audit records have a user. */
+  readonly users?: readonly string[] | undefined;
   /** Types, or groups such as `failover`. */
   readonly types?: readonly string[] | undefined;
 }
@@ -42,6 +44,10 @@ export function isOfProjects(
 ): boolean {
   if (audit !== undefined && !['ok', 'opened'].includes(audit.result)) return false;
   return projects.some(({ name, since }) => name === project && at >= since);
+}
+
+export function isOfUser({ audit }: Pick<ClusterEvent, 'audit'>, nameOrId: string): boolean {
+  return audit?.user === nameOrId || audit?.userId === nameOrId;
 }
 
 export function isOfType(type: string, typeOrGroup: string): boolean {

@@ -41,6 +41,7 @@ const recorded: { readonly [Kind in EditedKind]: Recorded<SettingValues[Kind]> |
   repairPriority: whole,
   recycleBin: whole,
   snapshotWarning: whole,
+  auditRetention: whole,
   partialReplicas: whole,
   secondPath: whole,
   admission: whole,

@@ -8,6 +8,7 @@ import type { FenceAgent, FenceFault } from '../ha/fence-agent.ts';
 import { defaultGraceMs } from '../ha/keeper.ts';
 import type { UpdateOrder, UpdateProgress } from '../ha/update.ts';
 import type { HostId } from '../ids.ts';
+import { auditLimits } from '../monitoring/audit-retention.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
 import type { SystemRecord } from '../monitoring/host-system.ts';
 import type { StoredGroup } from '../network/firewall-group.ts';
@@ -68,6 +69,8 @@ export interface SettingValues {
   readonly recycleBin: { readonly keepMs: number };
   /** The age from which the status warns of a snapshot without an expiry; 0: never. Not set: `defaultWarningMs`. */
   readonly snapshotWarning: { readonly afterMs: number };
+  /** How long audit records stay. Not set: `auditLimits.defaultKeepMs`. */
+  readonly auditRetention: { readonly keepMs: number };
   /** Storage traffic takes the HA network when its own path fails. Not set: it does not. */
   readonly secondPath: { readonly isOn: boolean };
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
@@ -318,6 +321,10 @@ export function binKeepMs(settings: Pick<ClusterSettings, 'get'>): number {
 /** 0: the status warns of no snapshot. */
 export function snapshotWarningMs(settings: Pick<ClusterSettings, 'get'>): number {
   return settings.get('snapshotWarning')?.afterMs ?? defaultWarningMs;
+}
+
+export function auditKeepMs(settings: Pick<ClusterSettings, 'get'>): number {
+  return settings.get('auditRetention')?.keepMs ?? auditLimits.defaultKeepMs;
 }
 
 export function hasSecondPath(settings: Pick<ClusterSettings, 'get'>): boolean {

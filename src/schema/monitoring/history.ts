@@ -1,6 +1,7 @@
 // Schemas of the cluster's history: pages of events, and the timelines of VMs.
 
 import { Type } from 'typebox';
+import { auditLimits } from '../../model/monitoring/audit-retention.ts';
 import {
   defaultPageEvents,
   type HistoryEvent,
@@ -11,6 +12,7 @@ import {
 import { ClusterEventSchema } from '../cluster/cluster.ts';
 import { type Gap, gaps } from '../cluster/event-gaps.ts';
 import {
+  between,
   boolean,
   closed,
   field,
@@ -24,6 +26,7 @@ import {
   text,
   textOrNull,
   vmIdAndName,
+  written,
 } from '../common.ts';
 import { RestartReasonSchema } from '../vm/vm.ts';
 
@@ -42,6 +45,7 @@ const filters = {
     'Only events of these VMs, by name or id, separated by commas.',
   ),
   host: optional(List, 'Only events that these hosts observed.'),
+  user: optional(List, 'Only audit records of these users, by name or id.'),
   type: optional(List, 'Only these types, or groups of types such as `failover`.'),
 };
 
@@ -80,6 +84,18 @@ export const HistoryPageSchema = closed({
   events: field(Type.Array(HistoryEventSchema), 'The events, in the order asked for.'),
   next: textOrNull('The cursor of the next page; null on the last.'),
   gaps,
+});
+
+export const AuditRetentionSchema = closed({
+  keepMs: field(
+    between(auditLimits.minKeepMs, auditLimits.maxKeepMs, 'a number of milliseconds'),
+    'For how long audit records stay at least: 90 to 3650 days. A shorter time deletes older records.',
+  ),
+});
+
+export const AuditRetentionChangeSchema = closed({
+  ...AuditRetentionSchema.properties,
+  ...written,
 });
 
 const Part = closed({

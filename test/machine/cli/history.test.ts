@@ -134,3 +134,19 @@ Warning: host-2 does not answer. No copy of its events was found.
   expect(compileCheck(VmTimelineSchema)(JSON.parse(out))).toEqual([]);
   expect((await run('vm timeline nobody')).err).toContain('nobody');
 });
+
+it("finds a user's audit records behind pages of other events, and sets how long they stay", async () => {
+  const request = { tokenId: null, source: '::1', method: 'POST', path: '/v1/vms', fields: {} };
+  for (const user of ['ann', 'bob']) {
+    const audit = { ...request, user, userId: `id-${user}`, result: 'ok' };
+    host.emit(`by ${user}`, { at: zero, type: 'audit.change', audit });
+  }
+  for (let index = 0; index < 1100; index += 1) host.emit('other');
+  expect(textsOf((await run('events -o json --user ann')).out)).toEqual(['by ann']);
+  expect(textsOf((await run('events -o json --user id-bob,eve')).out)).toEqual(['by bob']);
+
+  expect((await run('cluster audit-retention')).out).toBe('Audit records stay for 365 days.\n');
+  expect((await run('cluster audit-retention 89d')).status).toBe(2);
+  await run('cluster audit-retention 730d');
+  expect(await host.json('cluster audit-retention')).toEqual({ keepMs: 730 * 86_400_000 });
+});

@@ -87,6 +87,11 @@ const cases: Record<IrreversibleCommand, () => Promise<Case>> = {
     for (const { virtual } of cluster.machines) virtual.build = thisBuild;
     return [await served(cluster), 'cluster upgrade finish', /from 7 to \d.*earlier release/];
   },
+  'cluster audit-retention': async () => [
+    await served(),
+    'cluster audit-retention 100d',
+    /from 365 to 100 days.*are deleted/,
+  ],
   async 'host remove'() {
     const host = await after(await served(), 'host maintenance on host-3');
     await host.crash('host-3');

@@ -6,6 +6,8 @@ import {
   AvailabilitySchema,
 } from '../../../schema/monitoring/availability.ts';
 import {
+  AuditRetentionChangeSchema,
+  AuditRetentionSchema,
   HistoryEventSchema,
   HistoryPageSchema,
   HistoryQuerySchema,
@@ -40,6 +42,22 @@ export const historyRoutes = {
     query: HistoryStreamQuerySchema,
     reply: HistoryEventSchema,
     stream: 'events',
+  },
+  'GET /v1/cluster/audit-retention': {
+    role: 'viewer',
+    members: 'open',
+    summary: 'Get how long audit records stay.',
+    operationId: 'getAuditRetention',
+    reply: AuditRetentionSchema,
+    settingKeys: ['keepMs'],
+  },
+  'PUT /v1/cluster/audit-retention': {
+    role: 'admin',
+    summary: 'Set how long audit records stay.',
+    operationId: 'setAuditRetention',
+    body: AuditRetentionSchema,
+    reply: AuditRetentionChangeSchema,
+    settingKeys: ['keepMs'],
   },
   'GET /v1/vms/:vm/timeline': {
     role: 'viewer',

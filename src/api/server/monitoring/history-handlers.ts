@@ -7,6 +7,7 @@ import { totalOf } from '../../../model/monitoring/availability.ts';
 import type { EventFilter } from '../../../model/monitoring/history.ts';
 import type { historyRoutes } from '../../routes/monitoring/history.ts';
 import { tokenOf } from '../access/callers.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
 import { scopes } from '../projects/scope.ts';
 import { collected } from '../turns.ts';
@@ -14,8 +15,11 @@ import type { EventStreams } from './event-stream.ts';
 
 const numberOf = (text: string | undefined) => (text === undefined ? undefined : Number(text));
 
-function filterOf({ vm, host, type }: { vm?: string; host?: string; type?: string }): EventFilter {
-  return { vms: vm?.split(','), hosts: host?.split(','), types: type?.split(',') };
+function filterOf(query: Partial<Record<'vm' | 'host' | 'user' | 'type', string>>): EventFilter {
+  const [vms, hosts, users, types] = [query.vm, query.host, query.user, query.type].map((list) =>
+    list?.split(','),
+  );
+  return { vms, hosts, users, types };
 }
 
 function visible<Event extends ClusterEvent>(request: FastifyRequest, event: Event): Event[] {
@@ -67,6 +71,9 @@ export function historyHandlers(
       const send = streams.open(reply.raw, unsubscribe);
       send(': live');
     },
+    'GET /v1/cluster/audit-retention': () => manager.auditRetention.get(),
+    'PUT /v1/cluster/audit-retention': (request) =>
+      manager.auditRetention.set(request.body.keepMs, conditionOf(request)),
     'GET /v1/availability': async ({ query }) => {
       const report = await manager.history.availability(await collected(manager.eachVm()), {
         ...filterOf(query),

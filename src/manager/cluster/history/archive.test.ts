@@ -31,7 +31,9 @@ async function opened(limits: object, files = new Map<string, string>()) {
   };
   const log = { warn() {}, info() {} } as unknown as Log;
   const options = { self: hostId('h1'), clock, log, limits: { ...historyLimits, ...limits } };
-  const archive = new Archive({ ...options, jobs: new Jobs({ clock, log }) });
+  const trimmed = new Set<string>();
+  const audit = { keepMs: () => 365 * dayMs, onTrimmed: (kind: string) => void trimmed.add(kind) };
+  const archive = new Archive({ ...options, audit, jobs: new Jobs({ clock, log }) });
   await archive.open({
     list: async () => [...files.keys()],
     async read(name) {
@@ -49,17 +51,18 @@ async function opened(limits: object, files = new Map<string, string>()) {
       timers.delete(callback);
       callback();
     }
-    for (let turn = 0; turn < 500; turn += 1) await Promise.resolve();
+    for (let turn = 0; turn < 5000; turn += 1) await Promise.resolve();
   }
-  async function found() {
+  async function found(filter = {}) {
     const { events } = await searchArchive(archive, options, {
       order: 'asc',
       after: null,
       limit: 99,
+      ...filter,
     });
     return events.map(({ host, sequence }) => `${host}/${sequence}`).join(' ');
   }
-  return { archive, options, files, state, flush, found };
+  return { archive, options, files, state, flush, found, trimmed };
 }
 
 it('reads the whole lines of a file that is cut anywhere, and those that a retry has appended', () => {
@@ -150,4 +153,67 @@ it.each(['asc', 'desc'] as const)('pages %s through all events on a slow device'
   } while (after !== null && pages.length < 50);
   expect(pages.length).toBeGreaterThan(2);
   expect(pages.flat()).toEqual(merged(events, order));
+});
+
+function recordOf(sequence: number, at: number, type = 'audit.change', user = 'ann'): HistoryEvent {
+  return { ...eventOf('h1', sequence, at), type, audit: { user, userId: null } } as HistoryEvent;
+}
+
+it('keeps audit records of release 0.8.0 when other events crowd out their files', async () => {
+  const at = 99 * dayMs;
+  const old = [eventOf('h1', 1, at), recordOf(2, at), recordOf(3, at, 'audit.login', 'bob')];
+  const files = new Map([['h1.a1.1.log', formatLines(old)]]);
+  const limits = { segmentEvents: 3, minFileBytes: 1000, maxBytesOfHost: 1000 };
+  const { archive, state, flush, found } = await opened(limits, files);
+  for (let n = 4; n <= 12; n += 1) archive.add(n === 5 ? recordOf(n, at) : eventOf('h1', n, at));
+  state.isFull = true;
+  await flush();
+  expect(files.has('h1.a1.1.log')).toBe(true);
+  state.isFull = false;
+  await flush();
+  expect(files.has('h1.a1.1.log')).toBe(false);
+  expect(await found()).toBe('h1/2 h1/3 h1/5 h1/10 h1/11 h1/12');
+  expect(await (await opened(limits, files)).found({ users: ['ann'] })).toBe('h1/2 h1/5');
+});
+
+it('ages audit records only by the time that its daemons have run', async () => {
+  const files = new Map<string, string>();
+  // Each daemon runs for 100 days, with a clock that is years off.
+  for (const [index, years] of [-30, 20, 40, 60].entries()) {
+    const { archive, state, flush, found } = await opened({}, files);
+    state.wallTime += years * 365 * dayMs;
+    if (index === 0) archive.add(recordOf(1, state.wallTime));
+    await flush();
+    expect(await found({ users: ['ann'] })).toBe('h1/1');
+    state.nowMs += 100 * dayMs;
+    state.wallTime += 100 * dayMs;
+    archive.add({ ...eventOf('h1', 1, state.wallTime), run: `b${index}` });
+    await flush();
+    expect(await found({ users: ['ann'] })).toBe(index < 3 ? 'h1/1' : '');
+  }
+});
+
+it('lets a flood of failed logins displace only refusals, and reports that', async () => {
+  const limits = { segmentEvents: 1, minFileBytes: 2 ** 23, maxBytesOfHost: 2 ** 23 };
+  const { archive, state, flush, found, trimmed } = await opened(limits);
+  archive.add(recordOf(1, state.wallTime));
+  for (let n = 2; n <= 12; n += 1) {
+    archive.add(recordOf(n, state.wallTime, 'audit.refused'));
+    await flush();
+  }
+  await flush();
+  expect(await found()).toBe('h1/1 h1/8 h1/9 h1/10 h1/11 h1/12');
+  expect([...trimmed]).toEqual(['refusals']);
+});
+
+it('keeps audit records in memory while the device is full', async () => {
+  const { archive, state, flush, found } = await opened({
+    segmentEvents: 2,
+    maxUnwrittenEvents: 3,
+  });
+  state.isFull = true;
+  archive.add(recordOf(1, state.wallTime));
+  for (let n = 2; n <= 20; n += 1) archive.add(eventOf('h1', n, state.wallTime));
+  await flush();
+  expect(await found()).toBe('h1/1 h1/17 h1/18 h1/19 h1/20');
 });

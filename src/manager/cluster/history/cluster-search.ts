@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
+import { isOfUser } from '../../../model/monitoring/history.ts';
 import type { HistoryGapReply, HistoryPage } from '../../../schema/monitoring/history.ts';
 import type { Found } from './messages.ts';
 import { gapAfter, type HistoryNetwork } from './network.ts';
@@ -39,7 +40,10 @@ export async function searchCluster(
   // A page must not pass the position at which any host has stopped.
   const [end] = found.flatMap((it) => it.end ?? []).sort(compare);
   const all = merged(
-    found.flatMap(({ events }) => events),
+    // A host of the last release does not know the filter by user.
+    found.flatMap(({ events }) =>
+      events.filter((it) => search.users?.some((user) => isOfUser(it, user)) ?? true),
+    ),
     search.order,
   ).filter((it) => end === undefined || compare(it, end) <= 0);
   const events = all.slice(0, search.limit);

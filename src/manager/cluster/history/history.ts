@@ -15,6 +15,7 @@ import { inSlices } from '../../../ports/slices.ts';
 import type { AvailabilityReply } from '../../../schema/monitoring/availability.ts';
 import type { HistoryPage, VmTimelineReply } from '../../../schema/monitoring/history.ts';
 import type { VmInfo } from '../../services/vm/info.ts';
+import { auditPolicyOf, type RetentionContext } from './audit-retention.ts';
 import { Coverage } from './availability/coverage.ts';
 import { type PresentVm, phaseTypes } from './availability/phases.ts';
 import { availabilityOf } from './availability/report.ts';
@@ -43,7 +44,9 @@ export interface HistoryQuery extends EventFilter {
 
 type KnownVm = Pick<VmInfo, 'id' | 'name' | 'power' | 'migration'>;
 
-interface HistoryOptions extends Omit<RecorderOptions, 'network' | 'limits'> {
+interface HistoryOptions
+  extends Omit<RecorderOptions, 'network' | 'limits' | 'audit'>,
+    Pick<RetentionContext, 'settings' | 'emit'> {
   /** This host's peers, in the order of preference. */
   readonly peers: readonly Peer[];
   /** Throws `unknown-vm`, or `conflict` where several VMs have the name. */
@@ -60,7 +63,8 @@ export class ClusterHistory {
     const network = new HistoryNetwork(options.peers);
     this.#options = options;
     this.#network = network;
-    this.recorder = new Recorder({ ...options, network, limits: historyLimits });
+    const audit = auditPolicyOf(options);
+    this.recorder = new Recorder({ ...options, network, audit, limits: historyLimits });
     this.#follower = new Follower({ ...options, network, hosts: () => this.#hosts() });
   }
 

@@ -9,7 +9,7 @@ import { comparator, fitting, matches, merged, type Position, type Search } from
 
 export async function searchArchive(
   archive: Archive,
-  { clock, limits }: ArchiveOptions,
+  { clock, limits }: Pick<ArchiveOptions, 'clock' | 'limits'>,
   search: Search,
 ): Promise<Found> {
   const { order, after, limit } = search;

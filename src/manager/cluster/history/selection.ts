@@ -8,6 +8,7 @@ import {
   type HistoryEvent,
   isOfProjects,
   isOfType,
+  isOfUser,
 } from '../../../model/monitoring/history.ts';
 import { compareTexts } from '../../name-order.ts';
 
@@ -36,13 +37,14 @@ export function comparator(order: Search['order']): (a: Position, b: Position) =
 }
 
 export function matches(event: HistoryEvent, filter: EventFilter): boolean {
-  const { since, until, vms, hosts, types } = filter;
+  const { since, until, vms, hosts, users, types } = filter;
   return (
     (since === undefined || event.at >= since) &&
     (until === undefined || event.at < until) &&
     (vms?.some((vm) => vm === event.vm || vm === event.vmName) ?? true) &&
     (filter.projects === undefined || isOfProjects(event, filter.projects)) &&
     (hosts?.includes(event.host) ?? true) &&
+    (users?.some((user) => isOfUser(event, user)) ?? true) &&
     (types?.some((type) => isOfType(event.type, type)) ?? !isOfType(event.type, 'mark'))
   );
 }

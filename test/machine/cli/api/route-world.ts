@@ -98,7 +98,7 @@ export const fixedHints: Hints = {
 
 const settingKinds = [
   ...(['ldap', 'singleSignOn', 'secondFactor', 'secondFactorPolicy', 'repairPriority'] as const),
-  ...(['partialReplicas', 'recycleBin', 'snapshotWarning'] as const),
+  ...(['partialReplicas', 'recycleBin', 'snapshotWarning', 'auditRetention'] as const),
   ...(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown', 'webhook'] as const),
   ...(['deviceDrain', 'encryptedDevices', 'firewallGroup', 'devicePool', 'poolMembers'] as const),
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),

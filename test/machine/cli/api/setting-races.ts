@@ -179,6 +179,10 @@ export const races: readonly Race[] = [
     ['PUT /v1/cluster/snapshot-warning', { afterMs: 0 }],
     ['PUT /v1/cluster/snapshot-warning', { afterMs: 60_000 }],
   ),
+  both(
+    ['PUT /v1/cluster/audit-retention', { keepMs: 100 * 86_400_000 }],
+    ['PUT /v1/cluster/audit-retention', { keepMs: 200 * 86_400_000 }],
+  ),
   both(['PUT /v1/ha/grace', { graceMs: 0 }], ['PUT /v1/ha/grace', { graceMs: 90_000 }]),
   both(['PUT /v1/ha/timing', { profile: 'fast' }], ['PUT /v1/ha/timing', { profile: 'default' }]),
   both(

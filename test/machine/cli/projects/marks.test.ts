@@ -70,8 +70,8 @@ const plain: Readonly<Record<string, string>> = {
   'GET /v1/vms': '?project ?search ?tags',
   'GET /v1/backups': '?cluster',
   'GET /v1/tasks': '?failedSince ?kind',
-  'GET /v1/history': '?since ?until ?host ?type',
-  'GET /v1/history/stream': '?host ?type',
+  'GET /v1/history': '?since ?until ?host ?user ?type',
+  'GET /v1/history/stream': '?host ?user ?type',
   'GET /v1/availability': '?since ?until',
 
   // The manager holds these to the caller's own account.

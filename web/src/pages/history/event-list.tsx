@@ -18,7 +18,7 @@ const tones: readonly (readonly [Tone, RegExp])[] = [
   ],
   [
     'warning',
-    /\.(suspected|quarantined|timeStepped|emulating|disarmed|warned|cannot\w+|silent|serviceUnknown|paused|evacuating|diskDetached|detected|waiting|copyLost|deviceSlow|hostNearFull|pathBlackHole|detourBegan|badBlock|refused)$/,
+    /\.(suspected|quarantined|timeStepped|emulating|disarmed|warned|cannot\w+|silent|serviceUnknown|paused|evacuating|diskDetached|detected|waiting|copyLost|deviceSlow|hostNearFull|pathBlackHole|detourBegan|badBlock|trimmed|refused)$/,
   ],
   [
     'good',

@@ -8,10 +8,17 @@ import { cluster } from '../../api/live.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { Field, namedOptions, SelectField, TextField } from '../../components/fields.tsx';
+import {
+  type Bound,
+  Field,
+  namedOptions,
+  SelectField,
+  TextField,
+} from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, ErrorState, Loading } from '../../components/states.tsx';
+import { RetentionButton } from './audit-retention.tsx';
 import { useEventFeed } from './event-feed.ts';
 import { EventList } from './event-list.tsx';
 import type { FeedFilter } from './feed-merge.ts';
@@ -32,6 +39,21 @@ function localTime(ms: string): string {
   return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 }
 
+/** Reports its text when the typing pauses. */
+function NameFilter({
+  value,
+  onChange,
+  ...field
+}: Bound<string> & Record<'label' | 'placeholder', string>) {
+  const [text, setText] = useState(value);
+  useEffect(() => setText(value), [value]);
+  useEffect(() => {
+    const timer = setTimeout(() => text.trim() !== value && onChange(text.trim()), typingMs);
+    return () => clearTimeout(timer);
+  });
+  return <TextField {...field} type="search" value={text} onChange={setText} />;
+}
+
 function Filters({
   filter,
   onChange,
@@ -39,18 +61,9 @@ function Filters({
   filter: FeedFilter;
   onChange: (change: Partial<FeedFilter>) => void;
 }) {
-  const [vm, setVm] = useState(filter.vm);
-  useEffect(() => setVm(filter.vm), [filter.vm]);
-  useEffect(() => {
-    const timer = setTimeout(
-      () => vm.trim() !== filter.vm && onChange({ vm: vm.trim() }),
-      typingMs,
-    );
-    return () => clearTimeout(timer);
-  });
   const hosts = ['', ...(cluster.value?.hosts.map(({ name }) => name) ?? []), filter.host];
   return (
-    <div class="grid" style={{ '--column': '210px' }}>
+    <div class="grid" style={{ '--column': '180px' }}>
       <SelectField
         label="Type"
         value={filter.type}
@@ -63,7 +76,18 @@ function Filters({
         options={namedOptions(hosts, 'All hosts')}
         onChange={(host) => onChange({ host })}
       />
-      <TextField label="VM" type="search" placeholder="All VMs" value={vm} onChange={setVm} />
+      <NameFilter
+        label="VM"
+        placeholder="All VMs"
+        value={filter.vm}
+        onChange={(vm) => onChange({ vm })}
+      />
+      <NameFilter
+        label="User"
+        placeholder="All users"
+        value={filter.user}
+        onChange={(user) => onChange({ user })}
+      />
       <Field label="Before">
         {(control) => (
           <input
@@ -83,8 +107,8 @@ function Filters({
 
 export function EventsPage() {
   const location = useLocation();
-  const { type = '', host = '', vm = '', until = '' } = location.query;
-  const filter = { type, host, vm, until };
+  const { type = '', host = '', vm = '', user = '', until = '' } = location.query;
+  const filter = { type, host, vm, user, until };
   const [isLive, setLive] = useState(true);
   const { feed, error, loadOlder } = useEventFeed(filter, isLive);
   const change = (changed: Partial<FeedFilter>) => {
@@ -96,9 +120,12 @@ export function EventsPage() {
       title="Events"
       badges={<Badge tone={isLive ? 'good' : 'neutral'}>{isLive ? 'Live' : 'Paused'}</Badge>}
       actions={
-        <Button icon={isLive ? Pause : Play} onClick={() => setLive(!isLive)}>
-          {isLive ? 'Pause' : 'Resume'}
-        </Button>
+        <>
+          <RetentionButton />
+          <Button icon={isLive ? Pause : Play} onClick={() => setLive(!isLive)}>
+            {isLive ? 'Pause' : 'Resume'}
+          </Button>
+        </>
       }
     >
       <Filters filter={filter} onChange={change} />

@@ -1,13 +1,13 @@
 // Merges pages of the history with live events, which overlap and arrive out of order.
 
-import { eventKey, isOfType } from '../../../../src/model/monitoring/history.ts';
+import { eventKey, isOfType, isOfUser } from '../../../../src/model/monitoring/history.ts';
 import type {
   HistoryEventReply,
   HistoryPageReply,
 } from '../../../../src/schema/monitoring/history.ts';
 
 /** As in `GET /v1/history`, with one value each. An empty value matches all. */
-export type FeedFilter = Readonly<Record<'type' | 'host' | 'vm' | 'until', string>>;
+export type FeedFilter = Readonly<Record<'type' | 'host' | 'vm' | 'user' | 'until', string>>;
 
 export interface Feed extends HistoryPageReply {
   /** The oldest events are dropped beyond this number, and `next` with them. */
@@ -17,11 +17,15 @@ export interface Feed extends HistoryPageReply {
 
 const liveLimit = 500;
 
-export function matches(event: HistoryEventReply, { type, host, vm, until }: FeedFilter): boolean {
+export function matches(
+  event: HistoryEventReply,
+  { type, host, vm, user, until }: FeedFilter,
+): boolean {
   return (
     (type === '' || isOfType(event.type, type)) &&
     (host === '' || event.host === host) &&
     (vm === '' || event.vm === vm || event.vmName === vm) &&
+    (user === '' || isOfUser(event, user)) &&
     (until === '' || event.at < Number(until))
   );
 }
