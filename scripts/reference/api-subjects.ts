@@ -38,6 +38,7 @@ import { imageRoutes } from '../../src/api/routes/storage/images.ts';
 import { repositoryRoutes } from '../../src/api/routes/storage/repositories.ts';
 import { restoreRoutes } from '../../src/api/routes/storage/restores.ts';
 import { storageRoutes } from '../../src/api/routes/storage/storage.ts';
+import { batchRoutes } from '../../src/api/routes/vm/batches.ts';
 import { consoleRoutes } from '../../src/api/routes/vm/console.ts';
 import { definitionRoutes } from '../../src/api/routes/vm/definitions.ts';
 import { guestAgentRoutes } from '../../src/api/routes/vm/guest-agent.ts';
@@ -69,7 +70,7 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
     title: 'VMs',
     contents: 'List, create, change, start, stop and remove VMs',
     guide: 'vms.md',
-    routes: [vmRoutes, powerRoutes, recoverRoutes, binRoutes],
+    routes: [vmRoutes, powerRoutes, batchRoutes, recoverRoutes, binRoutes],
   },
   'vm-types': {
     title: 'Types of VMs',

@@ -64,6 +64,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   },
   'POST /v1/plans': { vms: [newVm] },
   'PATCH /v1/vms/:vm': { cpus: 4, after: null },
+  'POST /v1/batches': { action: 'stop', select: 'tag:test', options: { force: true } },
   'POST /v1/vms/:vm/start': { on: 'h2' },
   'POST /v1/vms/:vm/boot': { boot: 'disk' },
   'POST /v1/vms/:vm/required': { disk: 'disk1', required: false },

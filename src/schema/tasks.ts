@@ -3,6 +3,7 @@
 import { Type } from 'typebox';
 import type { HostId, VmId } from '../model/ids.ts';
 import { taskStates } from '../model/operations/task.ts';
+import { stepStates } from '../model/vm/batch.ts';
 import {
   closed,
   ErrorSchema,
@@ -21,6 +22,7 @@ import {
   textOrNull,
   textUpTo,
   VmNameOrId,
+  vmIdAndName,
 } from './common.ts';
 import { Time } from './monitoring/history.ts';
 import { pageQuery } from './paging.ts';
@@ -39,6 +41,20 @@ export const TaskQuerySchema = closed({
   kind: optional(textUpTo(64, 'a kind of task'), 'Only tasks of this kind.'),
   ...pageQuery,
 });
+
+const BatchStepSchema = closed({
+  ...vmIdAndName,
+  state: field(Type.Enum([...stepStates]), '`skipped`: the action had nothing to do for the VM.'),
+  text: text('What was done, or why the VM was skipped, for people. It may be empty.'),
+  result: optional(
+    Type.Record(Type.String(), Type.String()),
+    'Has `host`, `snapshot`, `backup` or `binItem`, depending on the action.',
+  ),
+  warning: optional(Type.String(), 'What to know although it has succeeded.'),
+  subjects,
+  error: optional(ErrorSchema, "Why the VM's request has failed."),
+});
+export type BatchStep = Infer<typeof BatchStepSchema>;
 
 export const TaskSchema = closed({
   id: text('Id of the task. That of a migration is the id of the migration.'),
@@ -73,6 +89,11 @@ export const TaskSchema = closed({
   endedAt: numberOrNull('Milliseconds since 1970.'),
   result: field(Type.Unknown(), 'Null unless it has succeeded. The keys depend on the kind.'),
   error: field(nullable(ErrorSchema), 'Why it has failed or was cancelled.'),
+  projects: optional(
+    Type.Array(Type.String()),
+    'Of a batch: the projects of its VMs when it began, with an empty name for none.',
+  ),
+  steps: optional(Type.Array(BatchStepSchema), 'Of a batch: one for each VM. Absent in lists.'),
 });
 
 export const TaskPageSchema = closed({

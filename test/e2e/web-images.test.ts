@@ -84,7 +84,7 @@ it('adds an image by URL, starts three VMs from it, and inserts an ISO', async (
   await field('Select all').check();
   await click('Start');
   await submit();
-  await see('Start: 3 of 3 succeeded');
+  await see('Start 3 VMs: 3 of 3 succeeded');
   for (const name of names) await expectBoot(name, 'D');
 
   /** A reset keeps the guest's process, so it boots from what was put into the live drive. */

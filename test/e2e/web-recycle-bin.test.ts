@@ -10,7 +10,7 @@ import { launchBrowser } from './support/browser.ts';
 import { patienceMs } from './support/real-cluster.ts';
 
 it('offers Undo after a removal, and restores and purges on the page of the bin', async () => {
-  const { cluster, manager, url, addVm } = await twoProjects(
+  const { cluster, manager, url, addVm, run } = await twoProjects(
     join(import.meta.dirname, '../../dist/web'),
   );
   cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
@@ -52,7 +52,7 @@ it('offers Undo after a removal, and restores and purges on the page of the bin'
   await click('Remove');
   await submit('remove 2');
   await click('Undo');
-  await see('Undo: 2 of 2 succeeded');
+  await see('Restore 2 VMs: 2 of 2 succeeded');
 
   for (const name of ['web', 'db']) await manager.discardVm(name);
   await page.getByRole('link', { name: 'Recycle bin' }).click();
@@ -64,4 +64,27 @@ it('offers Undo after a removal, and restores and purges on the page of the bin'
   await submit('db');
   await see('The recycle bin is empty');
   expect(manager.vms().map(({ name }) => name)).toEqual(['again']);
+
+  // Without the bin, a batch promises nothing. It goes on without its page, which shows the results later.
+  await run('bin keep 0');
+  const { promise: isAway, resolve: leave } = Promise.withResolvers<void>();
+  const { discardVm } = manager;
+  manager.discardVm = (...request) => isAway.then(() => discardVm(...request));
+  await page.goto(`${url}/vms`);
+  await page.getByRole('checkbox', { name: /all/i }).first().check();
+  await click('Remove');
+  await see('This cannot be undone');
+  await submit('remove 1');
+  await see('In progress');
+  await page.goto('about:blank');
+  leave();
+  await expect.poll(() => manager.vms(), { timeout: patienceMs }).toEqual([]);
+  await page.goto(`${url}/vms`);
+  await see('Deleted for good');
+  expect(await page.getByRole('button', { name: 'Undo' }).count()).toBe(0);
+  await click('Close');
+  await page.getByRole('link', { name: 'Tasks' }).click();
+  await page.getByRole('link', { name: 'Results' }).first().waitFor();
+  await page.getByRole('link', { name: 'Results' }).first().click();
+  await see('Remove 1 VM: 1 of 1 succeeded');
 });

@@ -243,13 +243,13 @@ it('manages a VM through a migration and a failover', {
     await button('Snapshot').click();
     await page.getByLabel('Name', { exact: true }).fill('snap1');
     await submit();
-    await see('Snapshot: 0 of 2 succeeded, 1 failed, 1 skipped');
+    await see('Snapshot 1 VM: 0 of 1 succeeded, 1 failed');
     await inspect('selection');
     await button('Select the failed').click();
     await button('Tag').click();
     await page.getByLabel('Tags to add').fill('legacy');
     await submit();
-    await see('Tag: 1 of 1 succeeded');
+    await see('Change 1 VM: 1 of 1 succeeded');
     expect((await h1.client.vm('old')).spec.tags).toContain('legacy');
     await button('Close').click();
 

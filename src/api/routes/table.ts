@@ -39,6 +39,7 @@ import { imageRoutes } from './storage/images.ts';
 import { repositoryRoutes } from './storage/repositories.ts';
 import { restoreRoutes } from './storage/restores.ts';
 import { storageRoutes } from './storage/storage.ts';
+import { batchRoutes } from './vm/batches.ts';
 import { consoleRoutes } from './vm/console.ts';
 import { definitionRoutes } from './vm/definitions.ts';
 import { guestAgentRoutes } from './vm/guest-agent.ts';
@@ -70,6 +71,7 @@ export const generalRoutes = {
   ...whyRoutes,
   ...vmRoutes,
   ...powerRoutes,
+  ...batchRoutes,
   ...definitionRoutes,
   ...recoverRoutes,
   ...binRoutes,

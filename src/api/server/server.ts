@@ -10,6 +10,7 @@ import type { Log } from '../../ports/log.ts';
 import { generalRoutes } from '../routes/table.ts';
 import { addRemoteAccess, type RemoteOptions } from './access/remote-access.ts';
 import { type App, createApp } from './app.ts';
+import { batchHandlers } from './batches/batch-handlers.ts';
 import { bindRoutes } from './bind.ts';
 import { capacityHandlers } from './cluster/capacity-handlers.ts';
 import { clusterHandlers } from './cluster/cluster-handlers.ts';
@@ -127,6 +128,7 @@ export function addRoutes(
   const consoles = new OpenConsoles();
   const disks = new ServedDisks();
   const streams = createEventStreams(heartbeatMs);
+  const closing = new AbortController();
   markWhenRemoved(app, manager);
   holdWhileStarting(app, manager);
   routeUpgrades(app);
@@ -140,6 +142,7 @@ export function addRoutes(
     ...fenceAgentHandlers(manager),
     ...vmHandlers(manager),
     ...powerHandlers(manager),
+    ...batchHandlers(manager, closing.signal),
     ...definitionHandlers(manager),
     ...guestAgentHandlers(manager),
     ...shareHandlers(manager),
@@ -171,6 +174,7 @@ export function addRoutes(
   });
   return {
     async close() {
+      closing.abort();
       streams.close();
       consoles.close();
       imports.close();

@@ -6,13 +6,14 @@ import { fullReadTexts } from '../../model/capture/full-reads.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { Session } from '../shell/session.ts';
-import { vmCommand } from '../shell/subjects.ts';
 import { textLines } from '../shell/tables.ts';
+import { runBatch } from '../tasks/batch.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
+import { selectingCommand, targetOf } from '../values/select-option.ts';
 import { keyFileOption, repositoryHelp, repositoryKeys } from './repository-options.ts';
 
 export function addCreateCommand(group: Command, session: Session): void {
-  vmCommand(group, 'create', 'vm')
+  selectingCommand(group, 'create', 'vm')
     .description('Back up a VM, also while it runs')
     .requiredOption('--to <repository>', repositoryHelp)
     .addOption(keyFileOption())
@@ -23,10 +24,13 @@ export function addCreateCommand(group: Command, session: Session): void {
     )
     .examples(
       'holdfast backup create web --to nas',
+      'holdfast backup create --select tag:prod --to nas',
       'holdfast backup create db --to /mnt/vault --key-file /etc/holdfast/backup.key',
     )
-    .action(async (vm, { to, keyFile, ...flags }) => {
+    .action(async (given, { to, keyFile, select, dryRun, ...flags }) => {
+      const vm = targetOf(given, { select, dryRun });
       const at = await repositoryKeys(session, to, keyFile);
+      if (typeof vm !== 'string') return runBatch(session, vm, 'backup', { ...at, ...flags });
       const begun = await session.call('POST /v1/vms/:vm/backups', {
         vm,
         body: { ...at, ...flags },

@@ -9,14 +9,15 @@ import type { Io } from '../shell/io.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { vmCommand } from '../shell/subjects.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { migrationTable, timesText } from '../tables/migration.ts';
+import { runBatch } from '../tasks/batch.ts';
+import { selectingCommand, targetOf } from '../values/select-option.ts';
 import { followMigrations } from './follow-migrations.ts';
 import { bandwidth, downtime } from './migration-limits.ts';
 
 export function addMigrate(vm: Command, session: Session): void {
-  vmCommand(vm, 'migrate')
+  selectingCommand(vm, 'migrate')
     .description('Move a running VM to another host without stopping it')
     .option('--to <host>', 'the target (default: the best other host)')
     .option('--bandwidth <size>', 'send at most this much memory per second', bandwidth)
@@ -24,21 +25,20 @@ export function addMigrate(vm: Command, session: Session): void {
     .option('--no-auto-converge', 'never slow down a guest that changes its memory quickly')
     .option('--move-replicas', 'afterwards, move a replica of each disk to the target')
     .option('--no-wait', 'return when the migration is queued')
+    .conflicts('select')
     .option('--cancel', "cancel the VM's migration")
-    .conflicts('to', 'bandwidth', 'maxDowntime', 'autoConverge', 'moveReplicas', 'wait')
+    .conflicts('to', 'bandwidth', 'maxDowntime', 'autoConverge', 'moveReplicas', 'wait', 'select')
     .note(
       'The VMs of its `together` group move with it. Ctrl-C cancels the migration, and the guest keeps running where it is. `holdfast cluster migration` has the default limits.',
     )
     .examples(
       'holdfast vm migrate web',
       'holdfast vm migrate web --to h2 --bandwidth 100MiB',
+      'holdfast vm migrate --select tag:prod,host:h1',
       'holdfast vm migrate web --cancel',
     )
-    .action(async (name, options) => {
-      if (options.cancel === true) {
-        await session.call('POST /v1/vms/:vm/migrate/cancel', { vm: name });
-        return session.print({ cancelled: name }, () => `Cancelled the migration of VM ${name}.\n`);
-      }
+    .action(async (given, options) => {
+      const name = targetOf(given, options);
       const request = defined({
         to: options.to,
         bandwidthBytesPerSecond: options.bandwidth,
@@ -46,6 +46,11 @@ export function addMigrate(vm: Command, session: Session): void {
         autoConverge: options.autoConverge ? undefined : false,
         moveReplicas: options.moveReplicas,
       });
+      if (typeof name !== 'string') return runBatch(session, name, 'migrate', request);
+      if (options.cancel === true) {
+        await session.call('POST /v1/vms/:vm/migrate/cancel', { vm: name });
+        return session.print({ cancelled: name }, () => `Cancelled the migration of VM ${name}.\n`);
+      }
       if (options.wait) return migrateAndWait(session, name, request);
       session.print(await queue(session, name, request), (queued) =>
         queued

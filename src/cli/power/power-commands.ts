@@ -9,6 +9,8 @@ import type { VmReply } from '../../schema/vm/vm.ts';
 import { assertUnused } from '../create/existing-disks.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { runBatch } from '../tasks/batch.ts';
+import { dryRunOption, selectOption, targetOf } from '../values/select-option.ts';
 import { waitForService } from './wait-for-service.ts';
 
 /** A guest may take minutes to shut down, so stops overlap. */
@@ -17,20 +19,34 @@ const concurrentStops = 32;
 export function addPowerCommands(vm: Command, session: Session): void {
   vm.command('start')
     .description('Start VMs and wait until they run')
-    .argument('<name...>', 'names or ids of the VMs, which start in this order')
+    .argument('[name...]', 'names or ids of the VMs, which start in this order')
+    .addOption(selectOption())
+    .addOption(dryRunOption())
     .option('--on <host>', 'host to start them on (default: chosen automatically)')
     .option('--wait', 'also wait until the service checks of each VM pass')
     .option('--force', 'go ahead even if another Ceph client has an RBD image of the VM open')
-    .examples('holdfast vm start db web --wait', 'holdfast vm start web --on h2')
-    .action(async (names, { on, wait, force }) => {
+    .examples(
+      'holdfast vm start db web --wait',
+      'holdfast vm start web --on h2',
+      'holdfast vm start --select tag:prod',
+    )
+    .action(async (names, { on, wait, force, ...choice }) => {
+      const target = targetOf(names[0], choice);
       const client = await session.client();
+      if (typeof target !== 'string') {
+        const finish = wait && ((started: VmReply) => waitForService(client, started));
+        return runBatch(
+          session,
+          target,
+          'start',
+          { on, force },
+          { check: assertStartable, finish },
+        );
+      }
       await forEachVm(session, names, {
         doing: 'starting',
         concurrency: 1, // each placement has to see the one before
-        async check(name) {
-          const { power, spec } = await client.vm(name);
-          if (power === 'off') await assertUnused(pathsOf(spec));
-        },
+        check: async (name) => assertStartable(await client.vm(name)),
         async act(name) {
           const started = await client
             .call('POST /v1/vms/:vm/start', {
@@ -51,7 +67,9 @@ export function addPowerCommands(vm: Command, session: Session): void {
 
   vm.command('stop')
     .description('Shut VMs down; HA does not restart them')
-    .argument('<name...>', 'names or ids of the VMs, which stop at the same time')
+    .argument('[name...]', 'names or ids of the VMs, which stop at the same time')
+    .addOption(selectOption())
+    .addOption(dryRunOption())
     .option(
       '--force',
       'kill the guest at once, like a power cut; discard the memory of a suspended VM',
@@ -59,8 +77,14 @@ export function addPowerCommands(vm: Command, session: Session): void {
     .note(
       'This presses the power button and asks the guest agent. It kills a guest that still runs after 90 s, or 10 minutes for Windows (vm set --shutdown-grace).',
     )
-    .examples('holdfast vm stop web', 'holdfast vm stop web db --force')
-    .action(async (names, { force }) => {
+    .examples(
+      'holdfast vm stop web',
+      'holdfast vm stop web db --force',
+      'holdfast vm stop --select project:shop --dry-run',
+    )
+    .action(async (names, { force, ...choice }) => {
+      const target = targetOf(names[0], choice);
+      if (typeof target !== 'string') return runBatch(session, target, 'stop', { force });
       const client = await session.client();
       await forEachVm(session, names, {
         doing: 'stopping',
@@ -87,9 +111,11 @@ function withWhy(error: unknown, name: string): unknown {
   return new ApiError({ ...error.reply, todo: hint }, { cause: error });
 }
 
-/** Paths of the VM's disks that are not objects. */
-const pathsOf = ({ disks }: VmReply['spec']): string[] =>
-  disks.flatMap((disk) => ('path' in disk ? [disk.path] : []));
+/** No other program may use a disk at a path. */
+async function assertStartable({ power, spec }: VmReply): Promise<void> {
+  if (power === 'off')
+    await assertUnused(spec.disks.flatMap((disk) => ('path' in disk ? [disk.path] : [])));
+}
 
 interface PowerAction {
   readonly doing: string;

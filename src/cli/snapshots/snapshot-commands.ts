@@ -5,6 +5,7 @@ import { ApiError } from '../../api/client/client.ts';
 import { promiseText, warningText } from '../../model/storage/snapshot-expiry-text.ts';
 import { expiryLimits, maxSnapshots } from '../../model/vm/snapshot.ts';
 import { assertConfirmed, confirmLoss, isInteractive } from '../shell/confirm.ts';
+import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
 import { timeText } from '../shell/texts.ts';
@@ -12,8 +13,10 @@ import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 import { revertQuestion, snapshotTable } from '../tables/snapshot.ts';
+import { runBatch } from '../tasks/batch.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { durationBetween, durationUpTo } from '../values/quantity-arguments.ts';
+import { selectingCommand, targetOf } from '../values/select-option.ts';
 
 export function snapshotCommands(session: Session): Command {
   const group = new Command('snapshot')
@@ -30,9 +33,10 @@ const expiryOrNever = (text: string): number | 'never' =>
   text === 'never' ? text : expiryTime(text);
 
 function addCreateAndList(group: Command, session: Session): void {
-  vmCommand(group, 'create', 'vm')
+  selectingCommand(group, 'create', 'vm')
     .description('Take a snapshot of all disks of a VM, also while it runs')
     .argument('[name]', 'name of the snapshot (default: snap1, snap2 and so on)')
+    .option('--name <name>', 'name of the snapshot, for use with --select')
     .option('--description <text>', 'a note of at most 200 characters, which `snapshot list` shows')
     .option('--memory', "save the running guest's memory too, so that it continues after a revert")
     .option('--expires <time>', 'remove it after this time, such as 3d or 12h', expiryOrNever)
@@ -43,13 +47,16 @@ function addCreateAndList(group: Command, session: Session): void {
       'holdfast snapshot create db',
       'holdfast snapshot create db before-upgrade --description "PostgreSQL 15"',
       'holdfast snapshot create db --memory --expires 3d',
+      'holdfast snapshot create --select tag:prod --name before-upgrade',
     )
-    .action(async (vm, name, { expires = 'never', ...options }) => {
+    .action(async (given, name, { expires = 'never', select, dryRun, ...options }) => {
+      const vm = targetOf(given, { select, dryRun });
+      if (name !== undefined && options.name !== undefined)
+        throw new UsageError("The snapshot's name is given twice.");
       const expiresInMs = expires === 'never' ? undefined : expires;
-      const begun = await session.call('POST /v1/vms/:vm/snapshots', {
-        vm,
-        body: { name, expiresInMs, ...options },
-      });
+      const body = { name, expiresInMs, ...options };
+      if (typeof vm !== 'string') return runBatch(session, vm, 'snapshot', body);
+      const begun = await session.call('POST /v1/vms/:vm/snapshots', { vm, body });
       const { snapshot } = await resultOf(session, begun);
       const fate = expiresInMs === undefined ? '' : ` It ${promiseText(expiresInMs)}.`;
       session.print({ vm, snapshot }, () => `Created snapshot ${snapshot} of VM ${vm}.${fate}\n`);

@@ -1,7 +1,8 @@
 // Tasks as text.
 
 import { roughDuration } from '../../model/text/rough-duration.ts';
-import type { TaskPageReply, TaskReply } from '../../schema/tasks.ts';
+import { sentence } from '../../model/text/sentence.ts';
+import type { BatchStep, TaskPageReply, TaskReply } from '../../schema/tasks.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf, textLines } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
@@ -39,7 +40,7 @@ export function taskTable(io: Io, { tasks, next, missing }: TaskPageReply): stri
 export function taskDetails(io: Io, task: TaskReply): string {
   const { endedAt, result, error, cancelRole, finalStep } = task;
   const tooLate = endedAt === null && finalStep ? `no longer possible: ${finalStep}` : null;
-  return pairs(io, [
+  const details = pairs(io, [
     ['Task', task.title],
     ['Id', task.id],
     ['Kind', task.kind],
@@ -53,4 +54,18 @@ export function taskDetails(io: Io, task: TaskReply): string {
     ['Result', result === null ? null : JSON.stringify(result)],
     ['Error', error?.message],
   ]);
+  return task.steps?.length ? `${details}\n${stepTable(io, task.steps)}` : details;
+}
+
+/** `state` may also be a word that only the CLI has. */
+export type ShownStep = Omit<BatchStep, 'state'> & { readonly state: string };
+
+export function stepTable(io: Io, steps: readonly ShownStep[]): string {
+  return tableOf(io, steps, ({ name, state, text, warning, error }) => ({
+    NAME: name,
+    RESULT: state === 'failed' ? io.style('red', state) : state,
+    DETAILS: error
+      ? `${sentence(error.message)} ${error.todo}`
+      : [text, warning && `Warning: ${warning}`].filter(Boolean).join('. '),
+  }));
 }

@@ -12,7 +12,7 @@ export const cloudInitSettings = ['ssh-key', 'user-data'] as const;
 type CardAddress = readonly [nic: string | undefined, config: IpChange];
 
 /** Typed apart from the others: one chain of all options is too deep for the compiler. */
-export function addCloudInitOptions(command: Command<[string]>) {
+export function addCloudInitOptions(command: Command<[string | undefined]>) {
   return command
     .option('--ssh-key <file>', "replace cloud-init's public SSH keys (repeatable)", each(String))
     .option('--add-ssh-key <file>', 'add public SSH keys (repeatable)', each(String))

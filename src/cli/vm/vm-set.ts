@@ -1,6 +1,7 @@
 // `holdfast vm set`: changes to an existing VM.
 
 import { type Command, Option } from '@commander-js/extra-typings';
+import { lossText } from '../../model/irreversible.ts';
 import { listEdits } from '../../model/vm/settings/list-edits.ts';
 import type { Setting } from '../../model/vm/settings/setting.ts';
 import { isRemovable, keysWhere, settingOf } from '../../model/vm/settings/values.ts';
@@ -12,8 +13,8 @@ import { UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
-import { vmCommand } from '../shell/subjects.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
+import { runBatch } from '../tasks/batch.ts';
 import { affinityChange } from '../values/affinity-argument.ts';
 import {
   bootArgument,
@@ -24,6 +25,7 @@ import {
   splitCardName,
 } from '../values/device-arguments.ts';
 import { yesOrNo } from '../values/quantity-arguments.ts';
+import { selectingCommand, targetOf } from '../values/select-option.ts';
 import {
   addSettingOptions,
   poolsArgument,
@@ -55,9 +57,10 @@ const unsettable = [...Object.keys(removable), ...cloudInitSettings];
 
 /** The command, with the options that do not follow from the table of settings. */
 function setCommand(vm: Command) {
-  return vmCommand(vm, 'set')
+  return selectingCommand(vm, 'set')
     .description("Change a VM's name, size, hardware, cloud-init, tags or HA settings")
     .option('--name <name>', 'new name', vmName)
+    .conflicts('select')
     .option(
       '--nic <card>',
       'change a network card: [nicN,] (default: nic0) and then any keys of `vm create`; the others stay, and KEY=none removes one (repeatable)',
@@ -119,6 +122,7 @@ export function addSet(vm: Command, session: Session): void {
       each(oneOf(unsettable)),
     )
     .option('--disk <disk>', 'the disk that --required applies to, such as disk1')
+    .conflicts('select')
     .option(
       '--required <yes|no>',
       'whether the VM needs the disk to start; an optional disk is hot-plugged once it is accessible',
@@ -141,9 +145,11 @@ export function addSet(vm: Command, session: Session): void {
       'holdfast vm set web --priority high --after db --unset anti-affinity',
       'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
       'holdfast vm set web --secure-boot yes --reset-efivars --tpm yes',
+      'holdfast vm set --select project:shop --add-tags prod',
       'holdfast vm set db --disk disk1 --required no',
     )
-    .action(async (name, options) => {
+    .action(async (named, { select, dryRun, ...options }) => {
+      const name = targetOf(named, { select, dryRun });
       const {
         disk,
         required,
@@ -160,13 +166,15 @@ export function addSet(vm: Command, session: Session): void {
       const all = withUnset(withParts(change, unset), unset);
       const isEmpty = Object.keys(all).length === 0;
       if (disk === undefined && required === undefined && !isEmpty) {
-        if (all.resetEfivars && !yes)
-          await confirmLoss(session.io, 'vm set', `Reset the UEFI variables of VM ${name}`);
+        const asks = all.resetEfivars === true && !yes;
+        const question = asks ? async () => lossText('vm set') : undefined;
+        if (typeof name !== 'string') return runBatch(session, name, 'set', all, { question });
+        if (asks) await confirmLoss(session.io, 'vm set', `Reset the UEFI variables of VM ${name}`);
         return apply(session, name, all);
       }
       if (disk === undefined && required === undefined)
         throw new UsageError('No change was given.');
-      if (disk === undefined || required === undefined || !isEmpty) {
+      if (disk === undefined || required === undefined || !isEmpty || typeof name !== 'string') {
         throw new UsageError('--disk and --required must be used together, without other changes.');
       }
       const info = await session.call('POST /v1/vms/:vm/required', {

@@ -4,16 +4,18 @@ import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { goesToBin, keepTimeText } from '../../model/storage/bin-text.ts';
+import { selectVms } from '../../model/vm/selection.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
 import { vmCommand } from '../shell/subjects.ts';
-import { binItemId, tellUndo } from '../shell/undo.ts';
+import { binItemId, stayText, tellUndo } from '../shell/undo.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 import { sortOption, usedNote, usedSpaceOf, withUsed } from '../tables/used-space.ts';
 import { vmTable, vmText } from '../tables/vm.ts';
+import { selectingCommand, selectOption, targetOf } from '../values/select-option.ts';
 import { tagsArgument } from '../values/setting-options.ts';
 
 const parts: Parts = {
@@ -59,16 +61,18 @@ function addInspection(vm: Command, session: Session): void {
     .addOption(watchOption())
     .option('--project <project>', 'only the VMs of this project')
     .option('--search <text>', 'only VMs with this in their name, id, tags, IP or MAC addresses')
+    .addOption(selectOption())
     .addOption(sortOption())
     .note(usedNote)
     .examples(
       'holdfast vm list',
       'holdfast vm list --tags prod',
+      'holdfast vm list --select tag:prod,host:h1',
       'holdfast vm list --search 10.0.0.12',
       'holdfast vm list --sort used',
       'holdfast vm ls --watch',
     )
-    .action(async ({ watch, tags, project, search, sort }) => {
+    .action(async ({ watch, tags, project, search, select, sort }) => {
       await showView(session, {
         watch,
         async load(client) {
@@ -77,7 +81,11 @@ function addInspection(vm: Command, session: Session): void {
             usedSpaceOf(client),
           ]);
           const byVm = new Map(space.vms.map((one) => [one.vm, one]));
-          return withUsed(vms, ({ id }) => byVm.get(id), sort);
+          return withUsed(
+            select === undefined ? vms : selectVms(vms, select),
+            ({ id }) => byVm.get(id),
+            sort,
+          );
         },
         text(vms) {
           if (vms.length > 0 || (tags ?? search) === undefined) return vmTable(session.io, vms);
@@ -107,18 +115,30 @@ function addInspection(vm: Command, session: Session): void {
 }
 
 function addRemove(vm: Command, session: Session): void {
-  vmCommand(vm, 'remove')
+  selectingCommand(vm, 'remove')
     .description('Remove a powered-off VM, and keep it in the recycle bin')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .option('--purge', 'destroy its disks at once')
     .option('--lost', 'ignore the removal lock of a VM that is lost for good')
+    .conflicts('select')
     .option(
       '--confirm-off <hosts>',
       'for a lost VM with a disk at a path: state that these removed hosts are switched off',
     )
+    .conflicts('select')
     .note('Disks on shared storage (path=) and adopted RBD images are not deleted.')
-    .examples('holdfast vm remove web', 'holdfast vm remove web --purge')
-    .action(async (name, { yes, lost, purge, confirmOff }) => {
+    .examples(
+      'holdfast vm remove web',
+      'holdfast vm remove web --purge',
+      'holdfast vm remove --select tag:test --dry-run',
+    )
+    .action(async (given, { yes, lost, purge, confirmOff, ...choice }) => {
+      const name = targetOf(given, choice);
+      if (typeof name !== 'string') {
+        const question = yes ? undefined : () => batchRemovalText(session, purge);
+        const { runBatch } = await import('../tasks/batch.ts');
+        return runBatch(session, name, 'remove', purge ? { purge: 'true' } : {}, { question });
+      }
       const client = await session.client();
       const info = await client.vm(name);
       if (!yes) await confirmRemoval(session, info, purge === true);
@@ -140,6 +160,11 @@ function addRemove(vm: Command, session: Session): void {
       );
       tellUndo(session, purge ? {} : removal);
     });
+}
+
+async function batchRemovalText(session: Session, purge: boolean | undefined): Promise<string> {
+  const stay = await stayText(session, purge);
+  return stay === null ? 'Their disks are deleted. This cannot be undone.' : `Each ${stay}.`;
 }
 
 /** Null if it is unknown: the rest of the VM is shown even if its host does not answer. */
@@ -170,10 +195,13 @@ async function confirmRemoval(session: Session, vm: VmReply, purge: boolean): Pr
 }
 
 function addRestarts(vm: Command, session: Session): void {
-  vmCommand(vm, 'reboot')
+  selectingCommand(vm, 'reboot')
     .description('Shut a VM down and start it again, applying pending changes')
-    .examples('holdfast vm reboot web')
-    .action(async (name) => {
+    .examples('holdfast vm reboot web', 'holdfast vm reboot --select tag:test')
+    .action(async (given, choice) => {
+      const name = targetOf(given, choice);
+      if (typeof name !== 'string')
+        return (await import('../tasks/batch.ts')).runBatch(session, name, 'reboot', {});
       const client = await session.client();
       const info = await session.during(
         `rebooting ${name}`,

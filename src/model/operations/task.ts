@@ -28,7 +28,7 @@ export function mayMemberCancel(task: {
   readonly kind: string;
   readonly cancelRole: string | null;
 }): boolean {
-  if (task.cancelRole !== 'admin') return task.kind !== 'vm.migrate';
+  if (task.cancelRole !== 'admin') return !task.kind.endsWith('.migrate');
   return task.kind === 'backup.create' || task.kind === 'backup.restore';
 }
 

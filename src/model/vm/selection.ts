@@ -27,8 +27,7 @@ export interface SelectionWord {
   readonly value: string;
 }
 
-export const selectionSyntax =
-  'tag:TAG, host:HOST, project:PROJECT, name:NAME or power:running|paused|off';
+export const selectionSyntax = 'tag:TAG, host:HOST, project:PROJECT, name:NAME or power:STATE';
 export const maxSelectionLength = 1000;
 
 /** Commas and spaces separate words. An empty word, as an empty shell variable leaves it, is kept. */

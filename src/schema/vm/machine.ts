@@ -3,8 +3,15 @@
 import { Type } from 'typebox';
 import { deviceLabelRule } from '../../model/vm/device-labels/labels.ts';
 import { diskBuses, serialPattern } from '../../model/vm/disk-settings.ts';
+import { maxSelectionLength, selectionSyntax } from '../../model/vm/selection.ts';
 import { Name, optional, queryFlag } from '../common.ts';
 import { Bandwidth, Iops, limitsSchema } from '../storage/disk-limits.ts';
+
+export const Selection = Type.String({
+  minLength: 1,
+  maxLength: maxSelectionLength,
+  description: `words such as ${selectionSyntax}, separated by commas`,
+});
 
 /** Not closed: this route has always ignored unknown parameters. */
 export const VmListQuerySchema = Type.Object({
@@ -17,6 +24,10 @@ export const VmListQuerySchema = Type.Object({
   search: optional(
     Type.String({ minLength: 1, maxLength: 200, description: 'a text of 1 to 200 characters' }),
     'Return only VMs that have each word of this text in their name, id, tags, IP or MAC addresses.',
+  ),
+  select: optional(
+    Selection,
+    'Return only the VMs that match all these words, such as `tag:prod,host:h1`. It is an error if none does.',
   ),
   catchUp: queryFlag(
     'First wait until this host has learned the VMs of the hosts that it has just connected to.',

@@ -15,7 +15,7 @@ import { isLocal, sourceOf, tokenOf } from './callers.ts';
 
 /** Only these are copied from a body or query, and each flag that is set: any other key may hold a secret. */
 const recordedKeys =
-  'name user group project role enabled host site address port vm disk on to force boot policy protected program path image profile required ejected vms disks issuer clientId bindDn baseDn dryRun live discardWrites lostBytes fingerprint without disruptive pullPower identity removalLock expiresInMs keepMs'.split(
+  'name user group project role enabled host site address port vm disk on to force boot policy protected program path image profile required ejected vms disks issuer clientId bindDn baseDn dryRun live discardWrites lostBytes fingerprint without disruptive pullPower identity removalLock action select expiresInMs keepMs'.split(
     ' ',
   );
 const maxTextLength = 200;

@@ -7,14 +7,17 @@ import { HoldfastError } from '../../../model/errors.ts';
 
 const tokens = new WeakMap<FastifyRequest, TokenInfo>();
 
-/** Whether the request came over the Unix socket, whose owner may do everything. */
+const localSource = 'socket';
+
+/** Whether the request came over the Unix socket, whose owner may do everything. One that a batch relays has its caller's source
+ * as its address, which no real connection has. */
 export function isLocal({ raw: { socket } }: FastifyRequest): boolean {
-  return !(socket instanceof TLSSocket) && socket.remoteAddress === undefined;
+  return !(socket instanceof TLSSocket) && (socket.remoteAddress ?? localSource) === localSource;
 }
 
 /** The peer's own address. `X-Forwarded-For` is ignored, because any client can send it. */
 export function sourceOf(request: FastifyRequest): string {
-  if (isLocal(request)) return 'socket';
+  if (isLocal(request)) return localSource;
   return request.raw.socket.remoteAddress?.replace(/^::ffff:/, '') ?? 'unknown';
 }
 

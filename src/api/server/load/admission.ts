@@ -75,7 +75,8 @@ function kindOf(route: Route | undefined): QueuedRequest['kind'] {
 /** Bypasses the application's hooks, so that a refusal is cheap and leaves no entry in the audit log. */
 function refuse(request: IncomingMessage, response: ServerResponse): void {
   // Closing a connection with an unread body would reset it, and the client could not tell that nothing was done.
-  if (!request.complete) {
+  // The request of a batch has no connection, and never counts as complete.
+  if (!request.complete && !request.readableEnded) {
     request.once('end', () => refuse(request, response)).resume();
     return;
   }

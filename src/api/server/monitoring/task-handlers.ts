@@ -1,15 +1,35 @@
 // Handlers for listing and cancelling tasks.
 
+import type { FastifyRequest } from 'fastify';
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { hasTaskEnded, withoutSuperseded } from '../../../model/operations/task.ts';
 import { includesRole } from '../../../model/settings/access.ts';
-import type { Task, TaskQuery } from '../../../schema/tasks.ts';
+import { batchKind } from '../../../model/vm/batch.ts';
+import type { ErrorReply } from '../../../schema/common.ts';
+import type { Task, TaskQuery, TaskReply } from '../../../schema/tasks.ts';
 import type { taskRoutes } from '../../routes/monitoring/tasks.ts';
 import { callerOf } from '../access/callers.ts';
 import { pageOf, timeKey } from '../conventions/paging.ts';
 import type { Handlers } from '../handlers.ts';
 import { scopes } from '../projects/scope.ts';
+
+/** The error of a VM's change can quote its commands or user data, which a viewer must not read. */
+function shown(request: FastifyRequest, whole: Task): TaskReply {
+  const task = scopes.get(request)?.shownTask(whole) ?? whole;
+  const caller = callerOf(request);
+  const mayRead =
+    caller === null || caller.user === task.user || includesRole(caller.role, 'operator');
+  if (mayRead || task.kind !== batchKind('set')) return task;
+  const hidden = ({ code }: ErrorReply): ErrorReply => ({
+    code,
+    message: 'The details are hidden from viewers',
+    todo: '',
+    subjects: [],
+  });
+  const steps = task.steps?.map((one) => (one.error ? { ...one, error: hidden(one.error) } : one));
+  return { ...task, steps: steps ?? [] };
+}
 
 export function taskHandlers(manager: Manager): Handlers<typeof taskRoutes> {
   return {
@@ -24,7 +44,8 @@ export function taskHandlers(manager: Manager): Handlers<typeof taskRoutes> {
       const { items, next } = pageOf(selected, keyOf, query);
       return { tasks: items, next, missing };
     },
-    'GET /v1/tasks/:id': ({ params }) => manager.tasks.get(params.id),
+    'GET /v1/tasks/:id': async (request) =>
+      shown(request, await manager.tasks.get(request.params.id)),
     'POST /v1/tasks/:id/cancel': async (request) => {
       const { id, cancelRole } = await manager.tasks.get(request.params.id);
       // The guard has decided for the member of a project.
@@ -33,7 +54,7 @@ export function taskHandlers(manager: Manager): Handlers<typeof taskRoutes> {
         const text = `Cancelling this task needs the role ${cancelRole}; you are ${caller.user} with the role ${caller.role}`;
         throw new HoldfastError('forbidden', text);
       }
-      return manager.tasks.cancel(id);
+      return shown(request, await manager.tasks.cancel(id));
     },
   };
 }

@@ -69,11 +69,29 @@ export class Scope {
   }
 
   /** The project of a task, unless its VM has moved since it began. A migration has that of its VM. */
-  projectOfTask({ vm, kind, project = '', startedAt }: TaskReply): string | null {
+  projectOfTask(task: TaskReply): string | null {
+    const { vm, kind, project = '', startedAt, projects, ...rest } = task;
+    if (projects !== undefined) {
+      // A batch needs the role in the projects of all its VMs, so the one in which the caller has the least stands for it.
+      const all = projects.map((one) =>
+        this.projectOfTask({ ...rest, vm, kind, startedAt, project: one }),
+      );
+      if (!all.every((one) => one !== null && this.sees(one))) return null;
+      return all.find((one) => !this.has(one)) ?? all[0] ?? null;
+    }
     const now = this.manager.projects.ofVm(vm ?? '');
     if (kind === 'vm.migrate') return now ?? null;
     const isOwn = startedAt >= (this.manager.projects.stored(project)?.createdAt ?? Infinity);
     return isOwn && (now === undefined || now === project) ? project : null;
+  }
+
+  /** A batch without the VMs that have left the caller's projects since it began. */
+  shownTask(task: TaskReply): TaskReply {
+    const steps = task.steps?.filter(({ vm }) => {
+      const now = this.manager.projects.ofVm(vm);
+      return now === undefined || this.sees(now);
+    });
+    return steps === undefined ? task : { ...task, steps };
   }
 
   /** What the target's project may use, or without a target any of the caller's. */

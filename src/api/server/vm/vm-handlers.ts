@@ -1,25 +1,31 @@
 // Handlers for listing, creating, changing and removing VMs.
 
-import type { Manager, VmRequest } from '../../../manager/api.ts';
+import type { Manager, VmInfo, VmRequest } from '../../../manager/api.ts';
 import { createVmTask, removeVmTask } from '../../../manager/request-tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { hostId } from '../../../model/ids.ts';
 import { matcherOf, vmTerms } from '../../../model/search.ts';
+import { selectVms } from '../../../model/vm/selection.ts';
 import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
 import type { vmRoutes } from '../../routes/vm/vms.ts';
 import { replyAfterTask } from '../conventions/task-replies.ts';
 import { conditionOf, tagged, withIdempotency } from '../conventions/vm-conditions.ts';
 import type { Handlers } from '../handlers.ts';
+import { scopes } from '../projects/scope.ts';
 
 export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
   return {
-    'GET /v1/vms': async ({ query }) => {
+    'GET /v1/vms': async (request) => {
+      const { query } = request;
       if (query.catchUp === 'true') await manager.caughtUp();
       const all = await manager.listVms();
-      const { project, search } = query;
+      const { project, search, select } = query;
+      // The error for a selection must tell nothing of other projects.
+      const isSeen = ({ spec }: VmInfo) => scopes.get(request)?.has(spec.project) ?? true;
+      const selected = select === undefined ? all : selectVms(all.filter(isSeen), select);
       const tags = query.tags?.split(',') ?? [];
       const matchOf = search === undefined ? null : matcherOf(search);
-      return all.filter(
+      return selected.filter(
         (vm) =>
           (!project || vm.spec.project === project) &&
           tags.every((tag) => vm.spec.tags?.includes(tag)) &&

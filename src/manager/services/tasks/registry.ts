@@ -42,6 +42,8 @@ export interface TaskSpec {
   readonly isRoutine?: boolean;
   /** The task only shows the progress of work that also goes on without the task. */
   readonly isFollower?: boolean;
+  /** The work of a batch keeps `steps` up to date. */
+  readonly batch?: Required<Pick<Task, 'steps' | 'projects'>>;
   /** The task has waited on another host so far, and keeps its id. */
   readonly continues?: Pick<Task, 'id' | 'startedAt'> | undefined;
 }
@@ -277,6 +279,7 @@ export class TaskRegistry {
       endedAt: null,
       result: null,
       error: null,
+      ...spec.batch,
       ...continues,
     };
     const entry = new Entry(task, spec);

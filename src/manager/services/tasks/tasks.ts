@@ -111,13 +111,19 @@ export class Tasks {
 
   /** Follows a task of another host to its end, and settles as it does. `onState` gets each state before that. */
   async resultOf(first: Task, onState?: (task: Task) => void): Promise<unknown> {
+    return (await this.endOf(first, onState)).result;
+  }
+
+  /** The same, and resolves with the whole task. */
+  async endOf(first: Task, onState?: (task: Task) => void): Promise<Task> {
     const { clock } = this.#context;
     let task = first;
     for (let answeredAtMs = clock.now(); !hasTaskEnded(task);) {
       onState?.(task);
       await this.pause();
       try {
-        task = await this.#askAbout(task, 'tasks.get');
+        const isMigration = hostOfTask(task.id) === null;
+        task = await (isMigration ? this.get(task.id) : this.#askAbout(task, 'tasks.get'));
         answeredAtMs = clock.now();
       } catch (cause) {
         const silentMs = clock.now() - answeredAtMs;
@@ -125,7 +131,7 @@ export class Tasks {
         throw unknownOutcome(task, asHoldfastError(cause), silentMs);
       }
     }
-    if (task.error === null) return task.result;
+    if (task.error === null) return task;
     throw errorFrom(task.error);
   }
 
@@ -195,7 +201,7 @@ export class Tasks {
   #listOwn(): Task[] {
     const all = this.#own.list();
     all.sort((a, b) => Number(hasTaskEnded(a)) - Number(hasTaskEnded(b)));
-    return all.slice(0, taskLimits.maxListed);
+    return all.slice(0, taskLimits.maxListed).map(({ steps: _, ...task }) => task);
   }
 
   /** Asks the host on which the task began. If that is down or has restarted, the task may have left it in time. */

@@ -9,6 +9,13 @@ interface Lockable {
   readonly removalLock?: boolean;
 }
 
+/** The lock of a standby VM or a half-imported one has no effect yet. */
+export const isLocked = (vm: {
+  readonly spec: { readonly removalLock?: boolean; readonly standby?: unknown };
+  readonly importing?: unknown;
+}): boolean =>
+  vm.spec.removalLock === true && vm.spec.standby === undefined && vm.importing === undefined;
+
 function assertUnlocked({ name, removalLock }: Lockable, consequence: string): void {
   if (removalLock !== true) return;
   const text = `VM ${name} is locked against removal${consequence}`;

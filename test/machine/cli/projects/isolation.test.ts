@@ -136,7 +136,10 @@ async function replyTo({ ann }: World, route: Route, aim: Partial<Aim>): Promise
   const query = new URLSearchParams(fill(route.query)).toString();
   const { status, text } = await ann(
     `${route.method} ${path}?${query}`,
-    route.body && fill(route.body),
+    route.body && {
+      ...fill(route.body),
+      ...(route.url === '/v1/batches' && { action: 'stop', vms: [aim.vm] }),
+    },
   );
   const repeated = (status ?? 0) < 400 ? [] : Object.values(aim);
   return repeated.reduce((rest, value) => rest.replaceAll(value, 'X'), `${status} ${text}`);

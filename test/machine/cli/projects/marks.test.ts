@@ -63,11 +63,13 @@ const plain: Readonly<Record<string, string>> = {
   'POST /v1/firewall-groups': `name ${rule('rules')}`,
   'PATCH /v1/firewall-groups/:group': `name ${rule('rules')} ${rule('addRule.rule')}`,
   'POST /v1/vms/:vm/firewall-orphans/:orphan/adopt': ':orphan group',
+  // Each VM's request is checked by its own route.
+  'POST /v1/batches': 'select options.*',
   // It only rewrites the text that it gets.
   'POST /v1/conversions': 'definition name vm networks.* devices.* disks.*',
 
   // These select from a reply that is filtered.
-  'GET /v1/vms': '?project ?search ?tags',
+  'GET /v1/vms': '?project ?search ?select ?tags',
   'GET /v1/backups': '?cluster',
   'GET /v1/tasks': '?failedSince ?kind',
   'GET /v1/history': '?since ?until ?host ?user ?type',

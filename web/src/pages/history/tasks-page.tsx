@@ -22,9 +22,15 @@ const pollMs = 1500;
 const columns: readonly Column<TaskReply>[] = [
   {
     header: 'Task',
-    cell: ({ title, error, vm, vmName }) => (
+    cell: ({ id, title, error, vm, vmName, projects }) => (
       <>
         {vm === null || vmName === null ? title : <a href={path`/vms/${vmName}`}>{title}</a>}
+        {projects && (
+          <>
+            {' · '}
+            <a href={path`/vms?batch=${id}`}>Results</a>
+          </>
+        )}
         {error && <Paragraph text={error.message} isMuted />}
       </>
     ),

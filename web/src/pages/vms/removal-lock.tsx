@@ -1,16 +1,13 @@
 // The removal lock of a VM. It is a padlock and no coloured badge, so that nobody takes it for the protection by HA.
 
 import { Lock } from 'lucide-preact';
+import { isLocked } from '../../../../src/model/vm/settings/removal-lock.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 
 type Lockable = Pick<VmReply, 'name' | 'spec'>;
 
 const label = 'Locked against removal';
 const meaning = `${label}: nobody can remove the VM, or remove or replace its disks. This is not about failover.`;
-
-/** The lock of a standby VM or a half-imported one has no effect yet. */
-export const isLocked = ({ spec, importing }: Pick<VmReply, 'spec' | 'importing'>): boolean =>
-  spec.removalLock === true && spec.standby === undefined && importing === undefined;
 
 /** For the buttons of what the lock refuses. */
 export const lockReason = (vm: Lockable): string | null =>

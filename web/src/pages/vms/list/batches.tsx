@@ -1,152 +1,140 @@
-// One action on many VMs, a few at a time, with each VM's result. A batch goes on while the user is on another page.
+// The batches of this user, with each VM's result. A batch is a task of the cluster, and the browser remembers its id until the user
+// closes its card, so the card returns in a new tab.
 
-import { type Signal, signal } from '@preact/signals';
+import { signal } from '@preact/signals';
 import { Undo2 } from 'lucide-preact';
-import { mapInPool } from '../../../../../src/model/primitives/pool.ts';
-import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { type ApiError, asApiError, path } from '../../../api/client.ts';
+import { useEffect, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
+import { hasTaskEnded } from '../../../../../src/model/operations/task.ts';
+import { sentence } from '../../../../../src/model/text/sentence.ts';
+import { type StepState, stepsText } from '../../../../../src/model/vm/batch.ts';
+import type { BatchStep } from '../../../../../src/schema/tasks.ts';
+import type { BatchRequest } from '../../../../../src/schema/vm/batches.ts';
+import { call, ownChanges, path } from '../../../api/client.ts';
+import { useResource } from '../../../api/resource.ts';
 import { session } from '../../../api/session.ts';
-import { Badge } from '../../../components/badge.tsx';
+import { badge, type Word } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
 import { Advice, Sentence } from '../../../components/states.tsx';
 import { type Column, TableCard } from '../../../components/table.tsx';
+import { CancelTask } from '../../../components/task-state.tsx';
 
-const maxAtOnce = 8;
+const pollMs = 1000;
 
 /** In the order of the table. */
-const tones = {
-  Failed: 'danger',
-  'In progress': 'info',
-  Queued: 'neutral',
-  Cancelled: 'neutral',
-  Succeeded: 'good',
-  Skipped: 'neutral',
-} as const;
-type State = keyof typeof tones;
+const words: Readonly<Record<StepState, Word>> = {
+  failed: ['Failed', 'danger'],
+  running: ['In progress', 'info'],
+  queued: ['Queued', 'neutral'],
+  cancelled: ['Cancelled', 'neutral'],
+  succeeded: ['Succeeded', 'good'],
+  skipped: ['Skipped', 'neutral'],
+};
 
-interface Entry {
-  readonly vm: VmReply;
-  readonly result: Signal<{
-    readonly state: State;
-    readonly text: string;
-    readonly error?: ApiError;
-  }>;
+const storageKey = () => `holdfast.batches.${session.value?.user}`;
+const remembered = (): string[] => localStorage.getItem(storageKey())?.match(/\S+/g) ?? [];
+/** Counts the changes of what is remembered. */
+const changes = signal(0);
+/** A new batch replaces the cards of these. */
+const ended = new Set<string>();
+
+function remember(ids: readonly string[]): void {
+  localStorage.setItem(storageKey(), ids.join(' '));
+  changes.value++;
 }
 
-interface Batch {
-  readonly action: string;
-  readonly entries: readonly Entry[];
-  /** Undoes the action for one VM. */
-  readonly undo: Work | undefined;
+export async function startBatch(body: BatchRequest): Promise<void> {
+  const { id } = await call('POST /v1/batches', { body });
+  remember([id, ...remembered().filter((other) => !ended.has(other))]);
 }
 
-/** Resolves with a remark on its success, if there is one. */
-export type Work = (vm: VmReply) => Promise<string | undefined>;
-
-const batches = signal<readonly Batch[]>([]);
-
-const having = ({ entries }: Batch, ...states: State[]) =>
-  entries.filter(({ result }) => states.includes(result.value.state));
-const isActive = (batch: Batch) => having(batch, 'Queued', 'In progress').length > 0;
-
-function cancel(batch: Batch): void {
-  for (const { result } of having(batch, 'Queued')) result.value = { state: 'Cancelled', text: '' };
-}
-
-// The queue is in this page, and belongs to this login.
-addEventListener('beforeunload', (event) => {
-  if (batches.value.some((batch) => having(batch, 'Queued').length > 0)) event.preventDefault();
-});
-session.subscribe((current) => {
-  if (current) return;
-  for (const batch of batches.peek()) cancel(batch);
-  batches.value = [];
-});
-
-export function startBatch(
-  action: string,
-  vms: readonly VmReply[],
-  skipReason: (vm: VmReply) => string | false,
-  work: Work,
-  undo?: Work,
-): void {
-  const entries = vms.map((vm): Entry => {
-    const text = skipReason(vm) || '';
-    return { vm, result: signal({ state: text === '' ? 'Queued' : 'Skipped', text }) };
-  });
-  batches.value = [{ action, entries, undo }, ...batches.value.filter(isActive)];
-  void mapInPool(entries, maxAtOnce, async ({ vm, result }) => {
-    if (result.value.state !== 'Queued') return;
-    result.value = { state: 'In progress', text: '' };
-    try {
-      result.value = { state: 'Succeeded', text: (await work(vm)) ?? '' };
-    } catch (thrown) {
-      const error = asApiError(thrown);
-      result.value = { state: 'Failed', text: `${error.message.replace(/\.$/, '')}.`, error };
-    }
-  });
-}
-
-const columns: readonly Column<Entry>[] = [
-  { header: 'VM', width: '20%', cell: ({ vm }) => <a href={path`/vms/${vm.name}`}>{vm.name}</a> },
-  {
-    header: 'Result',
-    width: '140px',
-    cell: ({ result: { value } }) => <Badge tone={tones[value.state]}>{value.state}</Badge>,
-  },
+const columns: readonly Column<BatchStep>[] = [
+  { header: 'VM', width: '20%', cell: ({ name }) => <a href={path`/vms/${name}`}>{name}</a> },
+  { header: 'Result', width: '140px', cell: ({ state }) => badge(words[state]) },
   {
     header: 'Details',
-    cell: ({ result: { value } }) => (
+    cell: ({ text, warning, error }) => (
       <>
-        <Sentence text={value.text} />{' '}
-        {value.error && <Advice text={value.error.hint} actions={value.error.actions} />}
+        <Sentence
+          text={error ? sentence(error.message) : [text, warning].filter(Boolean).join('. ')}
+        />{' '}
+        {error && <Advice text={error.todo} actions={error.actions} />}
       </>
     ),
   },
 ];
 
-function titleOf(batch: Batch): string {
-  const count = (state: State) => having(batch, state).length;
-  const others = (['Failed', 'Cancelled', 'Skipped'] as const)
-    .filter((state) => count(state) > 0)
-    .map((state) => `, ${count(state)} ${state.toLowerCase()}`);
-  return `${batch.action}: ${count('Succeeded')} of ${batch.entries.length} succeeded${others.join('')}`;
+interface BatchProps {
+  readonly onSelect: (ids: ReadonlySet<string>) => void;
 }
 
-export function Batches({ onSelect }: { onSelect: (ids: ReadonlySet<string>) => void }) {
-  return batches.value.map((batch) => {
-    const failed = new Set(having(batch, 'Failed').map(({ vm }) => vm.id));
-    const dismiss = () => {
-      batches.value = batches.value.filter((other) => other !== batch);
-    };
-    const { undo } = batch;
-    const done = having(batch, 'Succeeded').map(({ vm }) => vm);
-    const actions = (
-      <>
-        {undo && done.length > 0 && !isActive(batch) && (
-          <Button icon={Undo2} onClick={() => startBatch('Undo', done, () => false, undo)}>
-            Undo
-          </Button>
-        )}
-        {failed.size > 0 && <Button onClick={() => onSelect(failed)}>Select the failed</Button>}
-        {having(batch, 'Queued').length > 0 && (
-          <Button onClick={() => cancel(batch)}>Cancel the queued</Button>
-        )}
-        {isActive(batch) ? <span class="spinner" /> : <Button onClick={dismiss}>Close</Button>}
-      </>
-    );
-    const rows = (Object.keys(tones) as State[]).flatMap((state) => having(batch, state));
-    return (
-      <div key={batch} class="vm-batch">
-        <TableCard
-          title={titleOf(batch)}
-          actions={actions}
-          label={`Results: ${batch.action}`}
-          columns={columns}
-          rows={rows}
-          rowKey={({ vm }) => vm.id}
-        />
-      </div>
-    );
+function BatchCard({ id, onSelect, onClose }: BatchProps & { id: string; onClose: () => void }) {
+  const [everyMs, setEveryMs] = useState(pollMs);
+  const { data: task, error } = useResource('GET /v1/tasks/:id', {
+    id,
+    everyMs,
+    when: () => false,
   });
+  const isOver = task ? hasTaskEnded(task) : error?.status === 404;
+  useEffect(() => {
+    if (!isOver) return;
+    ended.add(id);
+    setEveryMs(Infinity);
+    ownChanges.value++;
+  }, [isOver, id]);
+  const close = <Button onClick={onClose}>Close</Button>;
+  if (error !== undefined && (task === undefined || !isOver)) {
+    return (
+      <Card title={`${task?.title ?? 'Batch'}: the results are not known`} actions={close}>
+        <Sentence text={sentence(error.message)} /> A batch ends with the daemon of its host. The
+        list shows the state of each VM.
+      </Card>
+    );
+  }
+  if (task === undefined) return null;
+  const { steps = [], title } = task;
+  const failed = steps.filter(({ state }) => state === 'failed').map(({ vm }) => vm);
+  const kept = steps.flatMap(({ result }) => result?.['binItem'] ?? []);
+  const undo = () => startBatch({ action: 'restore', vms: kept });
+  const actions = (
+    <>
+      {isOver && kept.length > 0 && (
+        <Button icon={Undo2} needs="POST /v1/recycle-bin/:item/restore" onClick={undo}>
+          Undo
+        </Button>
+      )}
+      {failed.length > 0 && (
+        <Button onClick={() => onSelect(new Set(failed))}>Select the failed</Button>
+      )}
+      <CancelTask task={task} />
+      {isOver ? close : <span class="spinner" />}
+    </>
+  );
+  return (
+    <div class="vm-batch">
+      <TableCard
+        title={`${title}: ${stepsText(steps)}`}
+        actions={actions}
+        label={`Results: ${title}`}
+        columns={columns}
+        rows={Object.keys(words).flatMap((state) => steps.filter((step) => step.state === state))}
+        rowKey={({ vm }) => vm}
+      />
+    </div>
+  );
+}
+
+/** The page of tasks links to any batch, by `?batch=ID`. */
+export function Batches({ onSelect }: BatchProps) {
+  const { query, route } = useLocation();
+  const linked = query['batch'];
+  void changes.value;
+  function close(id: string): void {
+    remember(remembered().filter((other) => other !== id));
+    if (id === linked) route('/vms', true);
+  }
+  return [...new Set([...remembered(), ...(linked ? [linked] : [])])].map((id) => (
+    <BatchCard key={id} id={id} onSelect={onSelect} onClose={() => close(id)} />
+  ));
 }

@@ -1,22 +1,24 @@
 // The buttons for the selected VMs, and the dialog that names the VMs before anything is done to them.
 
 import { useState } from 'preact/hooks';
+import { batchActions, skipReason } from '../../../../../src/model/vm/batch.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Button } from '../../../components/button.tsx';
 import { Dialog, openDialog } from '../../../components/dialog.tsx';
 import { TextField } from '../../../components/fields.tsx';
 import { plural } from '../../../format.ts';
 import { shownRepository } from '../../backups/chosen-repository.ts';
-import { type BatchAction, type BatchForm, batchActions } from './batch-actions.tsx';
+import { type BatchButton, type BatchForm, batchButtons } from './batch-actions.tsx';
 import { startBatch } from './batches.tsx';
 
 interface Question {
-  readonly action: BatchAction;
+  readonly button: BatchButton;
+  readonly effect: string;
   /** As they were at the click, so that the dialog does not change under the user. */
   readonly vms: readonly VmReply[];
 }
 
-function BatchDialog({ action, vms }: Question) {
+function BatchDialog({ button, effect, vms }: Question) {
   const [form, setForm] = useState<BatchForm>({
     ...shownRepository([]),
     to: '',
@@ -26,23 +28,29 @@ function BatchDialog({ action, vms }: Question) {
     removeTags: '',
   });
   const [typed, setTyped] = useState('');
-  const skipReason = (vm: VmReply) => action.skipReason?.(vm, form) ?? false;
-  const names = vms.filter((vm) => !skipReason(vm)).map(({ name }) => name);
-  const reasons = new Set(vms.map(skipReason).filter(Boolean));
-  const phrase = action.harm === 'destroys' && names.length > 0 ? `remove ${names.length}` : '';
+  const { action } = button;
+  const reasonOf = (vm: VmReply) => skipReason(action, vm, form.to) || button.obstacle?.(vm);
+  const affected = vms.filter((vm) => !reasonOf(vm));
+  const names = affected.map(({ name }) => name);
+  const reasons = new Set(vms.map(reasonOf).filter(Boolean));
+  const phrase = button.harm === 'destroys' && names.length > 0 ? `remove ${names.length}` : '';
   const unconfirmed = typed === phrase ? null : `Type ${phrase} first.`;
   return (
     <Dialog
-      title={`${action.name} ${plural(names.length, 'VM')}?`}
-      submitLabel={action.name}
-      isDestructive={action.harm !== undefined}
+      title={`${button.name} ${plural(names.length, 'VM')}?`}
+      submitLabel={button.name}
+      isDestructive={button.harm !== undefined}
       disabledReason={names.length === 0 ? 'All selected VMs would be skipped.' : unconfirmed}
       onSubmit={() =>
-        startBatch(action.name, vms, skipReason, (vm) => action.run(vm, form), action.undo)
+        startBatch({
+          action,
+          vms: affected.map(({ id }) => id),
+          options: { ...button.options?.(form) },
+        })
       }
     >
-      <p>{action.effect}</p>
-      {action.fields?.(form, setForm)}
+      <p>{effect}</p>
+      {button.fields?.(form, setForm)}
       <div class="row vm-names" role="group" aria-label="Affected VMs" tabIndex={0}>
         {names.map((name) => (
           <span key={name} class="tag">
@@ -52,8 +60,7 @@ function BatchDialog({ action, vms }: Question) {
       </div>
       {[...reasons].map((reason) => (
         <p key={reason} class="muted">
-          {reason}:{' '}
-          {plural(vms.filter((vm) => skipReason(vm) === reason).length, 'VM is', 'VMs are')}{' '}
+          {reason}: {plural(vms.filter((vm) => reasonOf(vm) === reason).length, 'VM is', 'VMs are')}{' '}
           skipped.
         </p>
       ))}
@@ -64,18 +71,23 @@ function BatchDialog({ action, vms }: Question) {
   );
 }
 
+async function ask(button: BatchButton, vms: readonly VmReply[]): Promise<void> {
+  const effect = typeof button.effect === 'string' ? button.effect : await button.effect();
+  openDialog(<BatchDialog button={button} effect={effect} vms={vms} />);
+}
+
 export function SelectionBar({ vms }: { vms: readonly VmReply[] }) {
   if (vms.length === 0) return null;
   return (
     <div class="row vm-selection" role="group" aria-label="Actions on the selected VMs">
-      {batchActions.map((action) => (
+      {batchButtons.map((button) => (
         <Button
-          key={action.name}
-          icon={action.icon}
-          needs={action.needs ?? 'PATCH /v1/vms/:vm'}
-          onClick={() => openDialog(<BatchDialog action={action} vms={vms} />)}
+          key={button.name}
+          icon={button.icon}
+          needs={batchActions[button.action].route}
+          onClick={() => ask(button, vms)}
         >
-          {action.name}
+          {button.name}
         </Button>
       ))}
     </div>
