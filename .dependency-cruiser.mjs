@@ -9,7 +9,14 @@ import { machineTests } from './scripts/test-groups.ts';
 export const core = ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager', 'host'];
 
 /** They only compute: they use no clock, randomness or module of Node, and run in a browser. */
-const corePackages = ['crc-32', 'es-toolkit', 'fastest-levenshtein', 'ipaddr.js', 'shlex'];
+const corePackages = [
+  'crc-32',
+  'csv-stringify',
+  'es-toolkit',
+  'fastest-levenshtein',
+  'ipaddr.js',
+  'shlex',
+];
 
 /** Module -> the modules, or parts of modules, that it may import besides itself. */
 const mayImport = {

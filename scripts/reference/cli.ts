@@ -69,7 +69,7 @@ export function cliPage(): string {
     '## Global options',
     'They may appear anywhere on the command line, except that `--context` and `--socket` must come before `disk serve`. See also [Using the command line](../operating/command-line.md).',
     parameterTable(program),
-    'Scripts should use `-o json` or `-o yaml`: the wording of tables and messages may change between releases. Progress and [errors](errors.md) go to standard error. `NO_COLOR` turns colours off.',
+    'Scripts should use `-o json` or `-o yaml`: the wording of tables and messages may change between releases. `-o csv` is for [spreadsheets](../operating/history.md#csv-for-a-spreadsheet). Progress and [errors](errors.md) go to standard error. `NO_COLOR` turns colours off.',
     '## Finding a host',
     'A command talks to the API socket of a host. It uses the first of these that is set or exists:',
     [

@@ -10,8 +10,9 @@ import { headingOf, loadGroups } from './command-groups.ts';
 import { addCompletion } from './completion/completion-command.ts';
 import { outlineOf } from './loading/outline.ts';
 import type { CommandGroup } from './loading/parts.ts';
+import { withCsv } from './shell/csv-output.ts';
 import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
-import { loadFormat } from './shell/formats.ts';
+import { isStructured, loadFormat } from './shell/formats.ts';
 import { helpConfiguration } from './shell/help.ts';
 import type { Io } from './shell/io.ts';
 import { createSession } from './shell/session.ts';
@@ -36,7 +37,7 @@ export async function runCli(args: readonly string[], rawIo: Io): Promise<number
     // Commander reports help and version as errors, too. Unrequested help means that the command is missing.
     if (error.exitCode === 0) return exitStatus.done;
     if (error.code === 'commander.help') {
-      if (format === 'table') return exitStatus.wrongUsage;
+      if (!isStructured(format)) return exitStatus.wrongUsage;
       return printFailure(io, new UsageError('The command is missing.'), format);
     }
     return printFailure(io, new UsageError(sentence(error.message)), format);
@@ -58,7 +59,7 @@ export function createProgram(
     .option('--socket <path>', 'API socket of one host, instead of a context file')
     .addOption(outputOption())
     .examples('holdfast cluster status', 'holdfast vm list -o json');
-  const session = createSession(io, () => program.opts());
+  const session = createSession(withCsv(program, io), () => program.opts());
   for (const group of groups) program.addCommand(group(session));
   addCompletion(program, io);
   program

@@ -11,10 +11,11 @@ import { newestBackupOf } from '../../model/backup/lineage.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { FileEntryReply } from '../../schema/backup/files.ts';
+import { sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { tableOf } from '../shell/tables.ts';
+import { columns, tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, timeText } from '../shell/texts.ts';
 import { repositoryCommand, repositoryKeys } from './repository-options.ts';
@@ -76,26 +77,20 @@ function fileSystemTable(io: Io, entries: readonly FileEntryReply[]): string {
   return tableOf(io, entries, ({ name, format = '-', sizeBytes = 0, label }) => ({
     PATH: `/${name}`,
     TYPE: format,
-    SIZE: roundSize(sizeBytes),
+    SIZE: sizeCell(sizeBytes),
     LABEL: label || '-',
   }));
 }
 
-/** Fixed widths, because `columns` is too slow for a folder of many thousand files. */
 function fileTable(io: Io, entries: readonly FileEntryReply[]): string {
   if (entries.length === 0) return 'The folder is empty.\n';
   const rows = entries.map(({ name, kind, sizeBytes, modifiedAt, target }) => [
     kind,
-    sizeBytes === undefined ? '-' : roundSize(sizeBytes),
+    sizeCell(sizeBytes),
     modifiedAt === undefined ? '-' : timeText(modifiedAt),
     target === undefined ? name : `${name} -> ${target}`,
   ]);
-  const widths = [10, 10, timeText(0).length];
-  const line = (cells: readonly string[]): string =>
-    inline(cells.map((cell, index) => cell.padEnd(widths[index] ?? 0)).join('  '));
-  return [io.style('bold', line(['KIND', 'SIZE', 'MODIFIED', 'NAME'])), ...rows.map(line), ''].join(
-    '\n',
-  );
+  return columns(io, ['KIND', 'SIZE', 'MODIFIED', 'NAME'], rows);
 }
 
 function addGet(group: Command, session: Session): void {

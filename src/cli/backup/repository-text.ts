@@ -3,6 +3,7 @@
 import { roundSize } from '../../model/quantities.ts';
 import type { BackupListReply, BackupReply } from '../../schema/backup/backups.ts';
 import type { PruneTaskResult, VerifyTaskResult } from '../../schema/backup/results.ts';
+import { type Cell, sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, textLines } from '../shell/tables.ts';
 import { counted, timeText } from '../shell/texts.ts';
@@ -16,12 +17,12 @@ function stateText(io: Io, { damaged, abandoned, lacks, missingDisks }: BackupRe
 
 export function backupTable(io: Io, { backups, unreadable = [] }: BackupListReply): string {
   if (backups.length + unreadable.length === 0) return 'There are no backups.\n';
-  const row = (backup: BackupReply): string[] => [
+  const row = (backup: BackupReply): Cell[] => [
     backup.id,
     backup.currentName ? `${backup.currentName} (was ${backup.vmName})` : backup.vmName,
     timeText(backup.createdAt),
-    roundSize(backup.disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
-    roundSize(backup.storedBytes),
+    sizeCell(backup.disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
+    sizeCell(backup.storedBytes),
     backup.consistency,
     backup.schedule ?? '-',
     stateText(io, backup),

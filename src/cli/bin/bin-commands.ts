@@ -7,6 +7,7 @@ import { binLimits } from '../../model/storage/recycle-bin.ts';
 import { sameIdsNote } from '../../model/text/disk-copy-text.ts';
 import { type BinItem, type BinRestored, type BinSetting } from '../../schema/vm/recycle-bin.ts';
 import { addCopy } from '../disk/disk-copy.ts';
+import { sizeCell } from '../shell/cells.ts';
 import { confirmLoss } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -118,7 +119,7 @@ function itemTable(io: Io, items: readonly BinItem[]): string {
     NAME: item.name,
     KIND: item.kind,
     ...(hasProjects && { PROJECT: item.project ?? '-' }),
-    SIZE: roundSize(item.sizeBytes),
+    SIZE: sizeCell(item.sizeBytes),
     REMOVED: timeText(item.removedAt),
     BY: item.removedBy ?? '-',
     EXPIRES: timeText(item.expiresAt),

@@ -2,6 +2,7 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import type { WhatIfReply } from '../../schema/cluster/capacity.ts';
+import { dataCell } from '../shell/cells.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
@@ -85,7 +86,13 @@ function surveyText(io: Io, failures: readonly Failure[]): string {
     const more = lostCount > shown.length ? [`${lostCount - shown.length} more`] : [];
     const down = lost[0]?.isProtected === true ? io.style('red', String(lostCount)) : lostCount;
     const data = losing > 0 ? io.style('red', String(losing)) : losing;
-    return [nameOf(failure, '+'), restarted, down, data, [...shown, ...more].join(', ') || '-'];
+    return [
+      nameOf(failure, '+'),
+      restarted,
+      down,
+      data,
+      dataCell([...shown, ...more].join(', ') || '-', {}),
+    ];
   });
   const table = columns(io, ['FAILURE', 'RESTARTED', 'DOWN', 'LOSE DATA', 'VMS DOWN'], rows);
   const costOf = (it: Failure): number => it.lostCount + it.losingDataCount;

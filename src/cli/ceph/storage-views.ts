@@ -4,13 +4,14 @@ import { roundSize } from '../../model/quantities.ts';
 import { oldKeyTexts } from '../../model/storage/old-keys.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import type { ListedStorage, StorageReply, StorageSavedReply } from '../../schema/storage/ceph.ts';
+import { sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs, textLines } from '../shell/tables.ts';
 import { pendingText } from '../tables/pending.ts';
 
 const colours = { ok: 'green', degraded: 'yellow', unavailable: 'red' } as const;
 
-const size = (bytes?: number | null): string => (bytes == null ? '-' : roundSize(bytes));
+const size = (bytes?: number | null): string => sizeCell(bytes).text;
 
 /** For the cluster status. */
 export function storagesText(io: Io, { storages = [] }: ClusterReply): string | null {
@@ -29,7 +30,7 @@ export function storageTable(io: Io, storages: readonly ListedStorage[]): string
       const pool = one.namespace === undefined ? one.pool : `${one.pool}/${one.namespace}`;
       return [
         ...[one.name, one.type, pool ?? '-', io.style(colours[one.state], one.state)],
-        ...[one.disks ?? '-', size(one.storedBytes), size(one.availableBytes)],
+        ...[one.disks ?? '-', sizeCell(one.storedBytes), sizeCell(one.availableBytes)],
         one.isDefault ? 'yes' : 'no',
         failed.length === 0 ? fullness : `${hosts}: ${failed[0]?.problem}`,
       ];

@@ -4,6 +4,7 @@ import type { Command } from '@commander-js/extra-typings';
 import { roundSize } from '../../model/quantities.ts';
 import { moveReasons } from '../../model/storage/move-reasons.ts';
 import type { ReplicaMoveReply } from '../../schema/storage/disk-balance.ts';
+import { dataCell } from '../shell/cells.ts';
 import type { Session } from '../shell/session.ts';
 import { tableOf } from '../shell/tables.ts';
 
@@ -18,7 +19,10 @@ export function addMoves(cluster: Command, session: Session): void {
         DISK: `${it.name}/${it.disk}`,
         FROM: it.from === null ? '-' : `${it.from} (${it.fromDevices.join(', ')})`,
         TO: `${it.to} (${it.toDevices.join(', ')})`,
-        COPIED: copiedText(it),
+        COPIED: dataCell(copiedText(it), {
+          '* (bytes)': it.bytesDone,
+          'TOTAL (bytes)': it.bytesTotal,
+        }),
         REASON: moveReasons[it.reason] ?? it.reason,
       }));
       session.print(reply, ({ moves }) => (moves.length === 0 ? 'No replica is moving.\n' : table));

@@ -38,7 +38,7 @@ export function clusterText(io: Io, cluster: ClusterReply, hasDetails = false): 
     ...problems.map((one) => problemText(io, one, hasDetails)),
     problems.length === 0 ? `${io.style('green', 'Nothing needs attention.')}\n` : '',
     summary(io, cluster, hasDetails),
-    hostsText(io, cluster.hosts, hasDetails ? null : problems) +
+    hostsText(io, cluster.hosts, hasDetails || io.csv ? null : problems) +
       (hasDetails ? waitingTable(io, cluster.waiting) : ''),
     migrations.length === 0 ? '' : migrationTable(io, migrations, 'MIGRATING'),
   ]);

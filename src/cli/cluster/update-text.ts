@@ -4,6 +4,7 @@ import { restartText } from '../../model/ha/evacuation.ts';
 import { oldCodeTexts, secondRestartTexts, stepTexts } from '../../model/ha/update.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { HostSoftwareReply, UpdatePlan, UpdateReply } from '../../schema/cluster/update.ts';
+import { durationCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs, withNotes } from '../shell/tables.ts';
 
@@ -14,7 +15,7 @@ export function planText(io: Io, { hosts }: UpdatePlan): string {
     hosts.map(({ name, vms, migrationMs, script }) => [
       name,
       vms,
-      migrationMs === 0 ? '-' : roughDuration(migrationMs),
+      durationCell(migrationMs || null, roughDuration),
       script ?? 'apt-get upgrade',
     ]),
   );

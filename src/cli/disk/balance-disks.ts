@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
-import { roundSize } from '../../model/quantities.ts';
 import { moveReasons } from '../../model/storage/move-reasons.ts';
 import type { DiskBalanceReply } from '../../schema/storage/disk-balance.ts';
+import { sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns, textLines } from '../shell/tables.ts';
@@ -16,7 +16,7 @@ export function diskPlanText(io: Io, plan: DiskBalanceReply): string {
   const { moves, isRunning, blocker, error, isAutomatic } = plan;
   const rows = moves.map((it) => [
     it.disk,
-    roundSize(it.sizeBytes),
+    sizeCell(it.sizeBytes),
     `${it.from} (${it.fromDevices.join(', ')})`,
     `${it.to} (${it.toDevices.join(', ')})`,
     moveReasons[it.reason ?? 'balance'],

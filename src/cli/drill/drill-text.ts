@@ -3,12 +3,13 @@
 import { differenceText, subjectText, untestedText } from '../../model/ha/drill.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { DrillPlan, DrillReport } from '../../schema/cluster/drills.ts';
+import { type Cell, dataCell, durationCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, tableOf, textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, spanText, timeText } from '../shell/texts.ts';
 
-const span = (ms: number | null): string => (ms === null ? '-' : spanText(ms));
+const span = (ms: number | null): Cell => durationCell(ms, spanText);
 
 export function planText({ kind, host, guests, awayMs }: DrillPlan): string {
   const away = kind === 'host' ? `cuts ${host} off for ${formatDuration(awayMs)}, and ` : '';
@@ -28,8 +29,8 @@ export function reportText(io: Io, report: DrillReport): string {
     vm.to ?? '-',
     span(vm.runsAfterMs),
     span(vm.predictedMs),
-    differenceText(vm, spanText),
-    vm.outcome === 'running' ? 'no checks' : span(vm.servesAfterMs),
+    dataCell(differenceText(vm, spanText), {}),
+    vm.outcome === 'running' ? dataCell('no checks', { '* (s)': null }) : span(vm.servesAfterMs),
   ]);
   const untested = untestedText(report);
   const lines = textLines([title, ...problems, ...(untested ? [untested] : [])]);

@@ -10,8 +10,9 @@ import type {
   FirewallGroupSaved,
   FirewallOrphanReply,
 } from '../../schema/network/firewall.ts';
+import { dataCell, namesCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
-import { namesCell, pairs, tableOf, textLines, withNotes } from '../shell/tables.ts';
+import { pairs, tableOf, textLines, withNotes } from '../shell/tables.ts';
 
 export type CountedGroup = FirewallGroupReply & { readonly counters: FirewallCountersReply | null };
 
@@ -53,7 +54,10 @@ export function groupText(io: Io, group: CountedGroup): string {
   ]);
   const rows = (counters?.rules ?? rules).map((rule, at) => {
     const count = counters?.rules[at];
-    const counts = count && { PACKETS: count.packets, BYTES: roundSize(count.bytes) };
+    const counts = count && {
+      PACKETS: count.packets,
+      BYTES: dataCell(roundSize(count.bytes), { '*': count.bytes }),
+    };
     return { '#': at + 1, ...counts, RULE: ruleText(rule) };
   });
   const table = rows.length === 0 ? 'It has no rules.\n' : tableOf(io, rows, (row) => row);

@@ -3,6 +3,7 @@
 import type { ApiClient } from '../../api/client/client.ts';
 import { historyPage } from '../../api/client/history.ts';
 import { type EventFilter, eventKey, maxPageEvents } from '../../model/monitoring/history.ts';
+import { eventRow } from '../../report/csv-rows.ts';
 import type { EventReply } from '../../schema/cluster/cluster.ts';
 import type { HistoryEventReply, HistoryGapReply } from '../../schema/monitoring/history.ts';
 import { recordText } from '../shell/formats.ts';
@@ -88,7 +89,9 @@ export class EventPrinter {
       this.#printed.delete(this.#printed.values().next().value as string);
     }
     this.#newestAt = Math.max(this.#newestAt, event.at);
-    this.#session.io.out(eventText(this.#session, event));
+    const { io } = this.#session;
+    if (io.csv) io.csv.write([eventRow(event)]);
+    else io.out(eventText(this.#session, event));
   }
 
   /** Reports those that are new. */

@@ -6,6 +6,7 @@ import { ApiError } from '../../api/client/client.ts';
 import type { FollowOptions } from '../../api/client/event-reader.ts';
 import { followHistory } from '../../api/client/history.ts';
 import { defaultPageEvents, type EventFilter } from '../../model/monitoring/history.ts';
+import { eventHead } from '../../report/csv-rows.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { findContext } from '../shell/context.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -26,17 +27,17 @@ export function eventCommand(session: Session): Command {
     .option('--type <types>', 'only these types, or groups such as failover', list)
     .option(
       '-n, --limit <count>',
-      `only the newest events (default: ${defaultPageEvents}, or all with --since)`,
+      `only the newest events (default: ${defaultPageEvents}, or all with --since or as CSV)`,
       wholeNumber(1, maxLimit),
     )
     .option('-f, --follow', 'go on printing new events, until Ctrl-C')
     .option('--no-follow', 'exit after the recorded events')
-    .note('Without any of these options, it follows.')
+    .note('Without any of these options, it follows, except as CSV.')
     .examples(
       'holdfast events',
       'holdfast events --since 2h --vm web',
       'holdfast events --since 2026-01-31 --until "2026-01-31 14:30" --type failover,host.failed',
-      'holdfast events --user alice --since 30d',
+      'holdfast events --user alice --since 30d --output csv',
       '# One JSON object per line',
       'holdfast events --follow --output json',
     )
@@ -49,10 +50,13 @@ export function eventCommand(session: Session): Command {
         throw new UsageError('--since must be earlier than --until.');
       }
       const filter = { since, until, vms: vm, hosts: host, users: user, types: type };
+      // A file for a spreadsheet ends, and has all events.
+      const isCsv = session.io.csv !== undefined;
       const isPlain = [limit, ...Object.values(filter)].every((value) => value === undefined);
-      const follows = follow ?? isPlain;
+      const follows = follow ?? (isPlain && !isCsv);
       const printer = new EventPrinter(session, await session.client(), filter);
-      if (since !== undefined && limit === undefined) await printer.printRest();
+      session.io.csv?.write([eventHead]);
+      if ((since !== undefined || isCsv) && limit === undefined) await printer.printRest();
       else await printer.printLast(limit ?? defaultPageEvents);
       if (follows) await followCluster(session, printer, filter);
     });

@@ -2,7 +2,7 @@
 
 import { Command } from '@commander-js/extra-typings';
 import {
-  availabilityCsv,
+  availabilityRows,
   causesText,
   type Figures,
   totalOf,
@@ -28,21 +28,21 @@ export function reportCommand(session: Session): Command {
     )
     .option('--until <time>', 'before a duration ago, or before a UTC time', pointInTime)
     .option('--vm <vms>', 'only these VMs, separated by commas')
-    .option('--csv', 'print CSV for a spreadsheet')
+    .option('--csv', 'as --output csv, but without a byte order mark')
     .note('Time that no host observed is unknown, and never counts as up.')
     .examples(
       'holdfast report --since 30d',
-      'holdfast report --since 2026-01-01 --until 2026-02-01 --csv',
+      'holdfast report --since 2026-01-01 --until 2026-02-01 --output csv',
     )
     .action(async ({ vm, csv, ...period }) => {
-      if (csv && session.json) throw new UsageError('--csv and --output exclude each other.');
+      if (csv && session.format !== 'table')
+        throw new UsageError('--csv and --output exclude each other.');
       const [since, until] = await timesOf(session, period.since, period.until);
       const report = await session.call('GET /v1/availability', { query: { since, until, vm } });
-      session.print(report, () =>
-        csv
-          ? availabilityCsv(report, (at) => new Date(at).toISOString())
-          : reportText(session.io, report),
-      );
+      const rows = () => availabilityRows(report, (at) => new Date(at).toISOString());
+      if (csv) session.io.out((await import('../../report/csv.ts')).csvText(rows()));
+      else if (session.io.csv) session.io.csv.write(rows());
+      else session.print(report, () => reportText(session.io, report));
       if (!session.json) for (const gap of report.gaps) session.io.err(gapText(session, gap));
     });
 }

@@ -4,6 +4,7 @@ import type { Command } from '@commander-js/extra-typings';
 import { sum } from '../../model/primitives/totals.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { FoundDiscardBody, FoundReplicaReply } from '../../schema/storage/found.ts';
+import { sizeCell } from '../shell/cells.ts';
 import { confirmLoss } from '../shell/confirm.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
@@ -69,7 +70,7 @@ function foundText(io: Io, found: readonly FoundReplicaReply[]): string {
   if (found.length === 0) return 'No reachable host has a found replica.\n';
   const rows = found.map((one) => [
     diskOf(one),
-    ...[one.host, one.device, roundSize(one.usedBytes), one.state, one.obstacle ?? ''],
+    ...[one.host, one.device, sizeCell(one.usedBytes), one.state, one.obstacle ?? ''],
   ]);
   const steps = [...new Set(found.map(nextStep))].sort();
   return `${columns(io, ['DISK', 'HOST', 'DEVICE', 'USED', 'STATE', 'NOTE'], rows)}\n${textLines(steps)}`;

@@ -2,6 +2,7 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import type { IoWorkerReply } from '../../schema/monitoring/io-workers.ts';
+import { type Cell, percentCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { hostCommand } from '../shell/subjects.ts';
@@ -18,7 +19,7 @@ export function addHostWorkers(hosts: Command, session: Session): void {
     );
 }
 
-const percent = (load: number): string => `${Math.round(load * 100)}%`;
+const percent = (load: number): Cell => percentCell(Math.round(load * 100));
 
 function workerTable(io: Io, workers: readonly IoWorkerReply[]): string {
   if (workers.length === 0) return 'The host has no I/O workers.\n';

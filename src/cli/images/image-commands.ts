@@ -5,6 +5,7 @@ import { catalogue, catalogueEntry } from '../../model/images/catalogue.ts';
 import { policyText } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { ImageDownloadBody, ImageReply } from '../../schema/storage/images.ts';
+import { sizeCell } from '../shell/cells.ts';
 import { confirmLoss } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -122,7 +123,7 @@ function imageTable(io: Io, images: readonly ImageReply[]): string {
   return tableOf(io, images, ({ name, kind, sizeBytes, state, addedAt, source }) => ({
     NAME: name,
     KIND: kindNames[kind],
-    SIZE: roundSize(sizeBytes),
+    SIZE: sizeCell(sizeBytes),
     STATE: state,
     ADDED: timeText(addedAt),
     SOURCE: source,

@@ -3,6 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import type { AnswerFile } from '../../installer/answers/answer-file.ts';
 import type { Drive } from '../../installer/drives/drives.ts';
+import { sizeCell } from '../shell/cells.ts';
 import { Interrupted, UsageError } from '../shell/failure.ts';
 import { throwMistakes } from '../shell/input.ts';
 import type { Session } from '../shell/session.ts';
@@ -67,12 +68,11 @@ function addHardware(installer: Command, session: Session): void {
     )
     .examples('holdfast installer hardware')
     .action(async () => {
-      const { roundSize } = await import('../../model/quantities.ts');
       session.print(await readHardware(), ({ drives, ports }) => {
         const driveTable = tableOf(session.io, drives, (drive) => ({
           DRIVE: drive.path,
           SERIAL: drive.serial ?? '-',
-          SIZE: roundSize(drive.sizeBytes),
+          SIZE: sizeCell(drive.sizeBytes),
           MODEL: drive.model ?? '-',
           HOLDS: drive.contents.join(', ') || '-',
         }));

@@ -2,9 +2,9 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { restartText } from '../../model/ha/evacuation.ts';
-import { roundSize } from '../../model/quantities.ts';
 import type { SiteMaintenanceReply, SiteReply } from '../../schema/cluster/sites.ts';
 import { plainName } from '../shell/arguments.ts';
+import { sizeCell } from '../shell/cells.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
@@ -87,7 +87,7 @@ function siteTable(io: Io, sites: readonly SiteReply[]): string {
     STATE: stateText(io, site),
     HOSTS: site.hosts.join(', '),
     VMS: site.vms,
-    MEMORY: site.memoryBytes === 0 ? '-' : roundSize(site.memoryBytes),
+    MEMORY: sizeCell(site.memoryBytes || null),
   }));
 }
 

@@ -3,15 +3,20 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { measureText } from '../../model/monitoring/busiest.ts';
 import { type LoadRange, loadRangeNames } from '../../model/monitoring/load-ranges.ts';
-import { roundSize } from '../../model/quantities.ts';
+import { csvTime } from '../../report/csv-rows.ts';
 import type { LoadSample, VmStatsReply } from '../../schema/monitoring/stats.ts';
+import { dataCell, percentCell, rateCell, sizeCell } from '../shell/cells.ts';
+import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { hostCommand, vmCommand } from '../shell/subjects.ts';
+import { columns } from '../shell/tables.ts';
 import { guestMemoryText } from '../tables/machine.ts';
+import { measureCell } from './measure-cell.ts';
 
 const shownSamples = 12;
 const heads = ['TIME (UTC)', 'CPU', 'DISK READ', 'DISK WRITE', 'NET IN', 'NET OUT'];
-const note = 'Without --range, the table has the last 2 minutes; JSON and YAML have the last 15.';
+const note =
+  'Without --range, the table has the last 2 minutes; the other formats have the last 15.';
 
 const rangeOption = () =>
   new Option('--range <range>', 'show the whole last hour, day or month').choices(loadRangeNames);
@@ -27,7 +32,7 @@ export function addVmStats(vm: Command, session: Session): void {
         vm: name,
         query: range ? { range } : {},
       });
-      session.print(stats, () => vmText(stats, range) + gapText(stats));
+      session.print(stats, () => vmText(session.io, stats, range) + gapText(stats));
     });
 }
 
@@ -44,14 +49,14 @@ export function addHostStats(hosts: Command, session: Session): void {
       });
       session.print(stats, () =>
         stats.samples.length > 0
-          ? table(stats.samples, range)
+          ? table(session.io, stats.samples, range)
           : `Host ${host} has not been measured yet.\n`,
       );
     });
 }
 
-function vmText({ name, host, samples }: VmStatsReply, range?: LoadRange): string {
-  if (samples.length > 0) return table(samples, range);
+function vmText(io: Io, { name, host, samples }: VmStatsReply, range?: LoadRange): string {
+  if (samples.length > 0) return table(io, samples, range);
   if (host === null) return `VM ${name} is not running.\n`;
   return `VM ${name} has not been measured on ${host} yet.\n`;
 }
@@ -61,32 +66,25 @@ function gapText({ unreachable = [] }: VmStatsReply): string {
   return `No answer from ${unreachable.join(', ')}: any time that the VM ran there is missing.\n`;
 }
 
-function table(samples: readonly LoadSample[], range?: LoadRange): string {
+function table(io: Io, samples: readonly LoadSample[], range?: LoadRange): string {
   const [from, to] = range === 'day' || range === 'month' ? [5, 16] : [11, 19];
-  const rate = (bytes: number | null) =>
-    bytes === null ? '-' : `${roundSize(Math.round(bytes))}/s`;
   // A host's samples have neither.
   const diskMeasures = (['iops', 'latency'] as const).filter((name) =>
     samples.some((sample) => measureText(name, sample) !== null),
   );
   const diskHeads = diskMeasures.map((name) => name.toUpperCase());
-  const rows = samples
-    .slice(range ? 0 : -shownSamples)
-    .map((sample) => [
-      new Date(sample.at).toISOString().slice(from, to).replace('T', ' '),
-      sample.cpuPercent === null ? '-' : `${sample.cpuPercent}%`,
-      rate(sample.diskReadBytesPerSecond),
-      rate(sample.diskWriteBytesPerSecond),
-      rate(sample.networkReceiveBytesPerSecond),
-      rate(sample.networkTransmitBytesPerSecond),
-      ...diskMeasures.map((name) => measureText(name, sample) ?? '-'),
-      guestMemoryText(sample) ?? '',
-    ]);
   const hasMemory = samples.some((sample) => guestMemoryText(sample) !== null);
-  const line = (cells: string[]) =>
-    cells
-      .map((cell) => `${cell} `.padEnd(13))
-      .join('')
-      .trimEnd();
-  return `${[[...heads, ...diskHeads, hasMemory ? 'MEMORY USED' : ''], ...rows].map(line).join('\n')}\n`;
+  const rows = samples
+    .slice(range || io.csv ? 0 : -shownSamples)
+    .map((sample) => [
+      dataCell(csvTime(sample.at)?.slice(from, to) ?? '', { '*': csvTime(sample.at) }),
+      percentCell(sample.cpuPercent),
+      rateCell(sample.diskReadBytesPerSecond),
+      rateCell(sample.diskWriteBytesPerSecond),
+      rateCell(sample.networkReceiveBytesPerSecond),
+      rateCell(sample.networkTransmitBytesPerSecond),
+      ...diskMeasures.map((name) => measureCell(name, sample)),
+      ...(hasMemory ? [sizeCell(sample.memoryUsedBytes, () => guestMemoryText(sample) ?? '')] : []),
+    ]);
+  return columns(io, [...heads, ...diskHeads, ...(hasMemory ? ['MEMORY USED'] : [])], rows);
 }

@@ -1,13 +1,14 @@
 // `holdfast vm top`: the busiest VMs.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { measureNames, measures, measureText } from '../../model/monitoring/busiest.ts';
+import { measureNames, measures } from '../../model/monitoring/busiest.ts';
 import type { VmLoad } from '../../schema/monitoring/stats.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { tableOf } from '../shell/tables.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { measureCell } from './measure-cell.ts';
 
 export function addTop(vm: Command, session: Session): void {
   vm.command('top')
@@ -43,8 +44,6 @@ function topTable(io: Io, vms: readonly VmLoad[]): string {
   return tableOf(io, vms, (vm) => ({
     NAME: vm.name,
     HOST: vm.host,
-    ...Object.fromEntries(
-      measureNames.map((name) => [name.toUpperCase(), measureText(name, vm) ?? '-']),
-    ),
+    ...Object.fromEntries(measureNames.map((name) => [name.toUpperCase(), measureCell(name, vm)])),
   }));
 }

@@ -1,10 +1,10 @@
 // The report of a plan: the totals of each vSphere cluster, the findings, and the size of the new cluster.
 
 import { sum } from '../../model/primitives/totals.ts';
-import { roundSize } from '../../model/quantities.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import type { MovePlan } from '../../planning/plan.ts';
 import { sections, sizeFacts, sizeHeadline, vmsWith } from '../../planning/words.ts';
+import { sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, paragraphs, tableOf, textLines } from '../shell/tables.ts';
 
@@ -39,7 +39,8 @@ export function planText(io: Io, plan: MovePlan, hasDetails: boolean): string {
 }
 
 function clusterTable(io: Io, { clusters, totals }: MovePlan): string {
-  const rows = clusters.length > 1 ? [...clusters, { name: 'total', ...totals }] : clusters;
+  const rows =
+    clusters.length > 1 && !io.csv ? [...clusters, { name: 'total', ...totals }] : clusters;
   return tableOf(io, rows, (it) => ({
     CLUSTER: it.name,
     VMS: it.vms,
@@ -49,8 +50,8 @@ function clusterTable(io: Io, { clusters, totals }: MovePlan): string {
     SKIPPED: it.skipped,
     RUNNING: it.running,
     VCPUS: it.vcpus,
-    MEMORY: roundSize(it.memoryBytes),
-    DISKS: roundSize(it.diskBytes),
+    MEMORY: sizeCell(it.memoryBytes),
+    DISKS: sizeCell(it.diskBytes),
   }));
 }
 
@@ -60,8 +61,8 @@ function vmTable(io: Io, { vms }: MovePlan): string {
     CLUSTER: vm.cluster || 'none',
     POWER: vm.power,
     VCPUS: vm.cpus,
-    MEMORY: roundSize(vm.memoryBytes),
-    DISKS: roundSize(sum(vm.disksBytes)),
+    MEMORY: sizeCell(vm.memoryBytes),
+    DISKS: sizeCell(sum(vm.disksBytes)),
     VERDICT: vm.verdict,
     FINDINGS: vm.findings.map(({ code }) => code).join(',') || '-',
   }));

@@ -5,9 +5,10 @@ import type {
   PrivateNetworkDetail,
   PrivateNetworkReply,
 } from '../../schema/network/private-networks.ts';
+import { namesCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { namesCell, pairs, tableOf, withNotes } from '../shell/tables.ts';
+import { pairs, tableOf, withNotes } from '../shell/tables.ts';
 import { showReply } from '../shell/watch.ts';
 import { changeText, printSaved } from '../tables/pending.ts';
 

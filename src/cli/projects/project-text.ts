@@ -2,6 +2,7 @@
 
 import { quotaKinds, quotaNames, usageText } from '../../model/settings/projects.ts';
 import type { ProjectReply } from '../../schema/access/projects.ts';
+import { type Cell, dataCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { tableOf } from '../shell/tables.ts';
 import { type Used, usedCells } from '../tables/used-space.ts';
@@ -13,11 +14,17 @@ export function projectTable(io: Io, projects: readonly (ProjectReply & Used)[])
   return tableOf(io, projects, (one) => ({
     NAME: one.name,
     VMS: one.vms,
-    VCPUS: usageText('cpus', one),
-    MEMORY: usageText('memoryBytes', one),
-    DISK: usageText('diskBytes', one),
+    VCPUS: usageCell('cpus', one),
+    MEMORY: usageCell('memoryBytes', one),
+    DISK: usageCell('diskBytes', one),
     ...used(one),
   }));
+}
+
+function usageCell(kind: (typeof quotaKinds)[number], project: ProjectReply): Cell {
+  const unit = kind === 'cpus' ? '' : ' (bytes)';
+  const data = { [`*${unit}`]: project.used[kind], [`* QUOTA${unit}`]: project.quota[kind] };
+  return dataCell(usageText(kind, project), data);
 }
 
 export function projectText(project: ProjectReply): string {

@@ -7,6 +7,7 @@ import {
   slowestMs,
   withOutcome,
 } from '../../model/ha/rehearsal.ts';
+import { durationCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, paragraphs, tableOf, textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
@@ -68,7 +69,7 @@ function caseTable(io: Io, cases: readonly RehearsedCase[]): string {
     CASE: it.id,
     MIGRATED: withOutcome(it, 'migrated').length,
     RESTARTED: withOutcome(it, 'restarted').length,
-    SLOWEST: seconds(slowestMs(it)),
+    SLOWEST: durationCell(slowestMs(it), seconds),
     WAITING: withOutcome(it, 'waits').length,
     DOWN: withOutcome(it, 'down').length,
     RESULT: it.ok ? 'ok' : io.style('red', 'failed'),
@@ -78,7 +79,13 @@ function caseTable(io: Io, cases: readonly RehearsedCase[]): string {
 function vmTable(io: Io, { title, vms }: RehearsedCase): string {
   const rows = vms
     .filter(({ outcome }) => outcome !== 'unaffected')
-    .map((vm) => [vm.name, vm.outcome, vm.from, vm.to ?? '-', seconds(vm.runsAfterMs)]);
+    .map((vm) => [
+      vm.name,
+      vm.outcome,
+      vm.from,
+      vm.to ?? '-',
+      durationCell(vm.runsAfterMs, seconds),
+    ]);
   const head = textLines([
     `${title}. That affects ${rows.length} of ${counted(vms.length, 'running VM')}.`,
   ]);

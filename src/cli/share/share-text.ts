@@ -1,9 +1,10 @@
 // File shares as text.
 
-import { formatSize, roundSize } from '../../model/quantities.ts';
+import { formatSize } from '../../model/quantities.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { shareTones } from '../../model/vm/share.ts';
 import type { Share } from '../../schema/vm/shares.ts';
+import { listCell, sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf, withNotes } from '../shell/tables.ts';
 import { wordText } from '../tables/vm-word.ts';
@@ -19,8 +20,8 @@ export function shareTable(io: Io, shares: readonly Share[]): string {
     STATE: stateText(io, share),
     HOST: share.host ?? '-',
     ADDRESS: share.address ?? '-',
-    SIZE: roundSize(share.sizeBytes),
-    CLIENTS: namesText(share.clients, 3, ' ') || 'none',
+    SIZE: sizeCell(share.sizeBytes),
+    CLIENTS: listCell(share.clients, namesText(share.clients, 3, ' ') || 'none'),
     NOTE: share.problem ?? '',
   }));
 }

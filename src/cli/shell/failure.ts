@@ -6,7 +6,7 @@ import { errorData, HoldfastError } from '../../model/errors.ts';
 import { UsageError } from '../../model/text/usage-error.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import { InvalidFile } from '../../yaml/problems.ts';
-import { type OutputFormat, recordText } from './formats.ts';
+import { isStructured, type OutputFormat, recordText } from './formats.ts';
 import type { Io } from './io.ts';
 
 export const exitStatus = { done: 0, failed: 1, wrongUsage: 2 } as const;
@@ -75,14 +75,14 @@ export function printFailure(io: Io, error: unknown, format: OutputFormat): numb
     error instanceof FileError || error instanceof InvalidFile || error instanceof Refusals
       ? error.lines
       : undefined;
-  io.err(format === 'table' ? errorText(reply, lines) : recordText(format, { error: reply }));
+  io.err(isStructured(format) ? recordText(format, { error: reply }) : errorText(reply, lines));
   return error instanceof UsageError ? exitStatus.wrongUsage : exitStatus.failed;
 }
 
 /** For a command that acts on several VMs: not every message names its VM. */
 export function printVmFailure(io: Io, vm: string, error: unknown, format: OutputFormat): void {
   const reply = describeError(error);
-  if (format !== 'table') io.err(recordText(format, { error: reply, vm }));
+  if (isStructured(format)) io.err(recordText(format, { error: reply, vm }));
   else io.err(errorText({ ...reply, message: `${vm}: ${reply.message}` }));
 }
 

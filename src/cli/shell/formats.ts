@@ -1,7 +1,10 @@
 // The output formats. JSON and YAML carry the same fields.
 
-export const outputFormats = ['table', 'json', 'yaml'] as const;
+export const outputFormats = ['table', 'json', 'yaml', 'csv'] as const;
 export type OutputFormat = (typeof outputFormats)[number];
+
+/** With the other formats, errors and progress are text. */
+export const isStructured = (format: unknown): boolean => format === 'json' || format === 'yaml';
 
 let yamlText: (value: unknown) => string;
 

@@ -3,8 +3,17 @@
 
 import { fstatSync } from 'node:fs';
 import { styleText } from 'node:util';
+import type { CsvValue } from '../../report/csv-rows.ts';
+import type { Cell } from './cells.ts';
 
 type Format = Parameters<typeof styleText>[0];
+
+export interface CsvOutput {
+  /** Returns what stands for a table in a command's text. `text` is the table as standard error would show it. */
+  token(head: readonly string[], rows: readonly (readonly Cell[])[], text: string): string;
+  /** Writes rows at once, such as those of a stream. */
+  write(rows: readonly (readonly CsvValue[])[]): void;
+}
 
 export interface Io {
   out(text: string): void;
@@ -17,6 +26,8 @@ export interface Io {
   /** Absent unless standard output is a terminal that can do it. */
   readonly clearScreen?: () => void;
   readonly env: Readonly<Record<string, string | undefined>>;
+  /** Present with `--output csv`. */
+  readonly csv?: CsvOutput | undefined;
   style(format: Format, text: string): string;
 }
 

@@ -1,11 +1,11 @@
-// What every command works with: its output (tables, JSON or YAML), progress messages, and an API client for the hosts of the
+// What every command works with: its output (tables, CSV, JSON or YAML), progress messages, and an API client for the hosts of the
 // context.
 
 import { type ApiClient, createClient } from '../../api/client/client.ts';
 import { isRemote } from '../../api/client/remote/transport.ts';
 import { findContext } from './context.ts';
 import { UsageError } from './failure.ts';
-import { type OutputFormat, resultText } from './formats.ts';
+import { isStructured, type OutputFormat, resultText } from './formats.ts';
 import type { Io } from './io.ts';
 import { eraseLine, redraw } from './status-line.ts';
 
@@ -74,7 +74,7 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
       return session.options.output ?? 'table';
     },
     get json() {
-      return session.format !== 'table';
+      return isStructured(session.format);
     },
     client: () => (client ??= connect()),
     call: async (route, ...rest) => (await session.client()).call(route, ...rest),

@@ -2,11 +2,9 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import stringWidth from 'string-width';
-import { namesText } from '../../model/text/names-text.ts';
+import type { Cell } from './cells.ts';
 import type { Io } from './io.ts';
 import { inline } from './terminal.ts';
-
-type Cell = string | number;
 
 export function columns(
   io: Io,
@@ -15,7 +13,9 @@ export function columns(
 ): string {
   const lines = [
     head.map((text) => io.style('bold', text)),
-    ...rows.map((row) => row.map((cell) => inline(String(cell)))),
+    ...rows.map((row) =>
+      row.map((cell) => inline(String(typeof cell === 'object' ? cell.text : cell))),
+    ),
   ].filter((line) => line.length > 0);
   const widths: number[] = [];
   for (const line of lines) {
@@ -25,7 +25,8 @@ export function columns(
   }
   const padded = (cell: string, at: number) =>
     cell + ' '.repeat((widths[at] ?? 0) + 2 - widthOf(cell));
-  return `${lines.map((line) => line.map(padded).join('').trimEnd()).join('\n')}\n`;
+  const text = `${lines.map((line) => line.map(padded).join('').trimEnd()).join('\n')}\n`;
+  return io.csv === undefined || head.length === 0 ? text : io.csv.token(head, rows, text);
 }
 
 /** A table whose heads are the keys of its rows. There must be at least one item. */
@@ -39,7 +40,10 @@ export function tableOf<Item>(
 }
 
 /** A list has a line for each entry, and its label on the first. A pair without a value is left out. */
-export type Pair = readonly [label: string, value: Cell | readonly string[] | null | undefined];
+export type Pair = readonly [
+  label: string,
+  value: string | number | readonly string[] | null | undefined,
+];
 
 /** Labels and values, one pair a line. */
 export function pairs(io: Io, given: readonly Pair[]): string {
@@ -71,9 +75,3 @@ function widthOf(text: string): number {
 /** Sets the parts that are not empty apart by blank lines. */
 export const paragraphs = (parts: readonly string[]): string =>
   parts.filter((part) => part !== '').join('\n');
-
-/** A cell with the first few names. */
-export const namesCell = (items: readonly { readonly name: string }[]): string => {
-  const names = items.map(({ name }) => name);
-  return namesText(names, 4) || '-';
-};

@@ -1,14 +1,16 @@
 // Standby VMs as tables and sentences.
 
-import { formatDuration, roundSize } from '../../model/quantities.ts';
+import { formatDuration } from '../../model/quantities.ts';
 import { mappingText } from '../../model/standby/mappings.ts';
 import { incompleteText } from '../../model/standby/recovery-points.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { csvTime } from '../../report/csv-rows.ts';
 import type {
   StandbyReply,
   StandbysAdded,
   StandbyTagReply,
 } from '../../schema/standby/standbys.ts';
+import { dataCell, durationCell, sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs, textLines, withNotes } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
@@ -36,8 +38,8 @@ export function standbyTable(
   const rows = all.map((one) => [
     one.name,
     stateText(io, one),
-    ageText(one),
-    formatDuration(one.rpoMs),
+    dataCell(ageText(one), { 'NEWEST POINT (UTC)': csvTime(one.points.at(-1)?.createdAt) }),
+    durationCell(one.rpoMs, formatDuration),
     one.points.length,
     one.points.at(-1)?.cluster ?? '-',
     one.repository,
@@ -91,7 +93,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
     backup,
     timeText(createdAt),
     cluster,
-    ...(isAnyIncomplete ? [lacks ? roundSize(lacks.bytes) : '-'] : []),
+    ...(isAnyIncomplete ? [sizeCell(lacks?.bytes)] : []),
   ]);
   return `${pairs(io, facts)}\n${columns(io, headers, rows)}`;
 }

@@ -4,16 +4,20 @@ import { reserveText } from '../../model/ha/capacity.ts';
 import { loadLevel } from '../../model/monitoring/load-level.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
+import { type Cell, dataCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 
 export function loadCells(
   io: Io,
   { load, cpus, memoryBytes }: HostReply,
-): Record<'CPU%' | 'MEM%', string> {
-  if (load == null) return { 'CPU%': '-', 'MEM%': '-' };
+): Record<'CPU%' | 'MEM%', Cell> {
+  const cell = (used: number | undefined, total: number): Cell =>
+    used === undefined || total <= 0
+      ? '-'
+      : dataCell(percent(io, used, total), { '*': Math.round((100 * used) / total) });
   return {
-    'CPU%': percent(io, load.cpus, cpus),
-    'MEM%': percent(io, load.memoryBytes, memoryBytes),
+    'CPU%': cell(load?.cpus, cpus),
+    'MEM%': cell(load?.memoryBytes, memoryBytes),
   };
 }
 

@@ -1,11 +1,11 @@
 // The disks of VMs, for `disk list`: each VM's definition joined with the state of its objects and storages.
 
-import { roundSize } from '../../model/quantities.ts';
 import { optionalObjects } from '../../model/snapshots/dependence.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
 import type { ListedStorage } from '../../schema/storage/ceph.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
+import { sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { tableOf } from '../shell/tables.ts';
 import { failures } from './policy.ts';
@@ -125,7 +125,7 @@ export function diskTable(io: Io, disks: readonly (DiskEntry & Used)[]): string 
   const used = usedCells(disks);
   return tableOf(io, disks, (disk) => ({
     DISK: `${disk.vm}/${disk.disk}`,
-    SIZE: disk.sizeBytes === null ? '-' : roundSize(disk.sizeBytes),
+    SIZE: sizeCell(disk.sizeBytes),
     ...used(disk),
     TOLERATES: disk.policy === null ? '-' : failures(disk.policy),
     HOSTS: disk.hosts.join(',') || '-',

@@ -1,5 +1,6 @@
 // The devices of a host as text: a table, and below it the drives, the repair, the trend and what is provisioned of each.
 
+import { clusterTime } from '../../api/client/cluster-time.ts';
 import {
   copyProgressText,
   driveText,
@@ -9,7 +10,9 @@ import {
 import { forecastText } from '../../model/monitoring/forecast-text.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { lastScrubText, scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
+import { csvTime } from '../../report/csv-rows.ts';
 import type { Device, HostReply } from '../../schema/cluster/cluster.ts';
+import { amountCell, dataCell, sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { type Pair, pairs, tableOf, textLines } from '../shell/tables.ts';
 
@@ -21,13 +24,17 @@ export function devicesText(io: Io, host: HostReply, devices: readonly Device[])
     DEVICE: device.name,
     CLASS: device.class,
     HEALTH: healthText(io, device, isHeard),
-    FREE: device.problem === null ? freeText(io, device.freeBytes, device.fill) : '-',
-    TOTAL: device.problem === null ? roundSize(device.totalBytes) : '-',
+    FREE: sizeCell(device.problem === null ? device.freeBytes : null, (free) =>
+      freeText(io, free, device.fill),
+    ),
+    TOTAL: sizeCell(device.problem === null ? device.totalBytes : null),
     COMPONENTS: device.components,
     ENCRYPTION: device.encryption,
-    LATENCY: device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
+    LATENCY: amountCell(device.latencyMs, 'ms', (ms) => `${ms.toFixed(1)} ms`),
     SCRUB: scrubCell(device, scrubProgressText),
-    SCRUBBED: scrubCell(device, lastScrubText),
+    SCRUBBED: dataCell(scrubCell(device, lastScrubText), {
+      '* (UTC)': csvTime(device.scrub?.completed ? clusterTime() - device.scrub.ageMs : null),
+    }),
     PROBLEM: device.problem ?? deviceWarnings(io, device),
   }));
   const rows = devices.flatMap((device) => detailRows(io, device, isHeard));

@@ -10,6 +10,7 @@ import { roughDuration } from '../../model/text/rough-duration.ts';
 import { graceEndText } from '../../model/text/silent-daemon-text.ts';
 import { capitalised, stateOfHostText } from '../../model/text/state-words.ts';
 import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
+import { durationCell, sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, tableOf } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
@@ -32,14 +33,14 @@ export function hostTable(io: Io, hosts: readonly HostReply[], all = hosts): str
     STORAGE: storageText(io, host),
     VMS: host.vms,
     CPUS: host.cpus,
-    MEMORY: roundSize(host.memoryBytes),
-    ...(hasPages && { 'HUGE PAGES': roundSize(host.capabilities?.hugepageBytes ?? 0) }),
+    MEMORY: sizeCell(host.memoryBytes),
+    ...(hasPages && { 'HUGE PAGES': sizeCell(host.capabilities?.hugepageBytes ?? 0) }),
     ...(hasLoad && loadCells(io, host)),
     ...(hasDisks && {
-      'DISK FREE': freeText(io, host.diskFreeBytes ?? 0, host.diskFill),
-      'DISK TOTAL': roundSize(host.diskTotalBytes ?? 0),
+      'DISK FREE': sizeCell(host.diskFreeBytes ?? 0, (free) => freeText(io, free, host.diskFill)),
+      'DISK TOTAL': sizeCell(host.diskTotalBytes ?? 0),
     }),
-    ...(hasUptime && { UPTIME: uptimeOf(host, 'uptimeMs') ?? '-' }),
+    ...(hasUptime && { UPTIME: durationCell(host.system?.uptimeMs, roughDuration) }),
     VERSION: host.version ?? '-',
     ACCEL: host.capabilities?.accelerator ?? '-',
     PROBLEM: problemText(io, host, lacksMajority),

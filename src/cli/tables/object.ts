@@ -6,6 +6,7 @@ import { roundSize } from '../../model/quantities.ts';
 import { isWholeReplica } from '../../model/storage/whole-replica.ts';
 import { placesText } from '../../model/text/unreadable-text.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
+import { sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
@@ -19,7 +20,7 @@ export function objectTable(io: Io, objects: readonly ObjectReply[], problems: b
   }
   return tableOf(io, objects, (object) => ({
     OBJECT: `${object.vmName}/${object.label}`,
-    SIZE: object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
+    SIZE: sizeCell(object.kind === 'namespace' ? null : object.sizeBytes),
     TOLERATES: failures(object.policy),
     REPLICAS: replicas(object),
     VOTERS: `${object.votes.filter((vote) => vote.state === 'reachable').length} of ${object.votes.length}`,

@@ -6,8 +6,9 @@ import { namesText } from '../../model/text/names-text.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { DevicePoolReply, HostDeviceReply } from '../../schema/cluster/device-pools.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
+import { listCell, namesCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
-import { namesCell, pairs, tableOf, withNotes } from '../shell/tables.ts';
+import { pairs, tableOf, withNotes } from '../shell/tables.ts';
 
 export function hostDeviceTable(
   io: Io,
@@ -48,7 +49,7 @@ export function poolTable(io: Io, pools: readonly DevicePoolReply[]): string {
     DEVICES: devices.length,
     FREE: devices.filter(({ state }) => state === 'free').length,
     USED: devices.filter(({ state }) => state === 'used').length,
-    HOSTS: namesText([...new Set(devices.map(({ host }) => host))], 4) || '-',
+    HOSTS: listCell([...new Set(devices.map(({ host }) => host))]),
     VMS: namesCell(vms),
     DESCRIPTION: printable(description) || '-',
   }));

@@ -1,14 +1,17 @@
 // Snapshots as text.
 
+import { clusterTime } from '../../api/client/cluster-time.ts';
 import { expiryText } from '../../model/storage/snapshot-expiry-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { disksAddedSince } from '../../model/vm/snapshot.ts';
+import { csvTime } from '../../report/csv-rows.ts';
 import type { ListedSnapshot } from '../../schema/vm/snapshots.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
+import { dataCell, sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
-import { timeText, usedText } from '../shell/texts.ts';
+import { timeText } from '../shell/texts.ts';
 
 /** Without `vm`, they are those of all VMs. */
 export function snapshotTable(
@@ -29,9 +32,14 @@ export function snapshotTable(
     ...(vm === undefined && { VM: one.vmName }),
     NAME: one.name,
     CREATED: timeText(one.createdAtMs),
-    AGE: one.isOld ? io.style('yellow', roughDuration(one.ageMs)) : roughDuration(one.ageMs),
-    USED: usedText(one.usedBytes),
-    EXPIRES: expiryText(one),
+    AGE: dataCell(
+      one.isOld ? io.style('yellow', roughDuration(one.ageMs)) : roughDuration(one.ageMs),
+      {},
+    ),
+    USED: sizeCell(one.usedBytes),
+    EXPIRES: dataCell(expiryText(one), {
+      '* (UTC)': csvTime(one.expiresInMs === null ? null : clusterTime() + one.expiresInMs),
+    }),
     STATE:
       one.state === 'ready'
         ? one.state

@@ -1,7 +1,9 @@
 // What survives of a VM, and what a recovery has copied, as text.
 
 import { recoveryLosses, verdictOf } from '../../model/text/recovery-text.ts';
+import { csvTime } from '../../report/csv-rows.ts';
 import type { RecoveredVmReply, SurvivorsReply } from '../../schema/vm/recover.ts';
+import { dataCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, textLines } from '../shell/tables.ts';
 
@@ -16,7 +18,9 @@ export function survivorsText(
       one.stripe,
       one.host,
       io.style(one.state === 'current' || one.state === 'complete' ? 'green' : 'red', one.state),
-      one.lastWriteAt === null ? '-' : timeText(one.lastWriteAt, nowMs),
+      dataCell(one.lastWriteAt === null ? '-' : timeText(one.lastWriteAt, nowMs), {
+        '* (UTC)': csvTime(one.lastWriteAt),
+      }),
       [
         ...('baseHost' in one ? [`partial replica for ${one.baseHost}`] : []),
         ...[one.problem ?? (one.isSource ? 'source of the copy' : [])].flat(),

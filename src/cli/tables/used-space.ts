@@ -4,7 +4,7 @@ import { Option } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { growthText } from '../../model/monitoring/growth-text.ts';
 import type { SpaceFigures, UsedSpaceReply } from '../../schema/storage/used-space.ts';
-import { usedText } from '../shell/texts.ts';
+import { type Cell, sizeCell } from '../shell/cells.ts';
 
 export type Used = Pick<SpaceFigures, 'usedBytes' | 'growthBytes'>;
 
@@ -40,11 +40,11 @@ export function withUsed<Item>(
 }
 
 /** Returns the cells of a row. A column in which nothing is known is left out. */
-export function usedCells(all: readonly Used[]): (one: Used) => Record<string, string> {
+export function usedCells(all: readonly Used[]): (one: Used) => Record<string, Cell> {
   const hasUsed = all.some(({ usedBytes }) => usedBytes !== null);
   const hasGrowth = all.some(({ growthBytes }) => growthBytes !== null);
   return ({ usedBytes, growthBytes }) => ({
-    ...(hasUsed && { USED: usedText(usedBytes) }),
-    ...(hasGrowth && { GROWTH: growthBytes === null ? '-' : growthText(growthBytes) }),
+    ...(hasUsed && { USED: sizeCell(usedBytes) }),
+    ...(hasGrowth && { GROWTH: sizeCell(growthBytes, growthText) }),
   });
 }

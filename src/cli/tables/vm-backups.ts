@@ -4,8 +4,10 @@ import { clusterTime } from '../../api/client/cluster-time.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { restoredPercent } from '../../model/text/live-restore-text.ts';
 import { backupFailureText, backupFailureWord, backupWord } from '../../model/vm/vm-words.ts';
+import { csvTime } from '../../report/csv-rows.ts';
 import type { LiveRestoreReply } from '../../schema/vm/live-restore.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
+import { type Cell, dataCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import type { Pair } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
@@ -19,11 +21,12 @@ export function ageText(at: number): string {
   return minutes < 2880 ? `${Math.floor(minutes / 60)}h ago` : `${Math.floor(minutes / 1440)}d ago`;
 }
 
-export function backupCell(io: Io, vm: VmReply): string {
+export function backupCell(io: Io, vm: VmReply): Cell {
   const at = vm.backups?.lastGoodAt ?? null;
   const age = at === null ? 'never' : ageText(at);
   const word = backupWord(vm);
-  return word === null ? age : `${age}, ${wordText(io, word)}`;
+  const data = { 'LAST * (UTC)': csvTime(at), '* STATE': word?.[0] ?? null };
+  return dataCell(word === null ? age : `${age}, ${wordText(io, word)}`, data);
 }
 
 const dated = (at: number): string => `${ageText(at)} (${timeText(at)} UTC)`;

@@ -1,6 +1,7 @@
 // VMs as text, for `vm list` and `vm show`.
 
 import { restartReasons } from '../../model/ha/restart.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import { hasChecks } from '../../model/vm/settings/values.ts';
@@ -15,6 +16,7 @@ import {
   survivalWord,
 } from '../../model/vm/vm-words.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
+import { type Cell, dataCell, listCell, sizeCell } from '../shell/cells.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, paragraphs, tableOf, withNotes } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
@@ -48,18 +50,25 @@ export function vmTable(io: Io, vms: readonly (VmReply & Used)[]): string {
     READY: readyText(vm),
     ...(hasServices && { SERVICE: serviceCell(io, vm) }),
     PROTECTION: wordText(io, safetyWord(vm)),
-    MEMORY: roundSize(vm.spec.memoryBytes),
-    DISKS: vm.spec.disks
-      .filter((disk) => !('media' in disk))
-      .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
-      .join(' + '),
+    MEMORY: sizeCell(vm.spec.memoryBytes),
+    DISKS: disksCell(vm),
     ...used(vm),
-    ADDRESSES: addressesOf(vm).slice(0, 2).join(',') || '-',
+    ADDRESSES: listCell(addressesOf(vm), addressesOf(vm).slice(0, 2).join(',')),
     ...(hasBackups && { BACKUP: backupCell(io, vm) }),
     ...(hasTags && { TAGS: vm.spec.tags?.join(',') ?? '-' }),
     NOTE: noteText(vm),
   }));
   return withNotes(table, listNotes(vms));
+}
+
+function disksCell({ spec }: VmReply): Cell {
+  const disks = spec.disks.filter((disk) => !('media' in disk));
+  const paths = disks.flatMap((disk) => ('path' in disk ? disk.path : []));
+  const text = disks.map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)));
+  return dataCell(text.join(' + '), {
+    '* (bytes)': sum(disks.map((disk) => ('path' in disk ? 0 : disk.sizeBytes))),
+    ...(paths.length > 0 && { PATHS: paths.join(',') }),
+  });
 }
 
 const unheard = 'the guest sends no heartbeat, as when it boots or has no guest agent';
@@ -145,7 +154,7 @@ function diskTable(io: Io, { objects }: VmDetailReply): string {
   if (disks.length === 0) return '';
   return tableOf(io, disks, (disk) => ({
     DISK: disk.name,
-    SIZE: roundSize(disk.sizeBytes),
+    SIZE: sizeCell(disk.sizeBytes),
     TOLERATES: failures(disk.policy),
     COPIES: replicas(disk),
   }));
@@ -154,7 +163,7 @@ function diskTable(io: Io, { objects }: VmDetailReply): string {
 function objectTable(io: Io, vm: VmDetailReply): string {
   return tableOf(io, vm.objects, (object) => ({
     OBJECT: object.kind === 'namespace' ? 'namespace' : object.name,
-    SIZE: object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
+    SIZE: sizeCell(object.kind === 'namespace' ? null : object.sizeBytes),
     TOLERATES: failures(object.policy),
     VOTERS: object.voters.join(' '),
     REPLICAS: object.components.map((part) => `${part.host}:${part.state}`).join(' ') || '-',
@@ -173,7 +182,7 @@ function foreignTables(io: Io, { spec }: VmDetailReply): string[] {
     if (!('image' in disk) || 'media' in disk) return [];
     const { name, sizeBytes, storage, image, adopted, linkDepth } = disk;
     const mark = adopted ? ' (adopted)' : linkDepth ? ' (linked)' : '';
-    return [[name, roundSize(sizeBytes), storage, image + mark]];
+    return [[name, sizeCell(sizeBytes), storage, image + mark]];
   });
   return [
     ...(onPaths.length === 0 ? [] : [columns(io, ['DISK', 'PATH', 'FORMAT'], onPaths)]),

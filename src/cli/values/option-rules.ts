@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CommandUnknownOpts, Option } from '@commander-js/extra-typings';
 import { sizeNote } from '../../model/quantities.ts';
 import { UsageError } from '../shell/failure.ts';
+import { isStructured } from '../shell/formats.ts';
 import type { Io } from '../shell/io.ts';
 import { withHome } from '../shell/settings.ts';
 import { diskSizeTexts } from './disk-argument.ts';
@@ -28,7 +29,7 @@ export function addOptionRules(command: CommandUnknownOpts, io: Io): void {
   command.hook('preAction', (_command, action) => {
     for (const option of command.options) expandPaths(command, option);
     // With JSON or YAML, the result has the size, and standard error is kept for the error.
-    if ((action.optsWithGlobals()['output'] ?? 'table') !== 'table') return;
+    if (isStructured(action.optsWithGlobals()['output'])) return;
     for (const note of notes) if (note !== '') io.err(`note: ${note}.\n`);
   });
 }

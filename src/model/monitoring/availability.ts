@@ -77,11 +77,11 @@ export function causesText({ causes }: Figures, duration: (ms: number) => string
     .join(', ');
 }
 
-/** One row for each VM. Lines end with LF alone, because the command escapes a CR. */
-export function availabilityCsv(
+/** For CSV: the head, and one row for each VM. */
+export function availabilityRows(
   { since, until, vms }: Report,
   timeText: (at: number) => string,
-): string {
+): (string | number)[][] {
   const head = [
     ...'name id removed since until uptimePercent'.split(' '),
     ...times.map((time) => `${time}Seconds`),
@@ -100,12 +100,5 @@ export function availabilityCsv(
       return [count, downMs / 1000];
     }),
   ]);
-  return [head, ...rows].map((row) => `${row.map(csvCell).join(',')}\n`).join('');
-}
-
-/** Quotes alone do not keep a spreadsheet from evaluating a formula. A leading apostrophe does. */
-function csvCell(value: string | number): string {
-  if (typeof value === 'number') return String(value);
-  const text = value.replace(/\p{Cc}/gu, ' ').replace(/^(?=[\s=+\-@])/, "'");
-  return /^[\w.:-]*$/.test(text) ? text : `"${text.replaceAll('"', '""')}"`;
+  return [head, ...rows];
 }

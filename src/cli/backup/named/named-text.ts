@@ -1,8 +1,8 @@
 // Named repositories, and the result of their check, as text.
 
 import { append } from '../../../model/primitives/multimap.ts';
-import { roundSize } from '../../../model/quantities.ts';
 import type { RepositoryCheckReply, RepositoryReply } from '../../../schema/backup/repositories.ts';
+import { amountCell, rateCell, sizeCell } from '../../shell/cells.ts';
 import type { Io } from '../../shell/io.ts';
 import { tableOf, withNotes } from '../../shell/tables.ts';
 import { counted } from '../../shell/texts.ts';
@@ -16,8 +16,8 @@ export function repositoryTable(io: Io, repositories: readonly RepositoryReply[]
     LOCATION: one.location,
     ENDPOINT: `${one.endpoint ?? '-'}${one.virtualHost ? ' (virtual host)' : ''}${one.temporaryCredentials ? ' (temporary credentials)' : ''}`,
     ENCRYPTED: one.encrypted ? 'yes' : 'no',
-    LOCK: one.lockDays === null ? '-' : counted(one.lockDays, 'day'),
-    BANDWIDTH: one.maxBytesPerSecond === null ? '-' : `${roundSize(one.maxBytesPerSecond)}/s`,
+    LOCK: amountCell(one.lockDays, 'days', (days) => counted(days, 'day')),
+    BANDWIDTH: rateCell(one.maxBytesPerSecond),
     SCHEDULES: one.schedules?.length ?? '-',
   }));
 }
@@ -28,7 +28,7 @@ export function checkText(io: Io, { hosts, warnings = [] }: RepositoryCheckReply
     HOST: host,
     STATE: problem === null ? 'ok' : io.style('red', 'failed'),
     BACKUPS: backups ?? '-',
-    FREE: freeBytes === null ? '-' : roundSize(freeBytes),
+    FREE: sizeCell(freeBytes),
   }));
   const findings = new Map<string, string[]>();
   for (const { host, problem, hint, notes } of hosts) {

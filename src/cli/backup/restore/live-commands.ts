@@ -15,6 +15,7 @@ import {
 } from '../../../model/text/live-restore-text.ts';
 import type { VmReply } from '../../../schema/vm/vm.ts';
 import { wholeNumber } from '../../shell/arguments.ts';
+import { percentCell, sizeCell } from '../../shell/cells.ts';
 import { assertConfirmed, isInteractive } from '../../shell/confirm.ts';
 import type { Session } from '../../shell/session.ts';
 import { vmCommand } from '../../shell/subjects.ts';
@@ -97,7 +98,7 @@ async function list(session: Session): Promise<void> {
   );
   const rows = restores.map((it) => [
     ...[it.name, it.host ?? '-', it.backup, it.state],
-    ...[`${restoredPercent(it)}%`, roundSize(it.missingBytes)],
+    ...[percentCell(restoredPercent(it)), sizeCell(it.missingBytes)],
   ]);
   const remarks = restores.flatMap(({ name, problem, damage }) =>
     [problem, damage].flatMap((text) => (text === null ? [] : `${inline(`${name}: ${text}`)}.\n`)),

@@ -2,6 +2,7 @@
 
 import { type Losses, lossLines, lossText } from '../../../model/backup/losses.ts';
 import type { RestoreAllResult } from '../../../schema/backup/restore.ts';
+import { dataCell } from '../../shell/cells.ts';
 import type { Io } from '../../shell/io.ts';
 import { columns } from '../../shell/tables.ts';
 import { inline } from '../../shell/terminal.ts';
@@ -21,7 +22,7 @@ export function outcomeTable(
   const rows = vms.map(({ name, backup, createdAt, outcome, host }) => [
     name,
     backup,
-    `${timeText(createdAt)} (${ageText(createdAt)})`,
+    dataCell(`${timeText(createdAt)} (${ageText(createdAt)})`, { '*': timeText(createdAt) }),
     outcome === 'failed' ? io.style('red', outcome) : outcome + (host ? ` by ${host}` : ''),
   ]);
   const remarks = vms.flatMap(({ name, error, notes }) =>

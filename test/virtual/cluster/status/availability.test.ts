@@ -4,10 +4,11 @@ import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { Coverage } from '../../../../src/manager/cluster/history/availability/coverage.ts';
 import {
-  availabilityCsv,
+  availabilityRows,
   uptimeText,
   worstFirst,
 } from '../../../../src/model/monitoring/availability.ts';
+import { csvText } from '../../../../src/report/csv.ts';
 import { VirtualHistoryFiles } from '../../../../src/simulator/world/disk/history-files.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 
@@ -251,12 +252,14 @@ it('bridges a quiet time only if no event is missing', () => {
 });
 
 it.each([
-  ['=1+1', `"'=1+1"`],
-  ['-a', `"'-a"`],
-  ['\t@a', `"' @a"`],
-  ['a",\n+b', '"a"", +b"'],
+  ['=1+1', "'=1+1"],
+  ['-a', "'-a"],
+  ['\t@a', `"'\t@a"`],
+  ['a",\n+b', '"a"",\n+b"'],
 ])('keeps the name %j a text in the CSV', (name, cell) => {
   const times = { upMs: 1500, unplannedMs: 0, plannedMs: 0, offMs: 0, unknownMs: 0 };
   const vm = { vm: 'id', name, isRemoved: false, uptimePercent: 100, causes: [], ...times };
-  expect(availabilityCsv({ since: 0, until: 1, vms: [vm] }, String)).toContain(`\n${cell},id,`);
+  expect(csvText(availabilityRows({ since: 0, until: 1, vms: [vm] }, String))).toContain(
+    `\n${cell},id,`,
+  );
 });

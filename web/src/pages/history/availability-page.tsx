@@ -1,27 +1,25 @@
 // The uptime and downtime of each VM over a period.
 
+import { CsvButton } from '../../components/csv-button.tsx';
 import './history.css';
-import { Activity, ClipboardCheck, Download, Zap } from 'lucide-preact';
+import { Activity, ClipboardCheck, Zap } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { useRoute } from 'preact-iso';
 import {
-  availabilityCsv,
+  availabilityRows,
   causesText,
   totalOf,
   uptimeText,
   worstFirst,
 } from '../../../../src/model/monitoring/availability.ts';
 import type {
-  AvailabilityReply,
   VmAvailability,
 } from '../../../../src/schema/monitoring/availability.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { isMember } from '../../api/session.ts';
-import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { saveFile } from '../../components/download.ts';
 import { SelectField } from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
@@ -65,11 +63,6 @@ const columns: readonly Column<VmAvailability>[] = [
   { header: 'Outages', cell: (vm) => causesText(vm, formatDuration) || '-', secondary: true },
 ];
 
-function download(report: AvailabilityReply): void {
-  const csv = availabilityCsv(report, (at) => new Date(at).toISOString());
-  saveFile('availability.csv', csv, 'text/csv');
-}
-
 function Total({ vms }: { vms: readonly VmAvailability[] }) {
   const total = totalOf(vms);
   const time = (ms: number) => (ms === 0 ? 'None' : formatDuration(ms));
@@ -110,9 +103,10 @@ function Report() {
       <div style={{ display: 'flex', alignItems: 'end', gap: 'var(--gap)' }}>
         <SelectField label="Period" value={days} options={periods} onChange={setDays} />
         {data && (
-          <Button icon={Download} onClick={() => download(data)}>
-            Download CSV
-          </Button>
+          <CsvButton
+            name="availability"
+            rows={() => availabilityRows(data, (at) => new Date(at).toISOString())}
+          />
         )}
       </div>
       <Loaded resource={resource}>

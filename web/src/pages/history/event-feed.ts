@@ -1,12 +1,16 @@
 // The events that match a filter, the newest first: pages of the history, and what the stream adds to them.
 
 import { useEffect, useState } from 'preact/hooks';
+import { maxPageEvents } from '../../../../src/model/monitoring/history.ts';
+import { type CsvValue, eventHead, eventRow } from '../../../../src/report/csv-rows.ts';
 import type {
   HistoryEventReply,
   HistoryPageReply,
 } from '../../../../src/schema/monitoring/history.ts';
 import { type ApiError, asApiError, call } from '../../api/client.ts';
 import { onEvent } from '../../api/live.ts';
+import { toast } from '../../components/toast.tsx';
+import { given } from '../../given.ts';
 import { type Feed, type FeedFilter, matches, withEvents, withFirstPage } from './feed-merge.ts';
 
 /** A storm of events is drawn a few times a second. */
@@ -27,8 +31,24 @@ async function search(
   }
 }
 
+/** All events that match, not only those that are shown, the oldest first. */
+export async function eventRows(filter: FeedFilter): Promise<CsvValue[][]> {
+  const rows: CsvValue[][] = [eventHead];
+  const gaps = new Set<string>();
+  let cursor: string | undefined;
+  do {
+    const query = { ...given(filter), order: 'asc', limit: maxPageEvents, cursor } as const;
+    const page = await call('GET /v1/history', { query });
+    rows.push(...page.events.map(eventRow));
+    for (const { text } of page.gaps) gaps.add(text);
+    cursor = page.next ?? undefined;
+  } while (cursor !== undefined);
+  if (gaps.size > 0) toast('The file may lack events', 'warning', [...gaps].join(' '));
+  return rows;
+}
+
 export function useEventFeed(filter: FeedFilter, isLive: boolean) {
-  const query = Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== ''));
+  const query = given(filter);
   const key = JSON.stringify(query);
   const [state, setState] = useState<{ key?: string; feed?: Feed; error?: ApiError }>({});
   const update = (change: (feed: Feed | undefined) => Feed) =>
@@ -79,10 +99,9 @@ export function useEventFeed(filter: FeedFilter, isLive: boolean) {
 
   async function loadOlder(): Promise<void> {
     if (feed === undefined) return;
-    const asked = { ...query };
+    const asked: { -readonly [Key in keyof FeedFilter]?: string } = { ...query };
     const oldest = feed.events.at(-1);
-    if (feed.next === null && oldest !== undefined)
-      asked['until'] = String(Math.floor(oldest.at) + 1);
+    if (feed.next === null && oldest !== undefined) asked.until = String(Math.floor(oldest.at) + 1);
     const page = await search(asked, feed.next);
     setState((last) => {
       if (last.key !== key || last.feed === undefined) return last;

@@ -8,6 +8,7 @@ import { cluster } from '../../api/live.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
+import { CsvButton } from '../../components/csv-button.tsx';
 import {
   type Bound,
   Field,
@@ -19,7 +20,7 @@ import { Gaps } from '../../components/gaps.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, ErrorState, Loading } from '../../components/states.tsx';
 import { RetentionButton } from './audit-retention.tsx';
-import { useEventFeed } from './event-feed.ts';
+import { eventRows, useEventFeed } from './event-feed.ts';
 import { EventList } from './event-list.tsx';
 import type { FeedFilter } from './feed-merge.ts';
 
@@ -63,7 +64,7 @@ function Filters({
 }) {
   const hosts = ['', ...(cluster.value?.hosts.map(({ name }) => name) ?? []), filter.host];
   return (
-    <div class="grid" style={{ '--column': '180px' }}>
+    <div class="grid" style={{ '--column': '210px' }}>
       <SelectField
         label="Type"
         value={filter.type}
@@ -122,6 +123,7 @@ export function EventsPage() {
       actions={
         <>
           <RetentionButton />
+          <CsvButton name="events" rows={() => eventRows(filter)} />
           <Button icon={isLive ? Pause : Play} onClick={() => setLive(!isLive)}>
             {isLive ? 'Pause' : 'Resume'}
           </Button>

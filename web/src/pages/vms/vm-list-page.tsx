@@ -1,5 +1,7 @@
 // The list of VMs.
 
+import { CsvButton } from '../../components/csv-button.tsx';
+import { vmRows } from './list/csv-rows.ts';
 import './vms.css';
 import { Import, Monitor, SearchX } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
@@ -72,6 +74,7 @@ function VmList({ all }: { all: readonly VmReply[] }) {
           {selected.length > 0 && `, ${selected.length} selected`}
         </span>
         <Troubles vms={all} chosen={word} onChoose={setWord} />
+        <CsvButton name="vms" rows={() => vmRows(found, space)} />
       </div>
       <Card flush>
         {found.length > 0 ? (
