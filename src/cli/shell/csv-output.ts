@@ -15,7 +15,7 @@ cluster rotate-ca status, cluster encryption, cluster balance, cluster moves, cl
 host show, host stats, host workers, host list-found, host maintenance status, site maintenance status, pool devices,
 pool show, installer hardware, storage show, network show, network status, private-network show, firewall show,
 firewall orphans, ha status, drill vm, drill host, drill show, backup repository check, backup job show, standby show,
-events, report, sim compare`.split(/,\s/);
+events, task show, report, sim compare`.split(/,\s/);
 
 /** These print a table only with one of these options. */
 export const tabularOptions: Readonly<Record<string, readonly string[]>> = {

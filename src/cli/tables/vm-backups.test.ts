@@ -8,7 +8,7 @@ test('a failed backup keeps its own label during a live restore', () => {
     backups: { lastGoodAt: null, failure: { plan: 'nightly', at: 0, error: 'no route' } },
     liveRestore: { state: 'stalled' },
   };
-  expect(backupCell(io, vm)).toBe('never, restore stalled');
+  expect(backupCell(io, vm)).toMatchObject({ text: 'never, restore stalled' });
   expect(backupRows(io, vm)).toEqual([
     ['Backup', ['never', expect.stringMatching(/^failing: nightly failed .*: no route$/)]],
   ]);

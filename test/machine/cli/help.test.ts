@@ -47,7 +47,7 @@ async function parse(args: readonly string[]): Promise<string> {
     const isGroup = command.commands.length > 0 && command.options.length === 0;
     if (command !== program && !isGroup) command.action(() => void (reached = fullName(command)));
   }
-  program.parse(args, { from: 'user' });
+  await program.parseAsync(args, { from: 'user' });
   return reached;
 }
 

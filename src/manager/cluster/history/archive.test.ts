@@ -206,6 +206,19 @@ it('lets a flood of failed logins displace only refusals, and reports that', asy
   expect([...trimmed]).toEqual(['refusals']);
 });
 
+it('loses only a damaged record, and repeats a rescue that a crash has interrupted', async () => {
+  const at = 99 * dayMs;
+  const source = formatLines([1, 2, 3].map((sequence) => recordOf(sequence, at)));
+  const files = new Map([
+    ['h1.a1.1.log', source.replace('"sequence":2', '"sequence":7')],
+    ['h1.a1.1.changes', source.slice(0, source.length / 2)],
+  ]);
+  const { flush, found } = await opened({ maxBytesOfHost: 0 }, files);
+  await flush();
+  expect([...files.keys()]).toEqual(['h1.a1.1.changes', 'h1.a1.1-1.changes']);
+  expect(await found()).toBe('h1/1 h1/3');
+});
+
 it('keeps audit records in memory while the device is full', async () => {
   const { archive, state, flush, found } = await opened({
     segmentEvents: 2,

@@ -69,6 +69,20 @@ it('links to a snapshot, and the clone outlives the snapshot and its VM', async 
   expect([it.marked('then'), web.ceph.images.size]).toEqual([1, 2]);
 });
 
+it('links several clones at once into a project, each with its own size, up to the quota', async () => {
+  const it = await withWeb([onCeph], 'new');
+  const { cluster, manager } = it;
+  it.mark(1);
+  const limits = { storages: ['*'], quota: { cpus: 5 } };
+  await cluster.wait(manager.projects.create('shop', limits));
+  await cluster.run(1000);
+  const begun = [2, 3].map((cpus) => it.begin(`c${cpus}`, { project: 'shop', cpus }));
+  for (const task of begun) expect(await it.done(task)).toMatchObject({ linked: ['disk0'] });
+  expect(manager.vm('c3').spec).toMatchObject({ project: 'shop', cpus: 3 });
+  await expect(it.clone('more', { project: 'shop' })).rejects.toThrow(/quota/);
+  expect([it.marked('c2'), it.snapshots(), it.web.ceph.images.size]).toEqual([1, [0, 0], 3]);
+});
+
 it('measures a snapshot on Ceph, and keeps the data of its linked clone when it expires', async () => {
   const it = await withWeb([onCeph], 'new');
   const { cluster, manager } = it;

@@ -22,7 +22,7 @@ function RetentionDialog({ keepMs }: { keepMs: number }) {
     toastSaved(auditKeepText(saved.keepMs), saved);
   }
   return (
-    <Dialog title="Audit log" onSubmit={save}>
+    <Dialog title="Audit log" isDestructive={wantedMs < keepMs} onSubmit={save}>
       <NumberField
         label="Keep audit records for (days)"
         hint="Other events stay for 90 days, and cannot displace audit records."
