@@ -135,6 +135,7 @@ install -D -m 644 -t "$tree/usr/share/holdfast/monitoring" monitoring/*
 install -D -m 644 -t "$tree/usr/share/holdfast" packaging/swtpm.apparmor
 install -m 755 -t "$tree/usr/share/holdfast" examples/smartd/smartd-hook packaging/spare-bond-ports
 install -D -m 644 packaging/networkd.conf "$tree/lib/systemd/system/systemd-networkd.service.d/holdfast-bonds.conf"
+install -D -m 644 packaging/vhost.conf "$tree/lib/modprobe.d/holdfast-vhost.conf"
 install -D -m 644 packaging/lldpd.conf "$tree/etc/lldpd.d/holdfast.conf"
 install -D -m 644 packaging/needrestart.conf "$tree/etc/needrestart/conf.d/holdfast.conf"
 add_completion

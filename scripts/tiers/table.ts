@@ -478,6 +478,7 @@ export const suites: readonly Suite[] = [
     rotation: [
       fileOf('kvm', 'kvm', 33, [...guests, 'packaging/']),
       fileOf('kvm', 'vlan', 18, ['src/qemu/network/', 'src/runner/network/', 'src/ha/networks/']),
+      fileOf('kvm', 'trunk', 10, ['src/qemu/network/taps.ts']),
       fileOf('kvm', 'network', 44, hostNetworks),
       fileOf('kvm', 'bond', 15, [
         ...hostNetworks,

@@ -3,7 +3,7 @@
 
 import { efivarsName, firmwareSettingsOf } from '../model/vm/firmware.ts';
 import { cpusOf, maxDescriptionLength, maxTags, tagPattern } from '../model/vm/machine-settings.ts';
-import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
+import { maxNics, type NicModel, nicModels, vlanTexts } from '../model/vm/nic.ts';
 import { type StoredSettings, storedSettings } from '../model/vm/settings/values.ts';
 import type { BootDevice } from '../model/vm/vm.ts';
 import type { NeededFile, NetworkUse, Omission } from '../schema/vm/conversion.ts';
@@ -60,6 +60,7 @@ export interface ConversionOptions extends DriveOptions {
 type ConvertedNic = Partial<{
   bridge: string;
   vlan: number;
+  vlans: readonly string[];
   user: true;
   mac: string;
   model: NicModel;
@@ -163,11 +164,25 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
   return { format, vm, files: drives.files, networks, omissions: omissions.list, unusedMappings };
 }
 
+function isFilteredTrunk(nic: ForeignNic, attachment: Attachment | undefined): boolean {
+  if (attachment === undefined || 'user' in attachment || !attachment.vlans) return false;
+  return (
+    nic.security?.filter !== undefined || (attachment.firewall ?? nic.firewall ?? 'none') !== 'none'
+  );
+}
+
 function cardsOf(nics: readonly ForeignNic[], mapper: Mapper, omissions: Omissions) {
   const cards = nics.flatMap((nic) => {
     const attachment = mapper.attachment(nic);
     if (attachment === null) {
       omissions.add(`network card ${nic.label}`, 'not chosen for the import');
+      return [];
+    }
+    if (isFilteredTrunk(nic, attachment)) {
+      omissions.addEssential(
+        `${nic.label}: trunk with a firewall or an address filter`,
+        'the card is left out; add ,vlans=none or ,firewall=none to its mapping',
+      );
       return [];
     }
     // The mapping of its network is meant for the cards that were on that network without a restriction.
@@ -289,9 +304,9 @@ function nicOf(
   omissions: Omissions,
 ): ConvertedNic {
   const { label, mtu, guestName } = nic;
-  if (nic.vlan !== undefined && attachment !== undefined && 'user' in attachment)
-    omissions.add(`${label}: VLAN ${nic.vlan}`, 'user networking has none');
   const isUser = attachment !== undefined && 'user' in attachment;
+  for (const text of isUser ? vlanTexts(nic) : [])
+    omissions.add(`${label}: ${text}`, 'user networking has none');
   if (nic.security && isUser) omissions.add(`${label}: address filter`, 'user networking has none');
   // A guest without virtio drivers has one for Intel's card.
   const model = wantedModel ?? nicModels.find((one) => one === nic.model) ?? 'e1000e';

@@ -74,6 +74,8 @@ export interface ForeignNic {
   /** What Linux has called it, going by its place; absent if the definition does not tell. */
   readonly guestName?: string | undefined;
   readonly vlan?: number | undefined;
+  /** The tagged VLANs of a trunk. */
+  readonly vlans?: readonly string[] | undefined;
   readonly mtu?: number | undefined;
   readonly isDisconnected?: boolean;
   /** Another reason why a plain card on its network would reach more than it did, such as `isolated port`. */

@@ -44,7 +44,7 @@ export function reportGuessedBootDisk(
 export function reportWindows(disks: readonly ForeignDisk[], omissions: Omissions): void {
   omissions.addEssential(
     'time zone of the clock',
-    "Windows gets the host's local time; give all hosts the guest's time zone",
+    "Windows gets the host's local time; name the guest's zone with `vm set --time-zone`",
   );
   if (disks.length < 2) return;
   omissions.addEssential(

@@ -1,5 +1,6 @@
 // Translates the networks and disk locations of the old host by the user's mappings.
 
+import { definedOf } from '../model/json.ts';
 import { unescapedName } from './escaped-names.ts';
 import { type Content, type ForeignNic, invalid, type Location } from './foreign-vm.ts';
 
@@ -10,6 +11,7 @@ export type Attachment =
   | {
       readonly bridge: string;
       readonly vlan?: number;
+      readonly vlans?: readonly string[];
       /** The group that the mapping names, or `none`. */
       readonly firewall?: string;
     }
@@ -17,7 +19,7 @@ export type Attachment =
 
 /** What a network is mapped to. `user` and `none` match as bridges. */
 export const networkTargetPattern =
-  '(\\w[\\w.-]{0,14})(?:,vlan=(\\d{1,4}|none))?(?:,firewall=([\\w.-]{1,64}))?';
+  '(\\w[\\w.-]{0,14})(?:,vlan=(\\d{1,4}|none))?(?:,vlans=(\\d[\\d,-]*|none))?(?:,firewall=([\\w.-]{1,64}))?';
 
 export type Place =
   | { readonly kind: 'file'; readonly path: string; readonly isReplaced?: true }
@@ -49,17 +51,21 @@ export class Mapper {
     const to = this.#get(nic.label) ?? this.#ofNetwork(nic.network) ?? this.#get('*');
     if (to === 'none') return null;
     if (to === 'user' || (to === undefined && nic.attachment === 'user')) return { user: true };
-    const own = nic.vlan === undefined ? {} : { vlan: nic.vlan };
+    const own = definedOf({ vlan: nic.vlan, vlans: nic.vlans });
     if (to === undefined) return nic.attachment && { bridge: nic.network, ...own };
-    const [, bridge, vlan, firewall] = new RegExp(`^${networkTargetPattern}$`).exec(to) ?? [];
+    const [, bridge, vlan, vlans, firewall] =
+      new RegExp(`^${networkTargetPattern}$`).exec(to) ?? [];
     if (bridge === undefined) {
       throw invalid(
-        `The mapping of ${nic.network}: expected BRIDGE[,vlan=N][,firewall=GROUP], user or none, found ${JSON.stringify(to)}`,
+        `The mapping of ${nic.network}: expected BRIDGE[,vlan=N][,vlans=LIST][,firewall=GROUP], user or none, found ${JSON.stringify(to)}`,
       );
     }
     return {
       bridge,
-      ...(vlan === undefined ? own : vlan === 'none' ? {} : { vlan: Number(vlan) }),
+      ...definedOf({
+        vlan: vlan === 'none' ? undefined : vlan === undefined ? own.vlan : Number(vlan),
+        vlans: vlans === 'none' ? undefined : (vlans?.split(',') ?? own.vlans),
+      }),
       ...(firewall && { firewall }),
     };
   }

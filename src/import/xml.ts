@@ -82,7 +82,7 @@ export function parseXmlDocuments(text: string): readonly XmlNode[] {
   }
 }
 
-function parseXml(text: string): XmlNode {
+export function parseXml(text: string): XmlNode {
   if (/<!(DOCTYPE|ENTITY)/i.test(text)) {
     const hint = 'Remove it. Neither libvirt nor OVF uses one.';
     throw invalid(

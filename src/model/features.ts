@@ -12,6 +12,9 @@ export const features = {
   snapshotWarning: { level: 8, subject: 'Changing when the status warns of a snapshot' },
   auditRetention: { level: 8, subject: 'Changing how long audit records stay' },
   cloneChanges: { level: 8, subject: 'Giving a clone a project or a size' },
+  trunks: { level: 8, subject: 'A card that is a VLAN trunk' },
+  unattend: { level: 8, subject: 'An answer file for Windows' },
+  timeZone: { level: 8, subject: 'The time zone of a VM' },
   partialChange: {
     level: 8,
     subject: 'Changing a part of a setting through a host that cannot reach the VM',

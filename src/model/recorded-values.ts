@@ -31,6 +31,7 @@ function valuesOf(spec: VmSpec, other: VmSpec): Values {
       ip: cloudInit?.ip,
       sshKeys: secret(cloudInit?.sshKeys),
       userData: secret(cloudInit?.userData),
+      unattend: secret(cloudInit?.unattend),
     },
     // A promotion and a demotion have events of their own.
     standby: standby && other.standby && settingsOf(standby),

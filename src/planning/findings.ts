@@ -246,7 +246,7 @@ const kinds = {
     verdict: 'attention',
     title: 'A Windows guest',
     advice:
-      'Uninstall VMware Tools first. It gets SATA and e1000e devices, and its static addresses must be set again. Its clock follows the time zone of the hosts.',
+      'Uninstall VMware Tools first. It gets SATA and e1000e devices, and its static addresses must be set again. Give it its time zone with `vm set --time-zone`.',
     applies: ({ os }) => windows.test(os),
   },
   'windows-data-disks': {

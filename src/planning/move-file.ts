@@ -1,5 +1,6 @@
 // Writes the move file of a plan, which `holdfast vm import --file` reads. See docs/operating/move.md.
 
+import { taggableRange } from '../model/network/vlan-ranges.ts';
 import { printable } from '../model/text/printable.ts';
 import type { AssessedVm } from './assessment.ts';
 import { findingKinds } from './findings.ts';
@@ -163,7 +164,7 @@ class Maps {
         Boolean,
       );
       const remark = remarks.length === 0 ? '' : ` ${comment(remarks.join('; '))}`;
-      const to = `${bridgePlaceholder}${isTagged ? `,vlan=${Number(vlan)}` : ''}`;
+      const to = `${bridgePlaceholder}${isTagged ? `,vlan=${Number(vlan)}` : trunkOption(vlan)}`;
       if (key !== '') lines.set(key, `${scalar(key)}: ${to}${remark}`);
     }
     return [...lines].flatMap(([key, line]) => {
@@ -173,4 +174,15 @@ class Maps {
       return [];
     });
   }
+}
+
+/** For a port group that passes tagged frames: a standard one has VLAN 4095, and a distributed one a list of ranges. */
+function trunkOption(vlan: string): string {
+  const list = vlan === '4095' ? '0-4094' : vlan.replaceAll(' ', '');
+  if (!/^\d+(-\d+)?(,\d+(-\d+)?)*$/.test(list)) return '';
+  const ranges = list.split(',').flatMap((range) => {
+    const [first = 0, last] = range.split('-').map(Number);
+    return taggableRange(first, last);
+  });
+  return ranges.length === 0 ? '' : `,vlans=${ranges.join()}`;
 }

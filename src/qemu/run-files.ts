@@ -103,6 +103,8 @@ export interface Tap {
   readonly name: string;
   readonly bridge: string;
   readonly vlan?: number;
+  /** The tagged VLANs of a trunk. */
+  readonly vlans?: readonly string[];
   readonly mtu?: number;
 }
 

@@ -7,6 +7,7 @@ import { deviceBuses } from '../../model/passthrough/host-device.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatDuration, formatSize } from '../../model/quantities.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
+import { vlanTexts } from '../../model/vm/nic.ts';
 import { fileKeyOf, wordOf } from '../../model/vm/settings/words.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
@@ -101,14 +102,10 @@ function creationLines({ body, images }: ImportPlan): string[] {
       return `disk${index}: ${what}${where}${from(`disk${index}`)}`;
     }),
     ...(body.nics ?? []).map((nic, index) => {
-      const { bridge, privateNetwork, vlan } = nic;
+      const { bridge, privateNetwork } = nic;
       const other = bridge === undefined ? 'user networking' : `bridge ${bridge}`;
       const network = privateNetwork === undefined ? other : `private network ${privateNetwork}`;
-      const parts = [
-        network,
-        ...(vlan === undefined ? [] : [`VLAN ${vlan}`]),
-        ...securityParts(nic, true),
-      ];
+      const parts = [network, ...vlanTexts(nic), ...securityParts(nic, true)];
       return `nic${index}: ${parts.join(', ')}`;
     }),
     ...deviceBuses.flatMap((bus) => (body[bus]?.length ? `${bus}: ${body[bus].join(',')}` : [])),

@@ -39,6 +39,7 @@ export function addClone(vm: Command, session: Session): void {
       each(String),
     )
     .option('--user-data <file>', "user data for cloud-init instead of the source's")
+    .option('--unattend <file>', "answer file for Windows Setup instead of the source's")
     .option(
       '--filter-ip <addresses>',
       'IP addresses that the filter of a card allows: [nicN,]ADDRESS[,ADDRESS...] (repeatable; default: that of --ip)',
@@ -61,18 +62,24 @@ export function addClone(vm: Command, session: Session): void {
       'holdfast vm clone debian db --project shop --cpus 4 --memory 8GiB',
       'holdfast vm clone web web-template --template',
     )
-    .action(async (source, name, { wait, sshKey, ip, userData, filterIp, memory, ...plain }) => {
-      const cloudInit = await cloudInitOf(defined({ sshKey, ip, userData }));
-      const begun = await session.call('POST /v1/vms/:vm/clone', {
-        vm: source,
-        body: { name, ...plain, memoryBytes: memory, cloudInit, addresses: filterIp },
-      });
-      if (!wait) return session.print(begun, () => `Cloning ${source}: task ${begun.id}.\n`);
-      const { vm: id, host, notes, lacks, linked } = await resultOf(session, begun);
-      const off = plain.template === true ? 'a template' : 'powered off';
-      const state = host === null ? off : `running on ${host}`;
-      const text = `Cloned ${source} as ${linked ? 'linked ' : ''}VM ${name} (id ${id}). It is ${state}.\n`;
-      session.print({ id, name, host, notes, ...defined({ lacks, linked }) }, () => text);
-      for (const one of notes) session.tell(`note: ${one}.`);
-    });
+    .action(
+      async (
+        source,
+        name,
+        { wait, sshKey, ip, userData, unattend, filterIp, memory, ...plain },
+      ) => {
+        const cloudInit = await cloudInitOf(defined({ sshKey, ip, userData, unattend }));
+        const begun = await session.call('POST /v1/vms/:vm/clone', {
+          vm: source,
+          body: { name, ...plain, memoryBytes: memory, cloudInit, addresses: filterIp },
+        });
+        if (!wait) return session.print(begun, () => `Cloning ${source}: task ${begun.id}.\n`);
+        const { vm: id, host, notes, lacks, linked } = await resultOf(session, begun);
+        const off = plain.template === true ? 'a template' : 'powered off';
+        const state = host === null ? off : `running on ${host}`;
+        const text = `Cloned ${source} as ${linked ? 'linked ' : ''}VM ${name} (id ${id}). It is ${state}.\n`;
+        session.print({ id, name, host, notes, ...defined({ lacks, linked }) }, () => text);
+        for (const one of notes) session.tell(`note: ${one}.`);
+      },
+    );
 }

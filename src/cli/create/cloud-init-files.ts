@@ -1,4 +1,4 @@
-// Reads SSH keys and user data from files, as editors of any system save them.
+// Reads SSH keys, user data and answer files from files, as editors of any system save them.
 
 import { parseDocument } from 'yaml';
 import { isPublicKey, maxUserDataBytes } from '../../model/vm/cloud-init.ts';
@@ -43,4 +43,16 @@ export async function readUserData(file: string): Promise<string> {
   if (error === undefined) return text;
   const why = (error.message.split('\n')[0] ?? '').replace(/:$/, '');
   throw new UsageError(`${file} is not valid YAML: ${why}.`, '');
+}
+
+/** Windows Setup stops at a syntax error, and says so only on the console. */
+export async function readUnattend(file: string): Promise<string> {
+  const text = await readText('an answer file', file);
+  const { parseXml } = await import('../../import/xml.ts');
+  try {
+    parseXml(text);
+  } catch (error) {
+    throw new UsageError(`${file}: ${(error as Error).message}.`, '');
+  }
+  return text;
 }

@@ -22,7 +22,7 @@ import { bootArgument, each, ipArgument, nicArgument } from '../values/device-ar
 import { diskArguments } from '../values/disk-argument.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { addSettingOptions, settingsIn } from '../values/setting-options.ts';
-import { readSshKeys, readUserData } from './cloud-init-files.ts';
+import { readSshKeys, readUnattend, readUserData } from './cloud-init-files.ts';
 import { assertFormats } from './existing-disks.ts';
 import { warnIfOneHost } from './failover-warning.ts';
 import { createEach, planEach } from './several-vms.ts';
@@ -49,6 +49,7 @@ Disks:
 
 Network cards:
   bridge=NAME[,vlan=N][,queues=N]         attach to a Linux bridge, optionally with:
+    vlans=10,20-29                        a trunk of these tagged VLANs
     filter=mac|ip[,ip=ADDRESS]...         send only from its own addresses
     allow=dhcp-server|router              exemptions from the filter
     floating=ADDRESS|MAC                  an address that it shares, as for VRRP
@@ -98,6 +99,10 @@ function createCommand(vm: Command) {
       each(ipArgument),
     )
     .option('--user-data <file>', 'user data for cloud-init: a #cloud-config file or a script')
+    .option(
+      '--unattend <file>',
+      'answer file for Windows Setup, with placeholders such as {{name}}',
+    )
     .option(
       '--policy <name>',
       "storage policy of its disks (default: the cluster's default policy)",
@@ -277,11 +282,15 @@ export async function cloudInitOf({
   sshKey,
   ip,
   userData,
-}: Pick<CreateOptions, 'sshKey' | 'ip' | 'userData'>): Promise<CloudInitBody | undefined> {
-  if ((sshKey ?? ip ?? userData) === undefined) return undefined;
+  unattend,
+}: Pick<CreateOptions, 'sshKey' | 'ip' | 'userData' | 'unattend'>): Promise<
+  CloudInitBody | undefined
+> {
+  if ((sshKey ?? ip ?? userData ?? unattend) === undefined) return undefined;
   return defined({
     sshKeys: sshKey && [...new Set((await Promise.all(sshKey.map(readSshKeys))).flat())],
     ip: ip && Object.fromEntries(ip.map((config, index) => [`nic${index}`, config])),
     userData: userData === undefined ? undefined : await readUserData(userData),
+    unattend: unattend === undefined ? undefined : await readUnattend(unattend),
   });
 }

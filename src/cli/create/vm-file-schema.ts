@@ -119,6 +119,8 @@ const CloudInit = closed({
   ip: cloudInit.ip,
   userData: cloudInit.userData,
   userDataFile: optional(File, 'File with the user data, instead of `userData`.'),
+  unattend: cloudInit.unattend,
+  unattendFile: optional(File, 'The answer file, instead of `unattend`.'),
 });
 
 export const VmFileSchema = closed({

@@ -29,7 +29,7 @@ import { FileError, UsageError } from '../shell/failure.ts';
 import { mistakesOf } from '../shell/input.ts';
 import { defined } from '../shell/settings.ts';
 import { type DiskSource } from '../values/disk-argument.ts';
-import { readSshKeys, readUserData } from './cloud-init-files.ts';
+import { readSshKeys, readUnattend, readUserData } from './cloud-init-files.ts';
 import { RenamedVmFileSchema, type VmFile, VmFileSchema } from './vm-file-schema.ts';
 
 const vmFileKind = { what: 'a VM file', maxBytes: 2 ** 20 };
@@ -262,7 +262,7 @@ async function withFiles(
   seed: NonNullable<VmFile['cloudInit']>,
   near: (path: string) => string,
 ): Promise<CloudInitBody> {
-  const { sshKeyFiles = [], userDataFile, ...plain } = seed;
+  const { sshKeyFiles = [], userDataFile: _data, unattendFile: _answers, ...plain } = seed;
   const reportAt = (at: Place) => (error: unknown) => {
     if (!(error instanceof UsageError)) throw error;
     return at.report(`${error.message} ${error.hint}`.trim());
@@ -272,10 +272,14 @@ async function withFiles(
     const keys = await readSshKeys(near(path)).catch(reportAt(place.at(['sshKeyFiles', index])));
     sshKeys.push(...(keys ?? []));
   }
-  const at = place.child('userDataFile');
-  if (plain.userData !== undefined && userDataFile !== undefined) {
-    at.report('excludes userData; give only one');
+  async function fromFile(key: 'userData' | 'unattend', read: (file: string) => Promise<string>) {
+    const [at, file] = [place.child(`${key}File`), seed[`${key}File`]];
+    if (plain[key] !== undefined && file !== undefined) at.report(`excludes ${key}; give only one`);
+    return file && (await read(near(file)).catch(reportAt(at)));
   }
-  const userData = userDataFile && (await readUserData(near(userDataFile)).catch(reportAt(at)));
-  return { ...plain, ...(sshKeys.length === 0 ? {} : { sshKeys }), ...defined({ userData }) };
+  const texts = defined({
+    userData: await fromFile('userData', readUserData),
+    unattend: await fromFile('unattend', readUnattend),
+  });
+  return { ...plain, ...(sshKeys.length === 0 ? {} : { sshKeys }), ...texts };
 }

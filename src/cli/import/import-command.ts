@@ -34,6 +34,8 @@ Sources:
 
 Mappings of networks (FROM is a bridge, a network, or a card such as net0):
   FROM=BRIDGE[,vlan=N]    attach to this bridge; vlan=none removes a VLAN
+  FROM=BRIDGE[,vlan=N],vlans=10,20-29
+                          make the card a trunk; vlans=none ends that
   FROM=BRIDGE[,vlan=N],firewall=GROUP
                           also give the cards this firewall group, or none
   FROM=user, FROM=none    use user-mode networking, or leave the card out
@@ -259,7 +261,9 @@ function assertFitting(files: readonly string[], flags: ImportOptions): void {
  * `,vlan=N` belongs to the bridge. */
 function networkPair(text: string): Pair {
   const [, from = '*', to] =
-    /^(?:(.+?)=)??([^=,]+(?:,vlan=\w+)?(?:,firewall=[\w.-]+)?)$/s.exec(text) ?? [];
+    /^(?:(.+?)=)??([^=,]+(?:,vlan=\w+)?(?:,vlans=(?:\d[\d,-]*|none))?(?:,firewall=[\w.-]+)?)$/s.exec(
+      text,
+    ) ?? [];
   if (to === undefined)
     throw new InvalidArgumentError(
       'Expected FROM=BRIDGE[,vlan=N], FROM=user, FROM=none or BRIDGE.',

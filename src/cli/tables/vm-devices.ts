@@ -21,6 +21,7 @@ export function nicText(nic: Nic): string {
     ...(nic.privateNetwork === undefined ? [] : [`private=${nic.privateNetwork}`]),
     bridge === undefined ? 'user' : `bridge=${bridge}`,
     ...(vlan === undefined ? [] : [`vlan=${vlan}`]),
+    ...(nic.vlans === undefined ? [] : [`vlans=${nic.vlans.join()}`]),
     ...forwards.map(({ protocol, hostAddress, hostPort, guestPort }) => {
       return `forward=${protocol === 'udp' ? 'udp:' : ''}${hostAddress}:${hostPort}:${guestPort}`;
     }),
@@ -57,13 +58,15 @@ function cloudInitText({
   sshKeys = [],
   ip = {},
   userData,
+  unattend,
 }: NonNullable<Spec['cloudInit']>): string {
   const addresses = Object.entries(ip).map(([nic, config]) => {
     if (config === 'dhcp') return `${nic} dhcp`;
     return `${nic} ${config.address}${config.gateway === undefined ? '' : ` via ${config.gateway}`}`;
   });
   const keys = counted(sshKeys.length, 'SSH key');
-  return [keys, ...addresses, ...(userData === undefined ? [] : ['user data'])].join(', ');
+  const files = [userData !== undefined && 'user data', unattend !== undefined && 'answer file'];
+  return [keys, ...addresses, ...files].filter(Boolean).join(', ');
 }
 
 export function deviceRows(vm: VmReply): Pair[] {

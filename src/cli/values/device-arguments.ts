@@ -4,6 +4,7 @@ import { InvalidArgumentError } from '@commander-js/extra-typings';
 import { withoutNulls } from '../../model/json.ts';
 import { exemptions, filterKinds } from '../../model/network/card-security.ts';
 import { verdicts } from '../../model/network/firewall.ts';
+import { vlanBounds } from '../../model/network/vlan-ranges.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import { maxNicQueues, nicModels } from '../../model/vm/nic.ts';
 import { bootDevices } from '../../model/vm/settings/basics.ts';
@@ -32,13 +33,14 @@ export function nicArgument(text: string): NicRequestBody {
 
 /** `none` removes a key. */
 export function nicChangeArgument(text: string): NicChangeBody {
-  const parts = text.split(',');
+  // A part that begins with a digit continues the list of `vlans`.
+  const parts = text.split(/(?<!(?:^|,)\s*vlans=[\d\s,-]+),|,(?!\s*\d)/);
   const isUser = parts.includes('user');
   const isBridged = !isUser && parts.some((part) => /^(bridge|private)=/.test(part.trim()));
   const isRemoval = (part: string): boolean => /^(filter|firewall)=none$/.test(part.trim());
   const keys = {
     common: ['label', 'mac', 'model', 'mtu', 'guest-name'],
-    bridge: isUser ? [] : ['bridge', 'private', 'vlan', 'queues', ...securityKeys],
+    bridge: isUser ? [] : ['bridge', 'private', 'vlan', 'vlans', 'queues', ...securityKeys],
     user: isBridged ? [] : ['restrict'],
   };
   const settings = new Settings(
@@ -54,6 +56,7 @@ export function nicChangeArgument(text: string): NicChangeBody {
     ...(isUser ? { user: true } : settings.field('bridge', String, 'bridge')),
     ...settings.field('private', String, 'privateNetwork'),
     ...settings.field('vlan', orNone(wholeNumber(1, 4094)), 'vlan'),
+    ...settings.field('vlans', orNone(vlanList), 'vlans'),
     ...settings.field('label', orNone(labelArgument), 'label'),
     ...settings.field('mac', String, 'mac'),
     ...settings.field('model', oneOf(nicModels), 'model'),
@@ -64,6 +67,14 @@ export function nicChangeArgument(text: string): NicChangeBody {
     ...(forwards && { forwards }),
     ...cardSecurity(security),
   };
+}
+
+function vlanList(text: string): string[] {
+  const ranges = text.split(',').map((range) => range.trim());
+  if (ranges.every((range) => vlanBounds(range) !== null)) return ranges;
+  throw new InvalidArgumentError(
+    'Expected VLANs from 2 to 4094, such as 10,20-29. For the untagged network, add vlan=1.',
+  );
 }
 
 function orNone<Value>(parse: (text: string) => Value): (text: string) => Value | null {

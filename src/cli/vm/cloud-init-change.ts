@@ -7,7 +7,7 @@ import { defined } from '../shell/settings.ts';
 import { each, type IpChange, ipChangeArgument } from '../values/device-arguments.ts';
 
 /** Those that `--unset` takes. */
-export const cloudInitSettings = ['ssh-key', 'user-data'] as const;
+export const cloudInitSettings = ['ssh-key', 'user-data', 'unattend'] as const;
 
 type CardAddress = readonly [nic: string | undefined, config: IpChange];
 
@@ -22,7 +22,8 @@ export function addCloudInitOptions(command: Command<[string | undefined]>) {
       'address set by cloud-init: [nicN,] and then none, or as for `vm create`; gateway and dns stay unless they are named, or none (repeatable)',
       each(cardAddress),
     )
-    .option('--user-data <file>', "replace cloud-init's user data; the guest runs all of it");
+    .option('--user-data <file>', "replace cloud-init's user data; the guest runs all of it")
+    .option('--unattend <file>', 'replace the answer file for Windows Setup');
 }
 
 export type CloudInitOptions = ReturnType<ReturnType<typeof addCloudInitOptions>['opts']>;
@@ -41,7 +42,7 @@ function addressesOf(list: readonly CardAddress[]): Record<string, IpChange> {
 
 /** Returns the other options, and `cloudInit` if there is a change. */
 export async function withCloudInitChange<All extends Options>(options: All) {
-  const { sshKey, addSshKey, removeSshKey, ip, userData, ...others } = options;
+  const { sshKey, addSshKey, removeSshKey, ip, userData, unattend, ...others } = options;
   const files = () => import('../create/cloud-init-files.ts');
   const keys = async (paths: readonly string[] | undefined) =>
     paths && (await Promise.all(paths.map((await files()).readSshKeys))).flat();
@@ -58,8 +59,10 @@ export async function withCloudInitChange<All extends Options>(options: All) {
       removeSshKeys: await keys(removeSshKey),
       ip: ip && addressesOf(ip),
       userData: text,
+      unattend: unattend === undefined ? undefined : await (await files()).readUnattend(unattend),
     }),
     ...(isUnset('user-data', userData) && { userData: null }),
+    ...(isUnset('unattend', unattend) && { unattend: null }),
   };
   return { ...others, cloudInit: Object.keys(cloudInit).length === 0 ? undefined : cloudInit };
 }

@@ -11,7 +11,7 @@ const maxNotes = 20;
 const tailLines = 60;
 const snapshotRoot = /^btrfsvol:.*\/@?\.snapshots\/\d+\/snapshot$/;
 const utcNote =
-  "This Windows keeps its hardware clock in UTC, but gets the host's local time. Give all hosts the time zone UTC, or remove RealTimeIsUniversal from its registry";
+  "This Windows keeps its hardware clock in UTC, but gets the host's local time. Give it `--time-zone UTC` with `vm set`";
 
 export class V2vOutput {
   readonly notes: string[] = [];

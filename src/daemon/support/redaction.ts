@@ -35,7 +35,8 @@ const publicSettings = new Set([
 ]);
 
 /** `append` is a guest's kernel command line. */
-const secretField = /^(cloudInit|userData|sshKeys|append|url|digest)$|password|secret|token$/i;
+const secretField =
+  /^(cloudInit|userData|unattend|sshKeys|append|url|digest)$|password|secret|token$/i;
 
 const secretPatterns: readonly RegExp[] = [
   // The excerpt of a log may begin or end within a key.

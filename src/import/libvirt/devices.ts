@@ -1,5 +1,6 @@
 // The network cards of a libvirt domain, its PCI and USB devices, and the devices that an import leaves out.
 
+import { taggableRange, vlanRanges } from '../../model/network/vlan-ranges.ts';
 import {
   deviceIds,
   type ForeignDevice,
@@ -49,19 +50,26 @@ export function readNics(domain: XmlNode, omissions: Omissions): ForeignNic[] {
       omissions.add(`${label}: <${child.name}>`);
     }
     const isTrunk = tags.length > 1 || node.value('vlan@trunk') === 'yes';
-    if (isTrunk) omissions.add(`${label}: the VLANs of its trunk`);
+    const idOf = (tag?: XmlNode) => wholeNumber(`${label}: VLAN`, tag?.attribute('id'));
+    const native = tags.find((tag) => !isTrunk || tag.attribute('nativeMode') === 'untagged');
+    const tagged = tags.filter((tag) => tag !== native).map((tag) => idOf(tag) ?? 0);
+    for (const id of tagged.filter((one) => taggableRange(one).length === 0))
+      omissions.addEssential(`${label}: tagged VLAN ${id}`, 'a trunk carries VLANs 2 to 4094');
+    const vlans = vlanRanges(tagged.map(String));
+    const isUnbounded = isTrunk && native === undefined && vlans.length === 0;
     const isIsolated = node.value('port@isolated') === 'yes';
     const network = node.value('source@network') ?? bridge ?? node.value('source@dev') ?? type;
     return {
       label,
       network,
       isDisconnected: node.value('link@state') === 'down',
-      restriction: isTrunk ? 'VLAN trunk' : isIsolated ? 'isolated port' : undefined,
+      restriction: isUnbounded ? 'trunk without VLANs' : isIsolated ? 'isolated port' : undefined,
       guestName: nameOf(node),
       mac: node.value('mac@address'),
       attachment: type === 'user' ? 'user' : network === bridge ? 'bridge' : undefined,
       model: node.value('model@type')?.replace(/^virtio.*/, 'virtio') ?? 'rtl8139',
-      vlan: isTrunk ? undefined : wholeNumber(`${label}: VLAN`, tags[0]?.attribute('id')),
+      vlan: idOf(native),
+      vlans: vlans.length > 0 ? vlans : undefined,
       mtu: wholeNumber(`${label}: MTU`, node.value('mtu@size')),
       ...readFilter(label, node.one('filterref'), omissions),
     };

@@ -1,5 +1,6 @@
 // Reads a Proxmox VM. Omitted keys have the defaults of https://pve.proxmox.com/pve-docs/qm.conf.5.html.
 
+import { taggableRange, vlanRanges } from '../../model/network/vlan-ranges.ts';
 import {
   type BootEntry,
   type ForeignNic,
@@ -181,14 +182,19 @@ function readNic(label: string, text: string | undefined, omissions: Omissions):
     throw invalid(`${label}: expected a model such as virtio=MAC, found ${JSON.stringify(text)}`);
   for (const [key, value] of options) {
     if (
-      ['model', model, 'macaddr', 'bridge', 'tag', 'mtu', 'link_down'].includes(key) ||
+      ['model', model, 'macaddr', 'bridge', 'tag', 'trunks', 'mtu', 'link_down'].includes(key) ||
       value === '0'
     )
       continue;
-    if (key !== 'firewall') omissions.add(`${label}: ${key}=${value}`, undefined, key === 'trunks');
+    if (key !== 'firewall') omissions.add(`${label}: ${key}=${value}`);
   }
   const bridge = options.get('bridge');
   const mtu = wholeNumber(`${label}: mtu`, options.get('mtu'));
+  const trunks = options.get('trunks')?.split(';');
+  const vlans = trunks?.flatMap((range) => {
+    const [first = 0, last] = range.split('-').map((id) => wholeNumber(`${label}: trunks`, id));
+    return taggableRange(first, last);
+  });
   if (mtu === 1) omissions.add(`${label}: mtu=1`, "the card does not take its bridge's MTU");
   return {
     label,
@@ -198,7 +204,9 @@ function readNic(label: string, text: string | undefined, omissions: Omissions):
     firewall: isOn(options.get('firewall')) ? "Proxmox's firewall" : undefined,
     network: bridge ?? 'user',
     attachment: bridge === undefined ? 'user' : 'bridge',
-    vlan: wholeNumber(`${label}: tag`, options.get('tag')),
+    // Proxmox makes a trunk without a tag an untagged member of VLAN 1.
+    vlan: wholeNumber(`${label}: tag`, options.get('tag') ?? (vlans?.length ? '1' : undefined)),
+    vlans: vlans?.length ? vlanRanges(vlans) : undefined,
     mtu: mtu === 1 ? undefined : mtu,
   };
 }

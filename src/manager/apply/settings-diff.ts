@@ -116,7 +116,7 @@ function diffNics(
 const keysOf = ({ sshKeys = [] }: CloudInit): string[] => [...new Set(sshKeys)].sort();
 const keyText = (key: string): string => `...${keySuffix(key).slice(-16)}`;
 
-/** Compares a VM's cloud-init settings with those of its definition. A definition without `cloudInit` leaves them alone. Plans end up in logs, so a difference never quotes user data. */
+/** Compares a VM's cloud-init settings with those of its definition. A definition without `cloudInit` leaves them alone. Plans end up in logs, so a difference never quotes user data or an answer file. */
 function diffCloudInit(
   current: CloudInit | undefined,
   wanted: CloudInit | undefined,
@@ -137,15 +137,18 @@ function diffCloudInit(
   const cards = Object.keys({ ...from.ip, ...wanted.ip });
   compare('sshKeys', keysOf, (keys) => keys.map(keyText));
   for (const nic of cards) compare(`ip.${nic}`, ({ ip }) => ip?.[nic], ipText);
-  compare(
-    'userData',
-    ({ userData }) => userData,
-    (text) => (text === from.userData ? '(old text)' : '(new text)'),
-  );
+  for (const key of ['userData', 'unattend'] as const)
+    compare(
+      key,
+      (one) => one[key],
+      (text) => (text === from[key] ? '(old text)' : '(new text)'),
+    );
   const cloudInit = {
     sshKeys: wanted.sshKeys ?? [],
     ip: Object.fromEntries(cards.map((nic) => [nic, wanted.ip?.[nic] ?? null])),
     userData: wanted.userData ?? null,
+    // A host of release 0.8.0 would refuse the key.
+    ...((wanted.unattend ?? from.unattend) !== undefined && { unattend: wanted.unattend ?? null }),
   };
   return { differences, change: differences.length === 0 ? {} : { cloudInit } };
 }

@@ -6,6 +6,8 @@ import type { CardSecurity } from './card-security.ts';
 type IpConfigs = Readonly<Record<string, 'dhcp' | { readonly address: string } | null>>;
 
 interface Card extends Pick<CardSecurity, 'filter' | 'addresses' | 'floating'> {
+  readonly firewall?: object;
+  readonly vlans?: readonly unknown[];
   readonly name: string;
   readonly label?: string;
 }
@@ -37,6 +39,8 @@ export function blockedCardNotes(vm: Vm, { ranges, isTaken }: Obstacles = {}): s
   if (template === true) return [];
   return nics.flatMap((nic) => {
     const { filter, addresses = [], floating = [] } = nic;
+    if (nic.vlans && (filter ?? nic.firewall))
+      return `The trunk ${nic.name} has a filter or a firewall, which drops all tagged frames. Give the VM a card for each VLAN instead`;
     if (filter !== 'ip') return [];
     const own = staticAddressOf(nic, cloudInit?.ip);
     const fix = (address: string) =>

@@ -2,6 +2,7 @@
 // placement and for operators; no safety rule reads it.
 
 import { isPrivateBridge, tunnelPort } from './private-networks.ts';
+import { namedVlans } from './vlan-ranges.ts';
 
 /** `down`: the bridge is switched off or gone. `no-uplink`: none of its uplinks has a carrier. `unheard`: the links are
  * up, but the probes of the other hosts do not arrive. `firewall`: the host's own firewall drops bridged traffic. `mtu`:
@@ -44,14 +45,31 @@ export type GuestContact = Omit<GuestNetwork, 'part'> & { readonly atMs: number 
 /** A host's offer, or its capabilities in a reply. */
 type Announced = { readonly networkFaults?: readonly NetworkFault[] } | null | undefined;
 
+type Card = Partial<GuestNetwork> & { readonly vlans?: readonly string[] };
+
+/** Keeps one trunk from crowding the other cards out of the probes. */
+const maxProbedTrunkVlans = 32;
+
+/** The VLANs in which the card's network is probed, with 0 for the untagged one. */
+export function probedVlans({ vlan, vlans }: Card): number[] {
+  if (vlans === undefined) return [vlan ?? 0];
+  const tagged = vlans.flatMap(namedVlans).slice(0, maxProbedTrunkVlans);
+  return vlan === undefined ? tagged : [vlan, ...tagged];
+}
+
 /** The networks of these cards, each once, with the largest MTU. */
 export function networksOf(nics: readonly object[] = []): GuestNetwork[] {
   const networks = new Map<string, GuestNetwork>();
-  for (const { bridge, vlan = 0, mtu } of nics as readonly Partial<GuestNetwork>[]) {
+  for (const card of nics as readonly Card[]) {
+    const { bridge, mtu, vlans = [] } = card;
     if (bridge === undefined) continue;
-    const known = networks.get(`${bridge}/${vlan}`);
-    if (known === undefined || (mtu ?? defaultMtu) > (known.mtu ?? defaultMtu))
-      networks.set(`${bridge}/${vlan}`, { bridge, vlan, ...(mtu !== undefined && { mtu }) });
+    const probed = probedVlans(card);
+    // The faults of the whole bridge also concern a trunk without probes. Its first VLAN stands for it.
+    for (const vlan of probed.length > 0 ? probed : [Number.parseInt(vlans[0] ?? '0', 10)]) {
+      const known = networks.get(`${bridge}/${vlan}`);
+      if (known === undefined || (mtu ?? defaultMtu) > (known.mtu ?? defaultMtu))
+        networks.set(`${bridge}/${vlan}`, { bridge, vlan, ...(mtu !== undefined && { mtu }) });
+    }
   }
   return [...networks.values()];
 }

@@ -1,6 +1,7 @@
 // Sets of VLANs, written as ranges: `20` or `100-199`. VLAN 1 is the untagged network of a bridge, so no set has it.
 
 export const vlanLimits = { first: 2, last: 4094 } as const;
+const maxNamedVlans = 16;
 
 /** Null if the text is no range of VLANs. */
 export function vlanBounds(range: string): readonly [first: number, last: number] | null {
@@ -33,4 +34,17 @@ export function vlanRanges(ranges: readonly string[], without: readonly string[]
 /** Such as `VLAN 20` or `VLANs 20, 100-199`. */
 export function vlansText(ranges: readonly string[]): string {
   return `VLAN${ranges.length > 1 || ranges[0]?.includes('-') ? 's' : ''} ${ranges.join(', ')}`;
+}
+
+/** The part of `first` to `last` that can be tagged, as a list of at most one range. */
+export function taggableRange(first: number, last: number = first): string[] {
+  const [from, to] = [Math.max(first, vlanLimits.first), Math.min(last, vlanLimits.last)];
+  return from <= to ? [from === to ? `${from}` : `${from}-${to}`] : [];
+}
+
+/** The VLANs of a range that are taken to exist. A wider range allows VLANs, and does not say that they exist. */
+export function namedVlans(range: string): number[] {
+  const [first, last] = vlanBounds(range) ?? [1, 0];
+  const length = last - first + 1;
+  return length > maxNamedVlans ? [] : Array.from({ length }, (_, index) => first + index);
 }

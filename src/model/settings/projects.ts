@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../errors.ts';
 import type { FilterKind } from '../network/card-security.ts';
+import { taggableRange, vlanLimits, vlanRanges } from '../network/vlan-ranges.ts';
 import { roundSize } from '../quantities.ts';
 import { isBridged, type Nic, networkOf } from '../vm/nic.ts';
 
@@ -70,19 +71,29 @@ export function allows(allowed: readonly string[], name: string, isDefault = fal
   return allowed.some((one) => one === '*' || one === name || (isDefault && one === 'default'));
 }
 
-/** A bridge alone allows only cards without a VLAN. */
+/** A bridge alone allows only cards without a VLAN. A trunk needs all of its VLANs. */
 export function allowsNetwork(allowed: readonly string[], nic: Nic): boolean {
   if (isBridged(nic) && networkOf(nic) === 'user') return allowed.includes('*'); // `user` names no bridge
-  if (isBridged(nic) && nic.vlan !== undefined) return allowsVlan(allowed, nic.bridge, nic.vlan);
-  return allows(allowed, networkOf(nic));
+  if (!isBridged(nic) || (nic.vlan ?? nic.vlans) === undefined)
+    return allows(allowed, networkOf(nic));
+  const { bridge, vlan, vlans = [] } = nic;
+  const tagged = vlanSpans(allowed, bridge).flatMap(([from, to]) => taggableRange(from, to));
+  return (
+    (vlan === undefined || allowsVlan(allowed, bridge, vlan)) &&
+    vlanRanges(vlans, tagged).length === 0
+  );
+}
+
+function vlanSpans(allowed: readonly string[], bridge: string): [from: number, to: number][] {
+  if (allowed.includes('*')) return [[1, vlanLimits.last]];
+  return allowed.flatMap((one): [number, number][] => {
+    const [, name, from, to = from] = /^(.+):(\d+)(?:-(\d+))?$/.exec(one) ?? [];
+    return name === bridge ? [[Number(from), Number(to)]] : [];
+  });
 }
 
 export function allowsVlan(allowed: readonly string[], bridge: string, vlan: number): boolean {
-  if (allows(allowed, `${bridge}:${vlan}`)) return true;
-  return allowed.some((one) => {
-    const [, name, from, to] = /^(.+):(\d+)-(\d+)$/.exec(one) ?? [];
-    return name === bridge && vlan >= Number(from) && vlan <= Number(to);
-  });
+  return vlanSpans(allowed, bridge).some(([from, to]) => from <= vlan && vlan <= to);
 }
 
 export function notAllowed(

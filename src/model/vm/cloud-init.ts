@@ -18,6 +18,8 @@ export interface CloudInit {
   readonly ip?: Readonly<Record<string, IpConfig>>;
   /** Handed to the guest unchanged. */
   readonly userData?: string;
+  /** The answer file of Windows Setup, with its placeholders. It is as secret as the user data. */
+  readonly unattend?: string;
   /** Absent: derived from the VM's id. Each copy but a clone keeps that of its original. */
   readonly instanceId?: string;
   /** Counts the changes of the user data. Each makes a new instance. */
@@ -49,7 +51,7 @@ export const maxRemovedKeys = 256;
 
 const keyPattern = /(?:^|\s)(?:ssh|ecdsa|sk)-[\w@.-]+ (AAAA[A-Za-z0-9+/]{20,})={0,2}(?: |$)/;
 
-/** Both are kept in the VM's record, which every change of its lock rewrites. */
+/** Both are kept in the VM's record, which every change of its lock rewrites. An answer file counts as user data. */
 export const maxUserDataBytes = 32 * 1024;
 export const maxSshKeysBytes = 16 * 1024;
 

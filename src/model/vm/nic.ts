@@ -2,6 +2,7 @@
 // network, which needs no privileges.
 
 import type { CardSecurity } from '../network/card-security.ts';
+import { vlanRanges } from '../network/vlan-ranges.ts';
 import type { Labelled } from './device-labels/labels.ts';
 
 export const nicModels = ['virtio', 'e1000e'] as const;
@@ -9,6 +10,7 @@ export type NicModel = (typeof nicModels)[number];
 
 export const maxNics = 8;
 export const maxNicQueues = 16;
+export const maxTrunkRanges = 64;
 
 export const nicNames: readonly string[] = Array.from({ length: maxNics }, (_, i) => `nic${i}`);
 
@@ -38,6 +40,9 @@ export interface BridgeNic extends NicBase, CardSecurity {
   readonly privateNetwork?: string;
   /** The card is an untagged port of this VLAN. The bridge must have VLAN filtering on. */
   readonly vlan?: number;
+  /** The card is a trunk: it carries these VLANs with their tags, and no untagged network but `vlan`. Ranges such as
+   * `10` or `20-29`, as the user has given them. */
+  readonly vlans?: readonly string[];
   /** Queue pairs of a virtio card. Absent: as the VM's hardware says. */
   readonly queues?: number;
 }
@@ -55,7 +60,24 @@ export function isBridged(nic: Nic): nic is BridgeNic {
   return 'bridge' in nic;
 }
 
+/** Such as `br0`, `br0:20`, or `br0:20+30-39` for a trunk. */
 export function networkOf(nic: Nic): string {
   if (!isBridged(nic)) return 'user';
-  return nic.vlan === undefined ? nic.bridge : `${nic.bridge}:${nic.vlan}`;
+  const { bridge, vlan, vlans } = nic;
+  if (vlans === undefined) return vlan === undefined ? bridge : `${bridge}:${vlan}`;
+  return `${bridge}:${vlan ?? 'none'}+${vlanRanges(vlans).join('+')}`;
+}
+
+/** A card, or the request for one. */
+export interface VlanMembership {
+  readonly vlan?: number | undefined;
+  readonly vlans?: readonly (string | number)[] | undefined;
+}
+
+/** Such as `VLAN 5` and `trunk of 10, 20-29`. */
+export function vlanTexts({ vlan, vlans }: VlanMembership): string[] {
+  return [
+    ...(vlan === undefined ? [] : [`VLAN ${vlan}`]),
+    ...(vlans === undefined ? [] : [`trunk of ${vlans.join(', ')}`]),
+  ];
 }

@@ -263,7 +263,7 @@ export function requirementsOf(
 ): Requirements | undefined {
   const bridged = nics.filter(isBridged);
   const bridges = [...new Set(bridged.map(({ bridge }) => bridge))];
-  const tagged = bridged.filter(({ vlan }) => vlan !== undefined).map(({ bridge }) => bridge);
+  const tagged = bridged.filter(({ vlan, vlans }) => vlan ?? vlans).map(({ bridge }) => bridge);
   // In ascending order, so that the largest of a bridge stays.
   const mtus = bridged
     .flatMap(({ bridge, mtu }) => (mtu === undefined ? [] : [[bridge, mtu] as const]))

@@ -6,8 +6,8 @@ export interface GuestFreezer {
   /** From the request to freeze until the agent has confirmed the thaw. */
   readonly mayBeFrozen: boolean;
   /** Resolves with null when the guest is frozen, or with why it is not. `thaw` must follow in both cases. The guest is
-   * thawed after `maxMs` at the latest. */
-  freeze(maxMs: number): Promise<string | null>;
+   * thawed after `maxMs` at the latest. The agent has `waitMs` to freeze it; absent: 30 s. */
+  freeze(maxMs: number, waitMs?: number): Promise<string | null>;
   /** Resolves with null if the guest had stayed frozen until this call, or with why that is not certain. */
   thaw(): Promise<string | null>;
 }

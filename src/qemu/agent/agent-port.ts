@@ -75,10 +75,10 @@ export class AgentPort implements GuestAgent {
     this.#session?.close();
   }
 
-  async freeze(maxMs: number): Promise<string | null> {
+  async freeze(maxMs: number, waitMs?: number): Promise<string | null> {
     this.#isWithFreezer = true;
     if (this.#command !== null) await this.#command;
-    return this.#freezer.freeze(maxMs);
+    return this.#freezer.freeze(maxMs, waitMs);
   }
 
   thaw(): Promise<string | null> {

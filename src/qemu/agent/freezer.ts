@@ -53,7 +53,7 @@ export class Freezer implements GuestFreezer {
     return this.#options.mayBeFrozen();
   }
 
-  async freeze(maxMs: number): Promise<string | null> {
+  async freeze(maxMs: number, waitMs = freezeMs): Promise<string | null> {
     const { clock, isPortOpen, record } = this.#options;
     if (this.mayBeFrozen || this.#isThawing) return 'the guest agent has not confirmed a thaw';
     try {
@@ -62,7 +62,7 @@ export class Freezer implements GuestFreezer {
       if ('error' in status) return `the guest agent cannot freeze: ${status.error}`;
       if (status.value !== 'thawed') return 'somebody else has frozen the guest';
       await record(true);
-      const reply = await this.#ask('guest-fsfreeze-freeze', freezeMs);
+      const reply = await this.#ask('guest-fsfreeze-freeze', waitMs);
       if ('error' in reply) return `the guest agent cannot freeze: ${reply.error}`;
       if (reply.value === 0) return 'the guest agent has found no file system to freeze';
       this.#deadline = clock.after(maxMs, () => void this.thaw());

@@ -1,6 +1,7 @@
 // Network checks through a guest's bridged cards.
 
 import { isPrivateBridge } from '../../model/network/private-networks.ts';
+import { vlansText } from '../../model/network/vlan-ranges.ts';
 import type { BridgeNic } from '../../model/vm/nic.ts';
 import { checkLimits, type NetworkCheck } from '../../model/vm/service-checks.ts';
 import { connectOnLink } from '../../platform/linux/link-socket.ts';
@@ -48,9 +49,10 @@ export class BridgedChecks {
       return { kind: 'impossible', why: 'the host has no way into a private network' };
     const network = await this.#networkFor(nics);
     if (nics.every((nic) => subnetsOf(nic, network).length === 0)) {
-      const segments = nics.map(({ bridge, vlan }) =>
-        vlan === undefined ? bridge : `VLAN ${vlan} of ${bridge}`,
-      );
+      const segments = nics.map(({ bridge, vlan, vlans = [] }) => {
+        const all = vlan === undefined ? vlans : [`${vlan}`, ...vlans];
+        return all.length === 0 ? bridge : `${vlansText(all)} of ${bridge}`;
+      });
       const bridges = [...new Set(segments)].join(' or ');
       return { kind: 'impossible', why: `the host has no IPv4 address on ${bridges}` };
     }
@@ -86,7 +88,7 @@ export class BridgedChecks {
     const vlans = [...network.vlans];
     const nowMs = this.#clock.now();
     for (const nic of nics) {
-      if (nic.vlan === undefined || subnetsOf(nic, network).length > 0) continue;
+      if ((nic.vlan ?? nic.vlans) === undefined || subnetsOf(nic, network).length > 0) continue;
       let own = this.#ownVlans.get(nic.bridge);
       if (own === undefined || nowMs - own.atMs > ownVlansKeptMs) {
         own = { atMs: nowMs, vlans: await readOwnVlans(nic.bridge).catch(() => []) };

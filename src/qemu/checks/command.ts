@@ -50,12 +50,27 @@ export class CommandChecks {
       if (!goesOn) this.#running.delete(command);
       return status;
     }
-    const [program, flag] = isWindows ? ['cmd.exe', '/c'] : ['/bin/sh', '-c'];
-    const started = await this.#agent.run('exec', { program, args: [flag, command], input: '' });
+    const call = isWindows
+      ? inCmd(command)
+      : { program: '/bin/sh', args: ['-c', command], input: '' };
+    const started = await this.#agent.run('exec', call);
     if (started.kind !== 'done') return started;
     this.#running.set(command, { pid: started.result.pid, sinceMs: this.#clock.now() });
     return { kind: 'done', result: null };
   }
+}
+
+/** The agent starts programs through GLib, which turns each `"` of an argument into `\"`, and cmd.exe does not know that
+ * escape. So a first cmd.exe reads a quote from its input, and puts it into the command line of a second. The agent's `env`
+ * is no way out, because it replaces the whole environment. */
+function inCmd(command: string) {
+  const program = 'cmd.exe';
+  if (!command.includes('"')) return { program, args: ['/c', command], input: '' };
+  // The first removes carets twice: when it parses the line, and when it expands `!Q!`.
+  const escapes: Readonly<Record<string, string>> = { '"': '!Q!', '^': '^^^^', '!': '^^!' };
+  const escaped = command.replace(/["^!&|<>]/g, (special) => escapes[special] ?? `^${special}`);
+  // `/c` would remove the outer quotes of a line that begins with one.
+  return { program, args: ['/v:on', '/c', `set /p Q=& cmd.exe /c @${escaped}`], input: '"\r\n' };
 }
 
 function outcomeOf({ exitCode, signal }: ProgramEnd): CheckOutcome {

@@ -4,6 +4,7 @@
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { inSameSubnet } from '../../model/network/ip.ts';
+import { hasVlan } from '../../model/network/vlan-ranges.ts';
 import type { BridgeNic } from '../../model/vm/nic.ts';
 import { mayBeGuestAddress } from '../../model/vm/service-checks.ts';
 import type { LinkAddress } from '../../platform/linux/link-socket.ts';
@@ -71,11 +72,14 @@ export async function readOwnVlans(bridge: string): Promise<HostNetwork['vlans']
 
 /** The host's addresses on the card's segment. In another VLAN, its MAC address may be another machine's. */
 export function subnetsOf(
-  { bridge, vlan }: BridgeNic,
+  { bridge, vlan, vlans: trunk }: BridgeNic,
   { own, vlans }: HostNetwork,
 ): HostNetwork['own'] {
-  const member = vlans.find(({ id, parent }) => id === vlan && parent === bridge);
-  return own.filter(({ device }) => device === (vlan === undefined ? bridge : member?.device));
+  if ((vlan ?? trunk) === undefined) return own.filter(({ device }) => device === bridge);
+  const members = vlans.filter(
+    ({ id, parent }) => parent === bridge && (id === vlan || hasVlan(trunk ?? [], id)),
+  );
+  return own.filter(({ device }) => members.some((member) => member.device === device));
 }
 
 /** The entries that the ARP table would have if these addresses were the card's. The others cannot be. */

@@ -2,9 +2,12 @@
 // generation id.
 
 import { createHash } from 'node:crypto';
+import { minuteMs, zoneNamed } from '../../model/calendar/local-time.ts';
+import { aboutVm } from '../../model/errors.ts';
 import { type Topology, uuidOf } from '../../model/vm/machine-settings.ts';
 import type { MachineSettings } from '../../model/vm/settings/values.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
+import { guestFailed } from '../run-files.ts';
 import type { Accelerator } from './cpu.ts';
 import { device, optionValue } from './options.ts';
 import { fixedAddresses } from './pci.ts';
@@ -51,7 +54,27 @@ export function smpOption({ cpus, settings = {} }: GuestLaunch): string {
 
 /** Windows expects local time, and counts the clock's interrupts, so lost ones are made up for. */
 export function rtcOption({ settings }: GuestLaunch): string {
-  return settings?.os === 'windows' ? 'base=localtime,driftfix=slew' : 'base=utc';
+  if (settings?.os === 'windows') return 'base=localtime,driftfix=slew';
+  return settings?.timeZone === undefined ? 'base=utc' : 'base=localtime';
+}
+
+/** QEMU's environment for the VM's time zone. QEMU reads the local time only when it starts. From then on the guest
+ * follows daylight saving by itself, and a migration carries the clock along. So the zone's present offset is enough,
+ * and neither the host nor the jail needs the zone's file. */
+export function zoneEnvironment(
+  { name, settings }: GuestLaunch,
+  wallTimeMs: number,
+): { TZ?: string } {
+  if (settings?.timeZone === undefined) return {};
+  const zone = zoneNamed(settings.timeZone);
+  if (zone === null)
+    throw guestFailed(aboutVm(name, `this host knows no time zone ${settings.timeZone}`));
+  const now = Math.floor(wallTimeMs / minuteMs);
+  const east = zone(now) - now;
+  // POSIX counts westwards.
+  return {
+    TZ: `RTC${east > 0 ? '-' : '+'}${Math.floor(Math.abs(east) / 60)}:${Math.abs(east) % 60}`,
+  };
 }
 
 /** An expired watchdog pauses the guest until a daemon has noticed: an event would be lost while none runs. */

@@ -7,6 +7,7 @@ import { guestHostName } from '../../model/names.ts';
 import type { CloudInit, IpConfig } from '../../model/vm/cloud-init.ts';
 import { canGrow } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
+import { filledUnattend } from '../../model/vm/unattend.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { keysHook, onlineHook, swapHook } from './boot-hooks.ts';
 import { shareHook } from './share-hook.ts';
@@ -73,6 +74,8 @@ export function seedFiles(
 ): Record<string, string> {
   const { sshKeys = [], userData, instanceId = `holdfast-${vm}`, userDataRevision } = cloudInit;
   const keys = sshKeys.length === 0 ? {} : { 'public-keys': sshKeys };
+  const answers =
+    cloudInit.unattend && filledUnattend(cloudInit.unattend, { name, nics, cloudInit });
   const hooks = [
     ...(cloudInit.removedKeys === undefined ? [] : [keysHook(instanceId, cloudInit)]),
     ...(canGrow(settings) ? [onlineHook] : []),
@@ -89,5 +92,7 @@ export function seedFiles(
     'network-config': yaml(networkConfig(nics, cloudInit)),
     'user-data': userData ?? '#cloud-config\n{}\n',
     'vendor-data': vendorData(settings?.os === 'windows' ? [] : hooks),
+    // Setup looks for the first name on removable media. Microsoft's documentation also gives the second for the passes after sysprep.
+    ...(answers && { 'Autounattend.xml': answers, 'Unattend.xml': answers }),
   };
 }

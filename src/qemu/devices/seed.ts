@@ -1,8 +1,10 @@
 // The cloud-init seed as a device: an ISO image labelled `cidata`, made by xorriso at each start. It is a CD-ROM on
-// virtio-scsi, because a virtio disk would take a vdX name and cloud kernels have no SATA driver.
+// virtio-scsi, because a virtio disk would take a vdX name and cloud kernels have no SATA driver. With an answer file
+// it is on SATA, because Windows Setup has no virtio driver.
 
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { cdromNames } from '../../model/vm/vm.ts';
 import { runTool } from '../../platform/tool.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles } from '../run-files.ts';
@@ -42,8 +44,12 @@ export async function writeSeed(
 export function seedArguments({ cloudInit }: GuestLaunch, files: RunFiles): string[] {
   if (cloudInit === undefined) return [];
   const file = { driver: 'file', filename: files.seedImage, locking: 'off' };
+  const node = blockdev({ ...file, 'node-name': 'seed', 'read-only': true });
+  // The port after those of the VM's own drives.
+  const onSata = { id: 'seed-drive', bus: `ide.${cdromNames.length}`, drive: 'seed' };
+  if (cloudInit.unattend !== undefined) return [...node, ...device('ide-cd', onSata)];
   return [
-    ...blockdev({ ...file, 'node-name': 'seed', 'read-only': true }),
+    ...node,
     ...device('virtio-scsi-pci', { id: 'seed-scsi', addr: fixedAddresses.seedController }),
     ...device('scsi-cd', { id: 'seed-drive', bus: 'seed-scsi.0', drive: 'seed' }),
   ];

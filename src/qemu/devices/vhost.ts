@@ -6,6 +6,8 @@ import { open } from 'node:fs/promises';
 import type { Properties } from './options.ts';
 
 export const vhostDevice = '/dev/vhost-net';
+/** How many regions of memory vhost-net maps. A QEMU that cannot read it assumes 64. packaging/vhost.conf raises it. */
+export const vhostRegionLimit = '/sys/module/vhost/parameters/max_mem_regions';
 
 /** Opening the device loads its module. Under emulation every notification passes through QEMU anyway. */
 export async function canUseVhost(accelerator: string): Promise<boolean> {

@@ -217,6 +217,8 @@ export interface GuardStart extends Pick<GuestAccess, 'guardPath' | 'vm'> {
   readonly deadlineMs: number;
   readonly log: string;
   readonly cwd: string;
+  /** Variables that the guest's process gets besides the daemon's. */
+  readonly env?: NodeJS.ProcessEnv;
   /** The guard's options that confine the guest. */
   readonly jailOptions?: readonly string[];
   /** The guard's options for the UEFI variables and the TPM. */
@@ -241,7 +243,7 @@ export async function startGuard(start: GuardStart): Promise<void> {
   ];
   let child: Spawned;
   try {
-    child = spawnDetached(command, { cwd: start.cwd });
+    child = spawnDetached(command, { cwd: start.cwd, env: { ...process.env, ...start.env } });
   } catch (error) {
     throw guestFailed(
       `cannot start the guard ${start.guardPath}: ${(error as Error).message}`,

@@ -6,6 +6,7 @@ import { pinningMs } from '../../model/passthrough/pinning.ts';
 import { settlesWithin, type Timer } from '../../ports/clock.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { firmwareGuardOptions } from '../devices/firmware.ts';
+import { zoneEnvironment } from '../devices/machine-settings.ts';
 import { rbdDisksOf, removeCephFiles, writeCephFiles } from '../devices/rbd.ts';
 import type { GuestCommand } from '../guest-machine.ts';
 import { hasNoListener } from '../line-socket.ts';
@@ -188,6 +189,7 @@ export async function launchGuest(
       deadlineMs: firstDeadline(launch),
       log: files.guestLog,
       cwd: files.dir,
+      env: zoneEnvironment(launch, Date.now()),
       jailOptions: command.jailOptions,
       cgroupOptions,
       deviceOptions: passthroughGuardOptions(launch),

@@ -14,7 +14,7 @@ import type { Accelerator } from '../devices/cpu.ts';
 import type { ImageFile, ImageLayer } from '../devices/disks.ts';
 import { type TapDescriptors, type TapMode, tapMode } from '../devices/nics.ts';
 import { cephFileNames, rbdDisksOf } from '../devices/rbd.ts';
-import { vhostDevice } from '../devices/vhost.ts';
+import { vhostDevice, vhostRegionLimit } from '../devices/vhost.ts';
 import type { DriverEnvironment } from '../environment.ts';
 import type { GuestCommand } from '../guest-machine.ts';
 import { type MachineLaunch, servedObjects } from '../machine-launch.ts';
@@ -186,6 +186,7 @@ export async function jailedCommand(
   // Any guest may get a USB device later, and libusb does not start without this.
   grants.add('--uevents', 'yes');
   grants.options.push(...passthroughJailOptions(launch));
+  if (launch.hasVhost === true) grants.add('--share', vhostRegionLimit);
   if (launch.settings?.os === 'windows') grants.add('--share', '/etc/localtime');
 
   const search = { clock, privatePaths: [dirname(files.dir), ...(settings.privatePaths ?? [])] };

@@ -3,7 +3,9 @@
 // passes before the VLAN is set, and a tap that is up needs no more work.
 
 import { createHash } from 'node:crypto';
+import { definedOf } from '../../model/json.ts';
 import { isPrivateBridge } from '../../model/network/private-networks.ts';
+import { vlanRanges } from '../../model/network/vlan-ranges.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import { runTool } from '../../platform/tool.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
@@ -21,22 +23,24 @@ export function tapPrefix(files: RunFiles): string {
 export function tapsOf({ nics = [] }: Pick<GuestLaunch, 'nics'>, files: RunFiles): Tap[] {
   return nics.flatMap((nic, index) => {
     if (!isBridged(nic)) return [];
-    const { bridge, vlan, mtu } = nic;
-    const optional = {
-      ...(vlan === undefined ? {} : { vlan }),
-      ...(mtu === undefined ? {} : { mtu }),
-    };
+    const { bridge, vlan, vlans, mtu } = nic;
+    const optional = definedOf({ vlan, vlans, mtu });
     return [{ nic: nic.name, name: `${tapPrefix(files)}${index}`, bridge, ...optional }];
   });
 }
 
 /** Returns the tap's bridge; throws if the tap cannot be a port of it. */
-export function bridgeFor({ bridge: name, vlan, mtu }: Port, bridges: readonly Bridge[]): Bridge {
+export function bridgeFor(
+  { bridge: name, vlan, vlans, mtu }: Port,
+  bridges: readonly Bridge[],
+): Bridge {
   const bridge = bridges.find((one) => one.name === name);
   if (bridge === undefined) throw new Error(`there is no bridge ${name}`);
-  if (vlan !== undefined && !bridge.filtersVlans) {
+  if ((vlan ?? vlans) !== undefined && !bridge.filtersVlans) {
     const fix = `ip link set ${name} type bridge vlan_filtering 1`;
-    throw new Error(`VLAN ${vlan} needs VLAN filtering on bridge ${name} (${fix})`);
+    throw new Error(
+      `${vlans ? 'a trunk' : `VLAN ${vlan}`} needs VLAN filtering on bridge ${name} (${fix})`,
+    );
   }
   if (mtu !== undefined && mtu > bridge.mtu) {
     throw new Error(`its MTU is ${mtu}, but that of bridge ${name} is only ${bridge.mtu}`);
@@ -50,11 +54,16 @@ function highAddress({ name }: Port): string {
   return `feff${bytes}`.replace(/(..)(?!$)/g, '$1:');
 }
 
-async function setVlan(port: string, vlan: number, { defaultVlan }: Bridge): Promise<void> {
-  const change = (verb: string, id: number, ...flags: string[]): Promise<string> =>
+/** The port leaves the bridge's default VLAN, so a trunk without `vlan` passes no untagged frames. */
+async function setVlans(
+  { name: port, vlan, vlans = [] }: Port,
+  { defaultVlan }: Bridge,
+): Promise<void> {
+  const change = (verb: string, id: number | string, ...flags: string[]): Promise<string> =>
     runTool('bridge', ['vlan', verb, 'dev', port, 'vid', String(id), ...flags]);
   if (defaultVlan !== 0) await change('del', defaultVlan);
-  await change('add', vlan, 'pvid', 'untagged');
+  for (const range of vlanRanges(vlans)) await change('add', range);
+  if (vlan !== undefined) await change('add', vlan, 'pvid', 'untagged');
 }
 
 /** A bridge learns the source address of an LLDP or STP frame without showing it to nftables, unless the port forwards such
@@ -99,7 +108,7 @@ export async function attachTap(tap: Port, { mayStayDown = false } = {}): Promis
   const group = ['group', String(isPrivateBridge(bridge.name) ? privatePortGroup : 0)];
   await set('address', highAddress(tap), 'mtu', String(mtu), ...group, 'master', bridge.name);
   try {
-    if (tap.vlan !== undefined) await setVlan(tap.name, tap.vlan, bridge);
+    if ((tap.vlan ?? tap.vlans) !== undefined) await setVlans(tap, bridge);
     await set('up', ...(tap.hasAddressFilter ? linkLocalOptions(tap) : []));
   } catch (error) {
     // Otherwise it would look like a tap that an operator has switched off.

@@ -2,9 +2,9 @@
 // few of the others, so that a large cluster does not stall the heartbeats.
 
 import type { VmId } from '../../model/ids.ts';
-import { defaultMtu, type GuestNetwork } from '../../model/network/guest-networks.ts';
+import { defaultMtu, type GuestNetwork, probedVlans } from '../../model/network/guest-networks.ts';
 import { append } from '../../model/primitives/multimap.ts';
-import { type BridgeNic, isBridged } from '../../model/vm/nic.ts';
+import { isBridged } from '../../model/vm/nic.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 
 const vmsPerCall = { new: 500, known: 50 };
@@ -16,7 +16,7 @@ export class UsedVlans {
   others: readonly GuestNetwork[] = [];
   readonly #catalog: Pick<StorageCatalog, 'vmIds' | 'vm'>;
   /** In the order in which they were read. */
-  readonly #cards = new Map<VmId, readonly BridgeNic[]>();
+  readonly #cards = new Map<VmId, readonly GuestNetwork[]>();
 
   constructor(catalog: Pick<StorageCatalog, 'vmIds' | 'vm'>) {
     this.#catalog = catalog;
@@ -28,7 +28,7 @@ export class UsedVlans {
     this.#read();
     const used = new Map<string, Set<number>>();
     for (const cards of [...this.#cards.values(), this.others])
-      for (const { bridge, vlan = 0 } of cards)
+      for (const { bridge, vlan } of cards)
         used.set(bridge, (used.get(bridge) ?? new Set<number>()).add(vlan));
     const ordered = (vlans: Set<number>): number[] =>
       [...vlans].sort((a, b) => a - b).slice(0, maxVlansPerBridge);
@@ -40,7 +40,7 @@ export class UsedVlans {
   byMtu(bridge: string): Map<number, number[]> {
     const mtus = new Map<number, Set<number>>();
     for (const cards of [...this.#cards.values(), this.others])
-      for (const { vlan = 0, mtu = defaultMtu } of cards.filter((it) => it.bridge === bridge))
+      for (const { vlan, mtu = defaultMtu } of cards.filter((it) => it.bridge === bridge))
         mtus.set(vlan, (mtus.get(vlan) ?? new Set<number>()).add(mtu));
     const vlans = new Map<number, number[]>();
     for (const [vlan, used] of mtus)
@@ -56,7 +56,10 @@ export class UsedVlans {
       const view = this.#catalog.vm(vm);
       const nics = new Set([...(view?.spec.nics ?? []), ...(view?.activeSpec.nics ?? [])]);
       this.#cards.delete(vm);
-      this.#cards.set(vm, [...nics].filter(isBridged));
+      const networks = [...nics]
+        .filter(isBridged)
+        .flatMap((card) => probedVlans(card).map((vlan) => ({ ...card, vlan })));
+      this.#cards.set(vm, networks);
     }
   }
 }

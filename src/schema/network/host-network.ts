@@ -11,7 +11,6 @@ import {
 import { changeStates, changeSteps } from '../../model/network/host-change.ts';
 import { interfaceNamePattern, interfaceTypes } from '../../model/network/host-layout.ts';
 import { networkManagers } from '../../model/network/host-report.ts';
-import { vlanLimits } from '../../model/network/vlan-ranges.ts';
 import {
   between,
   boolean,
@@ -32,6 +31,7 @@ import {
   texts,
   textUpTo,
 } from '../common.ts';
+import { VlanId, VlanRange } from '../vlan-range.ts';
 
 const maxInterfaces = 64;
 const maxHosts = 256;
@@ -49,14 +49,7 @@ const InterfaceName = Type.String({
     'the name of an interface: at most 15 letters, digits, dots, hyphens and underscores',
 });
 const Ip = textUpTo(45, 'an IP address');
-const VlanId = between(vlanLimits.first, vlanLimits.last, 'a VLAN');
-const Vlans = listOf(
-  Type.Union([VlanId, Type.String({ pattern: '^\\d{1,4}(-\\d{1,4})?$' })], {
-    description: `a VLAN from ${vlanLimits.first} to ${vlanLimits.last}, or a range such as 100-199`,
-  }),
-  512,
-  'VLANs',
-);
+const Vlans = listOf(VlanRange, 512, 'VLANs');
 
 export const InterfaceEntrySchema = closed({
   type: optional(

@@ -51,6 +51,11 @@ export const CloneRequestSchema = closed({
       sshKeys: optional(cloudInit.sshKeys, 'Replaces the public keys.', "the source's"),
       ip: optional(cloudInit.ip, 'Addresses by card.', 'DHCP where the source has an address'),
       userData: optional(cloudInit.userData, 'Replaces the user data.', "the source's"),
+      unattend: optional(
+        cloudInit.unattend,
+        'Replaces the answer file for Windows.',
+        "the source's",
+      ),
     }),
     'cloud-init settings. The clone gets a new instance id, and its name as host name.',
   ),

@@ -36,7 +36,7 @@ export const ConversionRequestSchema = closed({
   ),
   networks: optional(
     Mapping,
-    'From a bridge, a network, the label of a card or `*`, to `BRIDGE[,vlan=N][,firewall=GROUP]`, `user` or `none`. A disconnected card is left out, unless its own label is mapped.',
+    'From a bridge, a network, the label of a card or `*`, to `BRIDGE[,vlan=N][,vlans=10,20-29][,firewall=GROUP]`, `user` or `none`. A disconnected card is left out, unless its own label is mapped.',
   ),
   disks: optional(
     Mapping,

@@ -5,7 +5,7 @@ import { basicCpuModels } from '../../model/cpu/cpu.ts';
 import { networkFaultCauses } from '../../model/network/guest-networks.ts';
 import { ipv4Pattern } from '../../model/network/ip.ts';
 import { maxRemovedKeys } from '../../model/vm/cloud-init.ts';
-import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
+import { maxNicQueues, maxNics, maxTrunkRanges, nicModels } from '../../model/vm/nic.ts';
 import {
   between,
   closed,
@@ -22,6 +22,7 @@ import {
   text,
   texts,
 } from '../common.ts';
+import { VlanRange } from '../vlan-range.ts';
 import { CardFirewallReply, CardSecurityChange, cardSecurity } from './card-security.ts';
 import { DeviceLabel } from './machine.ts';
 
@@ -70,6 +71,14 @@ const nic = {
     between(1, 4094, 'a VLAN id'),
     'Make the card an untagged port of this VLAN. The bridge must filter VLANs.',
   ),
+  vlans: optional(
+    Type.Array(VlanRange, {
+      minItems: 1,
+      maxItems: maxTrunkRanges,
+      description: `a list of 1 to ${maxTrunkRanges} VLANs or ranges`,
+    }),
+    'Make the card a trunk that carries these VLANs with their tags, such as `10` and `20-29`. Untagged frames pass only with `vlan`. It excludes a filter and a firewall.',
+  ),
   mac: optional(
     Type.String({ maxLength: 17, description: 'a MAC address such as 52:54:00:12:34:56' }),
     'MAC address. One that another VM has is refused.',
@@ -109,11 +118,12 @@ export const NicChange = marked(
   'card',
   closed({
     ...nic,
-    bridge: optional(nic.bridge, 'Moves the card to this bridge. It keeps its `vlan`.'),
+    bridge: optional(nic.bridge, 'Moves the card to this bridge. It keeps its `vlan` and `vlans`.'),
     mac: optional(nic.mac, 'MAC address. One that another VM has is refused.'),
     model: optional(NicModel, 'Device model.'),
     label: removable(DeviceLabel),
     vlan: removable(nic.vlan),
+    vlans: removable(nic.vlans),
     mtu: removable(nic.mtu),
     queues: removable(nic.queues),
     forwards: removable(nic.forwards),
@@ -136,6 +146,10 @@ export const NicReply = closed({
   name: text('`nic0`, `nic1` and so on.'),
   mac: text('MAC address.'),
   model: field(NicModel, 'Device model.'),
+  vlans: optional(
+    Type.Array(Type.String()),
+    'The tagged VLANs of a trunk, such as `10` and `20-29`.',
+  ),
   firewall: optional(CardFirewallReply, 'Its firewall.'),
 });
 
@@ -172,6 +186,10 @@ export const cloudInit = {
   userData: optional(
     Type.String({ description: 'text' }),
     'A `#cloud-config` document or a script, of at most 32 KiB.',
+  ),
+  unattend: optional(
+    Type.String({ description: 'text' }),
+    'An answer file for Windows Setup, in which placeholders such as `{{name}}` and `{{address}}` are filled in. It shares the 32 KiB of the user data.',
   ),
 };
 
@@ -215,6 +233,7 @@ export const CloudInitChange = closed({
     orNull(Type.String(), 'text'),
     'Replaces the user data, all of which the guest then runs; null removes it.',
   ),
+  unattend: optional(orNull(Type.String(), 'text'), 'Replaces the answer file; null removes it.'),
 });
 
 export const HardwareReply = closed({

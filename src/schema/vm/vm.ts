@@ -147,7 +147,10 @@ export const VmSpecSchema = closed({
     'The pinned virtual hardware; absent for a VM from before release 0.2.0.',
   ),
   nics: optional(Type.Array(NicReply), 'The network cards.'),
-  cloudInit: optional(CloudInit, 'The cloud-init settings. A viewer gets no `userData`.'),
+  cloudInit: optional(
+    CloudInit,
+    'The cloud-init settings. A viewer gets neither `userData` nor `unattend`.',
+  ),
   cloudInitRevision: optional(
     Type.Integer(),
     'Changes with `cloudInit`, and stands for it in `pending`.',

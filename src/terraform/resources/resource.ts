@@ -73,8 +73,8 @@ export const leftAlone = 'It is left alone until the configuration has it.';
 export function requestCheck(schema: TSchema): (request: unknown) => Problem[] {
   const check = compileCheck(schema, {
     keyOf: keyText,
-    // A URL or user data may hold a password.
-    isSecret: (path) => ['from', 'userData'].includes(path.at(-1) ?? ''),
+    // A URL, user data or an answer file may hold a password.
+    isSecret: (path) => ['from', 'userData', 'unattend'].includes(path.at(-1) ?? ''),
   });
   const isOpen = (value: unknown, [key, ...rest]: readonly string[]): boolean =>
     key === undefined

@@ -3,7 +3,7 @@
 import { mapItems, type Values } from './values.ts';
 
 /** Text that may have several lines is sent as it is. */
-const documents = ['description', 'userData', 'caCertificate'];
+const documents = ['description', 'userData', 'unattend', 'caCertificate'];
 
 /** The values as the cluster gets them. The state keeps what the configuration has. */
 export const tidy = (values: Values): Values => tidied(values, '') as Values;

@@ -34,6 +34,13 @@ it('operating/clones.md', async () => {
   await rest();
 });
 
+it('operating/windows.md', async () => {
+  const paths = { 'unattend.xml': join(docsFolder, '../examples/unattend.xml') };
+  const { prepare, rest } = await manual('operating/windows.md', { paths });
+  await prepare('vm create win --os windows --memory 4G --disk size=1G --nic bridge=br0');
+  await rest();
+});
+
 it('operating/apply.md', async () => {
   const folder = join(testFolder(), 'vms/');
   const text = readFileSync(join(docsFolder, 'operating/apply.md'), 'utf8');

@@ -75,3 +75,27 @@ it('does not start a command again while it hangs', async () => {
   end = { exitCode: 0 };
   expect([await check(), starts]).toEqual([{ kind: 'passed' }, 2]);
 });
+
+it('gives the agent of Windows no quote in an argument, because it would escape that', async () => {
+  const calls: unknown[] = [];
+  async function run(name: string, call: unknown) {
+    if (name === 'exec') calls.push(call);
+    return { kind: 'done', result: name === 'exec' ? { pid: 1 } : { exitCode: 0 } };
+  }
+  const clock = { now: () => 0, after: (_: number, go: () => void) => go() };
+  const checks = new CommandChecks(clock as never, { run } as never);
+  await checks.run('sc query db | find RUNNING', true);
+  await checks.run('"C:\\My App\\check.exe" | find "ok!"', true);
+  expect(calls).toEqual([
+    { program: 'cmd.exe', args: ['/c', 'sc query db | find RUNNING'], input: '' },
+    {
+      program: 'cmd.exe',
+      args: [
+        '/v:on',
+        '/c',
+        'set /p Q=& cmd.exe /c @!Q!C:\\My App\\check.exe!Q! ^| find !Q!ok^^!!Q!',
+      ],
+      input: '"\r\n',
+    },
+  ]);
+});

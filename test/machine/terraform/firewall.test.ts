@@ -176,6 +176,28 @@ it("gives a clone its source's filter and firewall, and addresses of its own", a
   expect(card('db')).toMatchObject({ ...inherited, addresses: ['192.0.2.7'] });
 });
 
+it('gives the clone of a Windows template its address for the answer file, and a trunk', async () => {
+  const host = await served();
+  const { apply, cli, card, expectNoChange } = workspace(host);
+  const unattend = '<unattend>{{name}} {{address}}</unattend>';
+  const file = host.file('unattend.xml', unattend);
+  await cli(
+    `vm create base --memory 64MiB --disk 1MiB --nic bridge=br0 --template --unattend ${file}`,
+  );
+  const ip = { nic0: { address: '192.0.2.7/24' } };
+  const wanted = (vlans: string[], cloudInit: object) =>
+    web({ vlans }, { clone: { from: 'base' }, timeZone: 'Asia/Tokyo', cloudInit });
+  await apply(wanted(['20-29', '10'], { ip }));
+  await expectNoChange(wanted(['20-29', '10'], { ip }));
+  const spec = () => host.manager.vm('web').spec;
+  expect(spec()).toMatchObject({ timeZone: 'Asia/Tokyo', cloudInit: { ip, unattend } });
+  await apply(wanted(['30'], { ip, unattend: '<unattend></unattend>\n' }));
+  expect([card(), spec().cloudInit]).toMatchObject([
+    { vlans: ['30'] },
+    { unattend: '<unattend></unattend>\n' },
+  ]);
+});
+
 it("plans a VM with the filter that its project will require, and keeps a project's that is set by hand", async () => {
   const { host } = await remoteHost({ isOff: true });
   const { apply, refusal, card } = workspace(host);

@@ -7,7 +7,8 @@
 #   h3  a witness
 #
 # In the layout `shared` they share the machine's network. In `switched` each has a network namespace that
-# /usr/local/sbin/switched-network makes, and h3 runs guests too. In `single` there is only h1, and udev announces drives.
+# /usr/local/sbin/switched-network makes, and h3 runs guests too. In `single` there is only h1, with the boot image
+# `trunk` that /usr/local/sbin/trunk-guest builds, and udev announces drives.
 # `devices` is like `shared`, with the boot image `devices` that /usr/local/sbin/device-guest builds. In `managed`, h2 is
 # the container of /usr/local/sbin/managed-host. In `separate`, three machines boot copies of this root, and
 # /usr/local/sbin/separate-host makes each of them one full host, with the package's own service. `two-nodes` is like
@@ -18,15 +19,18 @@
 set -euo pipefail
 accelerator=$1 layout=$2
 [ "$layout" != two-nodes ] || accelerator=tcg
+image=''
+[ "$layout" != devices ] || image=devices builder=device-guest
+[ "$layout" != single ] || image=trunk builder=trunk-guest
 heartbeat=5s lease=60s suspect=40s fail=50s
 
 configure() {
     local file=$1/config.yaml
     grep -q '^hypervisor:' "$file" || echo 'hypervisor:' >>"$file"
     sed -i -e "s/^hypervisor:/&\n  accelerator: $accelerator/" -e 's/append: console=/append: holdfast.interval_ms=4000 console=/' "$file"
-    if [ "$layout" = devices ]; then
+    if [ -n "$image" ]; then
         local append='console=ttyS0 quiet panic=-1 no_timer_check mitigations=off cryptomgr.notests init_on_alloc=0'
-        sed -i "s|^  images:|&\n    devices: {kernel: /vmlinuz, initrd: /boot/device-guest.img, append: $append}|" "$file"
+        sed -i "s|^  images:|&\n    $image: {kernel: /vmlinuz, initrd: /boot/$builder.img, append: $append}|" "$file"
     fi
     cat >>"$file" <<END
 timings:
@@ -104,8 +108,8 @@ if [ "$layout" = managed ]; then
     sed -i '/^ExecStart=bridge/a ExecStart=/usr/local/sbin/managed-host switch' /etc/systemd/system/machine-setup.service
 fi
 
+[ -z "$image" ] || "/usr/local/sbin/$builder"
 if [ "$layout" = devices ]; then
-    /usr/local/sbin/device-guest
     sed -i 's/^ExecStart=modprobe -a .*/& nvme xhci_pci usb_storage sd_mod/' /etc/systemd/system/machine-setup.service
 fi
 

@@ -31,6 +31,18 @@ test('an untouched form changes nothing', () => {
   expect({ ...cardChanges(nics, cardsOf(nics)), ...ruleChanges(spec, rulesOf(spec)) }).toEqual({});
 });
 
+test('a card becomes a trunk, and stops being one', () => {
+  const trunk = { ...nics[0], vlans: ['10', '20-29'] };
+  const card = (vlans: string) => [{ network: 'br0', vlan: '7', vlans }];
+  expect(cardChanges([nics[0]], card('10,20-29')).nics).toMatchObject({
+    nic0: { vlans: trunk.vlans },
+  });
+  expect(cardChanges([trunk], card('10, 20-29'))).toEqual({});
+  expect(cardChanges([trunk], card('')).nics).toEqual({
+    nic0: { bridge: 'br0', vlan: 7, vlans: null },
+  });
+});
+
 test('cards are changed, removed and added, and keep what the form does not show', () => {
   const cards = ['br1', '', 'br2', ''].map((network) => ({ network, vlan: '' }));
   expect(cardChanges(nics, cards)).toEqual({

@@ -1,4 +1,4 @@
-// Leaves cloud-init user data, which often holds passwords and keys, out of every JSON reply to a viewer. So
+// Leaves user data and answer files, which often hold passwords and keys, out of every JSON reply to a viewer. So
 // too the digest of the request that created a VM, against which guesses of the user data could be checked, and the
 // commands and queries of service checks. For the member of a project, it also hides the notes and errors that may name the VMs of others.
 
@@ -11,7 +11,7 @@ import { type ErrorReply } from '../../../schema/common.ts';
 import { askAdmin, type Scope, scopes, withheld } from '../projects/scope.ts';
 import { tokenOf } from './callers.ts';
 
-const secretKeys = ['userData', 'idempotency'];
+const secretKeys = ['userData', 'unattend', 'idempotency'];
 
 /** The hook covers replies that are text. A route that sends JSON as bytes must call this itself. */
 export function visibleJson(request: FastifyRequest, whole: string): string {

@@ -4,6 +4,7 @@ import { dirname, resolve } from 'node:path';
 import { Type } from 'typebox';
 import { isSpecialTarget, type Mapping, networkTargetPattern } from '../../../import/mappings.ts';
 import { foldName } from '../../../model/names.ts';
+import { vlanBounds } from '../../../model/network/vlan-ranges.ts';
 import { addressProblem } from '../../../model/vm/cloud-init.ts';
 import { diskBuses } from '../../../model/vm/disk-settings.ts';
 import { nicModels, nicNames } from '../../../model/vm/nic.ts';
@@ -200,11 +201,16 @@ function checkUrl(place: Place, url: string, kind: 'vm' | 'folder'): boolean {
 
 function checkNetworks(place: Place, networks: Mapping): void {
   for (const [network, to] of Object.entries(networks)) {
-    const [, bridge, vlan = 'none'] = new RegExp(networkTargetPattern).exec(to) ?? [];
+    const [, bridge, vlan = 'none', vlans = 'none'] =
+      new RegExp(networkTargetPattern).exec(to) ?? [];
     if (bridge === bridgePlaceholder)
       place.child(network).report(`replace ${bridgePlaceholder} by the name of a bridge, or none`);
     if (vlan !== 'none' && (Number(vlan) < 1 || Number(vlan) > 4094))
       place.child(network).report(`expected a VLAN from 1 to 4094, found ${vlan}`);
+    if (vlans !== 'none' && !vlans.split(',').every(vlanBounds))
+      place
+        .child(network)
+        .report(`expected VLANs from 2 to 4094, such as 10,20-29, found ${vlans}`);
   }
 }
 

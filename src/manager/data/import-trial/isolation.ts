@@ -47,10 +47,22 @@ export function isolated(
 
 /** A card with user networking has had a network to itself, for which `own` stands. */
 function isolatedCard(card: NicRequestBody, network: string, own: string): NicRequestBody {
-  const { bridge, privateNetwork, vlan = 0, user, forwards: _f, restrict: _r, ...rest } = card;
+  const {
+    bridge,
+    privateNetwork,
+    vlan = 0,
+    vlans,
+    user,
+    forwards: _f,
+    restrict: _r,
+    ...rest
+  } = card;
   // Nobody has checked the privileges that these settings need on a bridge.
   return {
     ...(user ? withoutSecurity(rest) : rest),
-    bridge: testBridge(network, `${bridge ?? privateNetwork ?? own}:${vlan}`),
+    bridge: testBridge(
+      network,
+      `${bridge ?? privateNetwork ?? own}:${[vlan, ...(vlans ?? [])].join()}`,
+    ),
   };
 }

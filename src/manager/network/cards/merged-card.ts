@@ -36,8 +36,8 @@ export function mergedCard(card: Card | undefined, change: NicChangeBody): NicRe
   // What means nothing to the new network or model goes with the old one. A filter or a firewall never does.
   const obsolete = [
     ...(hasNetwork ? networkKeys : []),
-    ...(user ? ['vlan', 'queues'] : ['forwards', 'restrict']),
-    ...(isPrivate ? ['vlan'] : []),
+    ...(user ? ['vlan', 'vlans', 'queues'] : ['forwards', 'restrict']),
+    ...(isPrivate ? ['vlan', 'vlans'] : []),
     ...(change.model === 'e1000e' ? ['queues'] : []),
   ];
   const plain = without(change, securityKeys);

@@ -7,6 +7,7 @@ import {
   securityOf,
   withoutSecurity,
 } from '../../../model/network/card-security.ts';
+import { vlanBounds, vlanLimits } from '../../../model/network/vlan-ranges.ts';
 import { crc32 } from '../../../model/primitives/crc32.ts';
 import { assertDistinctLabels } from '../../../model/vm/device-labels/labels.ts';
 import { guestNameProblem } from '../../../model/vm/guest-names.ts';
@@ -122,6 +123,7 @@ function toNic(name: string, mac: string, request: NicRequest): Nic {
   if ((bridge === undefined) !== user) throw refused(name, 'expected either a bridge or `user`');
   const common = { name, mac, model, ...(mtu === undefined ? {} : { mtu }) };
   const { queues, privateNetwork } = request;
+  const vlans = request.vlans?.map((range) => checkedVlans(name, String(range)));
   if (queues !== undefined && (user || model !== 'virtio')) {
     throw refused(name, 'only a virtio card on a bridge has `queues`');
   }
@@ -132,10 +134,10 @@ function toNic(name: string, mac: string, request: NicRequest): Nic {
     return {
       ...common,
       bridge,
-      ...definedOf({ privateNetwork, vlan, queues }),
+      ...definedOf({ privateNetwork, vlan, vlans, queues }),
     };
   }
-  if (vlan !== undefined) throw refused(name, 'only a card on a bridge has a VLAN');
+  if ((vlan ?? vlans) !== undefined) throw refused(name, 'only a card on a bridge has a VLAN');
   const complete = forwards.map(
     ({ protocol = 'tcp', hostAddress = '127.0.0.1', hostPort, guestPort }): PortForward => ({
       protocol,
@@ -150,6 +152,16 @@ function toNic(name: string, mac: string, request: NicRequest): Nic {
     ...(complete.length === 0 ? {} : { forwards: complete }),
     ...(restrict === true ? { restrict } : {}),
   };
+}
+
+function checkedVlans(name: string, range: string): string {
+  if (vlanBounds(range) !== null) return range;
+  const expected = `a VLAN from ${vlanLimits.first} to ${vlanLimits.last}, or an ascending range of them`;
+  throw refused(
+    name,
+    `expected ${expected}, found ${range}`,
+    'For the untagged network, add `vlan=1`.',
+  );
 }
 
 export const isGeneratedMac = (mac: string): boolean => mac.startsWith('52:48:');

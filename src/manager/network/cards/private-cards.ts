@@ -41,12 +41,16 @@ export function withPrivateBridge(
   settings: ClusterSettings,
   isTest = false,
 ): NicRequestBody {
-  const { privateNetwork: name, user, vlan, mtu = 0 } = request;
+  const { privateNetwork: name, user, vlan, vlans, mtu = 0 } = request;
   if (name === undefined && !isPrivateBridge(request.bridge ?? '')) return request;
   if (user === true || (request.bridge !== undefined && !isPrivateBridge(request.bridge)))
     throw refused('privateNetwork', 'it excludes `user` and a bridge of the hosts');
-  if (vlan !== undefined)
-    throw refused('vlan', 'a private network has no VLANs', 'Create one network for each.');
+  if ((vlan ?? vlans) !== undefined)
+    throw refused(
+      vlans ? 'vlans' : 'vlan',
+      'a private network has no VLANs',
+      'Create one network for each.',
+    );
   if (mtu > privateMtu) throw refused('mtu', `a private network carries at most ${privateMtu}`);
   const bridge = request.bridge ?? bridgeNamed(name ?? '', vm, settings);
   if (isTestBridge(bridge)) {

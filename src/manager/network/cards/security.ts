@@ -46,6 +46,8 @@ export function securityFor(
   const { required, isLenient = false } = setting;
   const asked = isLenient && !meetsFilter(request.filter, required) ? undefined : request.filter;
   const filter = asked ?? defaultFilter(card, former, required);
+  // A copy may get both. Its tagged frames are then dropped, and a note says so.
+  if (card.vlans && (filter ?? request.firewall) && !isLenient) throw filteredTrunk(name, required);
   const floating = distinct((request.floating ?? []).map((one) => floatingText(name, one)));
   const allow = exemptions.filter((one) => request.allow?.includes(one));
   if (filter === undefined && floating.length + allow.length > 0)
@@ -141,6 +143,14 @@ function defaultFilter(
 ): FilterKind | undefined {
   const isKept = former !== undefined && networkOf(former) === networkOf(card);
   return isKept && !meetsFilter(former.filter, required) ? former.filter : (required ?? undefined);
+}
+
+/** The rules cannot tell one VLAN from another, so they drop all tagged frames. */
+function filteredTrunk(name: string, required: CardSetting['required']): Error {
+  const problem = required
+    ? `the VM's project requires \`filter=${required}\`, which a trunk cannot have`
+    : 'a trunk can have neither an address filter nor a firewall';
+  return refused(name, problem, 'Give the VM a card for each VLAN instead.');
 }
 
 function withoutAddress(name: string, isRequired: boolean): Error {

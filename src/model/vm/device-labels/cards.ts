@@ -1,16 +1,15 @@
 // Decides which network card of a VM each entry of a definition means, for `apply` and for the provider.
 
 import { HoldfastError } from '../../errors.ts';
-import { nicNames, type PortForward } from '../nic.ts';
+import { nicNames, type PortForward, type VlanMembership } from '../nic.ts';
 import type { Labelled } from './labels.ts';
 
 /** A card, or an entry for one. */
-export interface Card extends Labelled {
+export interface Card extends Labelled, VlanMembership {
   readonly name?: string;
   readonly mac?: string;
   readonly guestName?: string;
   readonly bridge?: string;
-  readonly vlan?: number;
   readonly model?: string;
   readonly mtu?: number;
   readonly queues?: number;
@@ -26,7 +25,8 @@ const identities: readonly ((card: Card) => string | undefined)[] = [
   ({ guestName }) => guestName,
 ];
 
-const networkOf = ({ bridge, vlan }: Card): string => JSON.stringify([bridge, vlan]);
+const networkOf = ({ bridge, vlan, vlans }: Card): string =>
+  JSON.stringify([bridge, vlan, vlans?.join()]);
 
 function settingsOf(card: Card): string {
   const { model = 'virtio', mtu, queues, restrict = false, forwards = [] } = card;

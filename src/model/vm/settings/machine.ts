@@ -1,5 +1,6 @@
 // The settings of a VM's virtual machine: its type, its processor and its optional devices.
 
+import { zoneNamed } from '../../calendar/local-time.ts';
 import { basicCpuModels, cpuModelPattern } from '../../cpu/cpu.ts';
 import { canonicalFlags, cpuFlagPattern, maxCpuFlags } from '../../cpu/flags.ts';
 import { limits } from '../../limits.ts';
@@ -103,6 +104,29 @@ export const machineSettings = {
       part: 'system',
       label: 'Operating system',
       choices: { linux: 'Linux', windows: 'Windows', other: 'Other' },
+    },
+  },
+  timeZone: {
+    type: {
+      kind: 'text',
+      pattern: '^[A-Za-z][A-Za-z0-9_+/-]{0,63}$',
+      description: 'a time zone such as Europe/Berlin',
+    },
+    problem: (name: string): string | null =>
+      zoneNamed(name) === null ? `there is no time zone ${name}` : null,
+    feature: 'timeZone',
+    applies: 'start',
+    copy: 'kept',
+    meaning:
+      "The guest's hardware clock starts with the local time of this zone, as Windows expects. Linux expects UTC.",
+    defaultText: "UTC, and for Windows the zone of the VM's host",
+    option: '--time-zone <zone>',
+    help: 'time zone of the hardware clock, such as Europe/Berlin, for a guest that keeps it in local time',
+    shownAs: 'time zone',
+    form: {
+      part: 'devices',
+      label: 'Time zone of the clock',
+      hint: 'For Windows: the zone that it is set to, such as Europe/Berlin. Empty: that of its host.',
     },
   },
   uuid: {

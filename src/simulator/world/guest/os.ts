@@ -126,13 +126,13 @@ export class VirtualOs {
       get mayBeFrozen() {
         return memory.frozenAtMs !== null;
       },
-      freeze: async () => {
+      freeze: async (_maxMs, waitMs = freezeTimeoutMs) => {
         if (memory.frozenAtMs !== null || this.isQuiet) return 'the guest agent does not answer';
         memory.frozenAtMs = this.#time.now();
         memory.quietUntilMs = Math.min(never, this.#time.now() + agent.hookMs);
         stalls.set('freeze', true);
-        await pause(daemon, Math.min(agent.hookMs, freezeTimeoutMs));
-        return agent.hookMs < freezeTimeoutMs ? null : 'the guest agent does not answer';
+        await pause(daemon, Math.min(agent.hookMs, waitMs));
+        return agent.hookMs < waitMs ? null : 'the guest agent does not answer';
       },
       thaw: async () => {
         void this.#thawUntilConfirmed(daemon, stalls);

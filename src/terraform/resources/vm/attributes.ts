@@ -52,6 +52,7 @@ const request = adjusted(routeAttributes('POST /v1/vms', 'body'), {
   cpus: { defaultValue: 1 },
   cloudInit: { meaning: 'Gives the guest a NoCloud seed, with the name of the VM as host name.' },
   'cloudInit.userData': { isSensitive: true },
+  'cloudInit.unattend': { isSensitive: true },
   'cloudInit.ip': {
     labelName: 'nic',
     meaning: 'The address of one card. `nic` is its label, or a name such as `nic0`.',

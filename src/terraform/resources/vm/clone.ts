@@ -10,7 +10,7 @@ import { withDefaults, withKnown } from '../../schema/defaults.ts';
 import { mapItems, type Values, valueAt } from '../../schema/values.ts';
 import type { Work } from '../resource.ts';
 import { vmAttributes } from './attributes.ts';
-import { cardsOf, valuesOf } from './definition.ts';
+import { addressesOf, cardsOf, valuesOf } from './definition.ts';
 import { type Disks, disksOf, hardDisksOf } from './disks.ts';
 import { withoutInherited } from './inheritance.ts';
 import { patiently } from './power.ts';
@@ -57,7 +57,15 @@ export async function createClone(
   const { name, policy, tags = source.spec.tags ?? [] } = config;
   const snapshot = valueAt(config['clone'], 'snapshot');
   const full = valueAt(config['clone'], 'full');
-  const wanted = { name, snapshot, full, policy, tags: [...(tags as string[]), ...marks] };
+  const cloudInit = answersFor(source, config);
+  const wanted = {
+    name,
+    snapshot,
+    full,
+    policy,
+    cloudInit,
+    tags: [...(tags as string[]), ...marks],
+  };
   const body = mapItems(wanted, (value) => value) as CloneRequestBody;
   const begun = await client.call('POST /v1/vms/:vm/clone', { vm: source.id, body });
   const { vm } = await taskResult(client, begun);
@@ -70,6 +78,22 @@ export async function createClone(
     throw error;
   }
   return vm;
+}
+
+/** The source's answer file may have placeholders, so a clone without its addresses would be refused. */
+function answersFor({ spec }: VmReply, config: Values): Values | undefined {
+  if (spec.cloudInit?.unattend === undefined) return undefined;
+  const own = spec.nics ?? [];
+  const matched = clonedCards(own, cardsOf(config)).map((card) => card?.name);
+  const names = cardNames(
+    own.map(({ name }) => name),
+    matched,
+  );
+  const nics = cardsOf(config).map((card, index) => ({ ...card, name: names[index] }));
+  const ip = Object.entries(addressesOf({ ...config, nics })).filter(([nic]) =>
+    matched.includes(nic),
+  );
+  return { ip: Object.fromEntries(ip), unattend: valueAt(config['cloudInit'], 'unattend') };
 }
 
 async function complete(work: Work, vm: VmDetailReply): Promise<void> {

@@ -87,12 +87,13 @@ function cardChanges({ prior, planned, config }: Update): Values | undefined {
 
 function seedChange({ prior, planned }: Update): Values | undefined {
   const [before, after] = [prior['cloudInit'], planned['cloudInit']] as (Values | undefined)[];
-  const keys = changedKeys(before ?? {}, after ?? {}, ['sshKeys', 'userData']);
+  const keys = changedKeys(before ?? {}, after ?? {}, ['sshKeys', 'userData', 'unattend']);
   const [had, ip] = [formerAddresses(prior), addressesOf(planned)];
   const cards = changedKeys(had, ip, Object.keys({ ...had, ...ip }));
   const change = someOf({
     sshKeys: keys.includes('sshKeys') ? (after?.['sshKeys'] ?? []) : undefined,
     userData: keys.includes('userData') ? (after?.['userData'] ?? null) : undefined,
+    unattend: keys.includes('unattend') ? (after?.['unattend'] ?? null) : undefined,
     ip: someOf(Object.fromEntries(cards.map((name) => [name, ip[name] ?? null]))),
   });
   return change ?? (before === undefined && after !== undefined ? {} : undefined);

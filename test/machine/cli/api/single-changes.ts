@@ -28,6 +28,7 @@ const samples = (n: number): Record<string, unknown> => ({
   ...{ address: `192.0.2.22${n}/24`, gateway: '192.0.2.254', dns: ['192.0.2.253'] },
   ...{ sshKeys: [sshKey('C')], addSshKeys: [sshKey('C')], removeSshKeys: [sshKey('A')] },
   ...{ userData: '#!/bin/sh\n', iops: 700, readIops: 70, writeIops: 70 },
+  ...{ unattend: '<unattend></unattend>', timeZone: 'Asia/Tokyo', vlans: ['40-49'] },
 });
 
 /** The keys that are tried in the maps of a change. */

@@ -78,7 +78,7 @@ it.each([
   expect(mapped.vm.nics.filter(({ bridge }) => bridge === 'br1')).toHaveLength(1);
 });
 
-it.each(["<port isolated='yes'/>", "<vlan trunk='yes'><tag id='7'/></vlan>"])(
+it.each(["<port isolated='yes'/>", "<vlan trunk='yes'/>"])(
   'leaves out a card of libvirt with %s',
   (part) => {
     const text = domain('a', `${disk('vda')}<interface>${part}</interface>`);
@@ -205,4 +205,25 @@ it('adds up NUMA cells if a domain states no other memory', () => {
   expect(convertDefinition(domain('a').replace(/<memory>.*<\/memory>/, cells)).vm.memoryBytes).toBe(
     2 ** 31,
   );
+});
+
+it('keeps the VLANs of a trunk, unless its mapping or its firewall says otherwise', () => {
+  const card = (text: string, to = 'br0') => {
+    const [nic] = convertDefinition(text, { networks: { '*': to } }).vm.nics;
+    return nic && [nic.vlan, nic.vlans];
+  };
+  const proxmox = (options: string) => `virtio0: /a\nnet0: virtio,bridge=vmbr0,${options}`;
+  const libvirt = (tags: string) =>
+    domain('a', `${disk('vda')}<interface><vlan trunk='yes'>${tags}</vlan></interface>`);
+  expect(card(proxmox('trunks=1-10;20'))).toEqual([1, ['2-10', '20']]);
+  expect(card(proxmox('tag=5,trunks=20'))).toEqual([5, ['20']]);
+  expect(card(proxmox('tag=5,trunks=20'), 'br0,vlans=none')).toEqual([5, undefined]);
+  expect(card(proxmox('tag=5'), 'br0,vlan=none,vlans=7,20-29')).toEqual([
+    undefined,
+    ['7', '20-29'],
+  ]);
+  expect(card(proxmox('trunks=20,firewall=1'))).toBeUndefined();
+  expect(card(proxmox('trunks=20,firewall=1'), 'br0,firewall=none')).toEqual([1, ['20']]);
+  expect(card(libvirt("<tag id='7'/>"))).toEqual([undefined, ['7']]);
+  expect(card(libvirt("<tag id='7' nativeMode='untagged'/><tag id='9'/>"))).toEqual([7, ['9']]);
 });

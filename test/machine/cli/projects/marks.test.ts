@@ -6,14 +6,14 @@ import { expect, it } from 'vitest';
 import { type Route, routeList } from '../../../../src/api/routes/route-list.ts';
 import { closed, Name, optional } from '../../../../src/schema/common.ts';
 
-const cloudInit = 'cloudInit.sshKeys cloudInit.userData cloudInit.ip.*';
+const cloudInit = 'cloudInit.sshKeys cloudInit.userData cloudInit.unattend cloudInit.ip.*';
 const addresses = 'cloudInit.ip.*.address cloudInit.ip.*.gateway cloudInit.ip.*.dns';
 const staticIp = (key: string) => `${key}.* ${key}.*.address ${key}.*.gateway ${key}.*.dns`;
 const rule = (key: string) => `${key}.ports ${key}.addresses ${key}.comment`;
 const security = (key: string) => `${key}.addresses ${key}.floating ${key}.firewall.groups`;
 const cards = (key: string) =>
-  `${key}.label ${key}.guestName ${key}.mac ${key}.forwards.hostAddress ${security(key)}`;
-const settings = `${cloudInit} ${addresses} cpuModel cpuFlags machineType uuid tags description checks
+  `${key}.label ${key}.guestName ${key}.mac ${key}.vlans ${key}.forwards.hostAddress ${security(key)}`;
+const settings = `${cloudInit} ${addresses} cpuModel cpuFlags machineType timeZone uuid tags description checks
   affinity.hosts affinity.sites affinity.ranks.* pci usb shareClients`;
 const definition = `${settings} ${cards('nics')} disks.label disks.serial baseCpuFlags hosts objectHosts.*
   cloudInit.instanceId cloudInit.removedKeys`;

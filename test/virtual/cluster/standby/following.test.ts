@@ -256,6 +256,8 @@ it('has only whole points after a power cut at any change of its record', async 
 
 it('adds the VMs that get a tag later, with their mappings, but not one that was removed', async () => {
   const site = await FollowedCluster.start();
+  for (const { virtual } of site.cluster.machines)
+    virtual.capabilities = { ...virtual.capabilities, vlanBridges: ['br0'] };
   const names = () => site.manager.standbys.list().map(({ name }) => name);
   site.backUp({ disk0: all(1) }, { tags: ['prod'] });
   site.backUp({ disk0: all(1) }, { name: 'web' });
@@ -263,22 +265,33 @@ it('adds the VMs that get a tag later, with their mappings, but not one that was
     tag: 'prod',
     policies: { mirror: 'single' },
     bridges: { far: 'br0' },
-    vlans: { 10: null },
+    vlans: { 10: null, 12: 112, none: 7 },
   });
   expect(names()).toEqual(['db']);
   await site.cluster.wait(site.manager.standbys.remove('db'));
   const security = { filter: 'ip', addresses: ['10.9.0.5'], allow: ['router'] };
   const nic = { name: 'nic0', mac: '52:54:00:00:00:01', model: 'virtio', ...security };
+  const trunk = { name: 'nic1', mac: '52:54:00:00:00:02', model: 'virtio' };
   for (const value of [2, 3]) {
     site.backUp(
       { disk0: all(value) },
-      { name: 'web', tags: ['prod'], nics: [{ ...nic, bridge: 'far', vlan: 10 }] },
+      {
+        name: 'web',
+        tags: ['prod'],
+        nics: [
+          { ...nic, bridge: 'far', vlan: 10 },
+          { ...trunk, bridge: 'far', vlans: ['9-12'] },
+        ],
+      },
     );
     await site.cluster.run(15_000);
   }
   expect(site.manager.standbys.list()).toMatchObject([{ name: 'web', points: { length: 2 } }]);
   const { nics, disks } = site.manager.vm('web').spec;
-  expect(nics).toEqual([{ ...nic, bridge: 'br0' }]);
+  expect(nics).toEqual([
+    { ...nic, bridge: 'br0' },
+    { ...trunk, bridge: 'br0', vlans: ['9', '11', '112'] },
+  ]);
   expect(disks[0]).toMatchObject({ policy: { failuresToTolerate: 0 } });
 });
 

@@ -193,3 +193,17 @@ describe('after finish', () => {
     for (const { virtual } of cluster.machines) expect(virtual.config.levelFile).toBe(whole);
   });
 });
+
+it('refuses a trunk, a time zone and an answer file until the upgrade is finished', async () => {
+  const cluster = await upgradedCluster();
+  await cluster.makeWeb({ disks: [{ sizeBytes: 2 ** 20 }] });
+  const { manager } = cluster.machine('host-1');
+  for (const change of [
+    { addNics: [{ bridge: 'br0', vlans: [10] }] },
+    { timeZone: 'UTC' },
+    { cloudInit: { unattend: '<unattend></unattend>' } },
+  ])
+    await expect(cluster.wait(manager.changeVm('web', change))).rejects.toThrow(
+      'needs feature level 8',
+    );
+});

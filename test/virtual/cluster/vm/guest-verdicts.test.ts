@@ -51,6 +51,17 @@ it.each([
   expect(await why()).not.toContain('no hang');
 });
 
+it.each([
+  ['linux', 'running'],
+  ['windows', 'frozen'],
+])('waits longer for the freeze of Windows: %s, %s', async (os, state) => {
+  await running({ os });
+  await snapshotWith({ hookMs: 100_000 });
+  await cluster.run(110_000);
+  expect(await cluster.wait(manager().snapshots.list('web'))).toMatchObject([{ guest: state }]);
+  expect(cluster.boots('web')).toBe(1);
+});
+
 it('reports a guest that may be frozen, wherever it runs, until it is thawed', async () => {
   await running();
   await snapshotWith({ diesAtThaw: true });

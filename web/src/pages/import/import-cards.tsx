@@ -11,8 +11,9 @@ import {
 } from '../../components/fields.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
+import { itemsOf } from '../../given.ts';
 import { type ChosenImage, ImageField } from '../../upload/image-field.tsx';
-import { knownBridges } from '../vms/settings-fields.tsx';
+import { knownBridges, TrunkField } from '../vms/settings-fields.tsx';
 import { isHardDisk, type NeededFile, openNeeded } from './import-plan.ts';
 
 export interface CardChoice {
@@ -22,22 +23,25 @@ export interface CardChoice {
   readonly to: string;
   /** Empty: that of the definition. */
   readonly vlan: string;
+  readonly vlans: string;
 }
 
 const isBridge = (to: string) => !['', 'user', 'none'].includes(to);
 
 export const cardChoicesOf = ({ networks, vm }: ConversionReply): CardChoice[] =>
   networks.map(({ label, network }, index) => {
-    const { bridge = '', user, vlan = '' } = vm.nics?.[index] ?? {};
-    return { label, network, to: user ? 'user' : bridge, vlan: `${vlan}` };
+    const { bridge = '', user, vlan = '', vlans = [] } = vm.nics?.[index] ?? {};
+    return { label, network, to: user ? 'user' : bridge, vlan: `${vlan}`, vlans: vlans.join(', ') };
   });
 
 /** `first` are the choices as the definition has them: a VLAN that was emptied is removed. */
 export function networkMapping(cards: readonly CardChoice[], first: readonly CardChoice[]) {
-  const entries = cards.flatMap(({ label, to, vlan }, index) => {
+  const entries = cards.flatMap(({ label, to, ...card }, index) => {
     if (to === '') return [];
-    const isChanged = isBridge(to) && vlan !== first[index]?.vlan;
-    return [[label, isChanged ? `${to},vlan=${vlan || 'none'}` : to] as const];
+    const options = (['vlan', 'vlans'] as const)
+      .filter((key) => isBridge(to) && card[key] !== first[index]?.[key])
+      .map((key) => `${key}=${itemsOf(card[key]).join() || 'none'}`);
+    return [[label, [to, ...options].join()] as const];
   });
   return Object.fromEntries(entries);
 }
@@ -65,6 +69,7 @@ export function CardMapping(props: Bound<CardChoice>) {
       {isBridge(to) && (
         <NumberField label={`VLAN of ${label}`} min={1} max={4094} {...bind('vlan')} />
       )}
+      {isBridge(to) && <TrunkField label={`Trunk of ${label}`} {...bind('vlans')} />}
     </div>
   );
 }

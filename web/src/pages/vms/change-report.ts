@@ -18,6 +18,7 @@ const fieldNames: Readonly<Record<string, string>> = {
   disks: 'disk settings',
   pci: 'PCI devices',
   os: 'operating system',
+  timeZone: 'time zone',
   uuid: 'UUID',
   numaNodes: 'NUMA nodes',
 };

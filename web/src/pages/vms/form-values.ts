@@ -4,7 +4,7 @@ import { isPrivateBridge } from '../../../../src/model/network/private-networks.
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
-import { given } from '../../given.ts';
+import { given, itemsOf } from '../../given.ts';
 import {
   type Demands,
   type SecurityForm,
@@ -37,21 +37,26 @@ export interface Card {
   /** A bridge, `userNetwork`, or empty for no card. */
   readonly network: string;
   readonly vlan: string;
+  /** The tagged VLANs of a trunk, such as `10, 20-29`. */
+  readonly vlans?: string;
   /** Of a new card. Absent: untouched. */
   readonly security?: SecurityForm;
 }
 
-const cardOf = ({ bridge, vlan }: Nic): Card => ({
+const cardOf = ({ bridge, vlan, vlans = [] }: Nic): Card => ({
   network: bridge ?? userNetwork,
   vlan: `${vlan ?? ''}`,
+  vlans: vlans.join(', '),
 });
 export const cardsOf = (nics: readonly Nic[]): Card[] => nics.map(cardOf);
 
-function attachment({ network, vlan }: Card) {
+function attachment({ network, vlan, vlans = '' }: Card) {
   if (network === userNetwork) return { user: true };
+  if (isPrivateBridge(network)) return { bridge: network };
   return {
     bridge: network,
-    ...(vlan === '' || isPrivateBridge(network) ? {} : { vlan: Number(vlan) }),
+    ...(vlan === '' ? {} : { vlan: Number(vlan) }),
+    ...given({ vlans: itemsOf(vlans) }),
   };
 }
 
@@ -85,9 +90,14 @@ export function cardChanges(
   const changed = present.flatMap((nic, at) => {
     const old = cardOf(nic);
     const card = cards[at] ?? old;
-    if (card.network === old.network && card.vlan === old.vlan) return [];
+    const hasSameVlans = card.vlan === old.vlan && (card.vlans ?? '') === old.vlans;
+    if (card.network === old.network && hasSameVlans) return [];
     if (card.network === userNetwork && old.network === userNetwork) return [];
-    const moved = { ...(nic.vlan !== undefined && { vlan: null }), ...attachment(card) };
+    const moved = {
+      ...(nic.vlan !== undefined && { vlan: null }),
+      ...(nic.vlans && { vlans: null }),
+      ...attachment(card),
+    };
     return [[nic.name, card.network === '' ? null : moved] as const];
   });
   const { nics: addNics } = cardRequests(cards.slice(present.length), demands);
@@ -97,17 +107,19 @@ export function cardChanges(
   };
 }
 
-export const noCloudInit = { sshKey: '', address: '', gateway: '', dns: '' };
+export const noCloudInit = { sshKey: '', address: '', gateway: '', dns: '', unattend: '' };
 export type CloudInitForm = Readonly<typeof noCloudInit>;
 
 export function cloudInitRequest(form: CloudInitForm): Pick<VmRequestBody, 'cloudInit'> {
   const [sshKey, address, gateway] = [form.sshKey.trim(), form.address.trim(), form.gateway.trim()];
-  if (sshKey === '' && address === '') return {};
+  const { unattend } = form;
+  if (sshKey === '' && address === '' && !unattend) return {};
   const nic0 = { address, ...given({ gateway, dns: listOf(form.dns) }) };
   return {
     cloudInit: {
       ...(sshKey === '' ? {} : { sshKeys: [sshKey] }),
       ...(address === '' ? {} : { ip: { nic0 } }),
+      ...given({ unattend }),
     },
   };
 }

@@ -30,6 +30,7 @@ import {
   userNetwork,
 } from './form-values.ts';
 import { cpusOf, type Machine } from './hardware/machine-values.ts';
+import { UnattendField } from './unattend-field.tsx';
 
 export const mebibyte = 2 ** 20;
 
@@ -95,6 +96,16 @@ export function VlanField(props: Bound<string> & { label: string }) {
   return <NumberField min={1} max={4094} placeholder="None" {...props} />;
 }
 
+export function TrunkField(props: Bound<string> & { label: string }) {
+  return (
+    <TextField
+      placeholder="None"
+      hint="VLANs that the guest tags itself, such as 10, 20-29."
+      {...props}
+    />
+  );
+}
+
 interface CardsProps extends Bound<readonly Card[]> {
   readonly context: CardContext;
   readonly demands: Demands;
@@ -121,7 +132,14 @@ export function CardFields({ value, onChange, context, demands, present = [] }: 
                 {...bind('network')}
               />
               {hasVlans(card.network) && (
-                <VlanField label={`VLAN of card ${at + 1}`} {...bind('vlan')} />
+                <>
+                  <VlanField label={`VLAN of card ${at + 1}`} {...bind('vlan')} />
+                  <TrunkField
+                    label={`Trunk of card ${at + 1}`}
+                    {...bind('vlans')}
+                    value={card.vlans ?? ''}
+                  />
+                </>
               )}
             </div>
             {card.network === userNetwork && hasSecurity(present[at] ?? {}) && (
@@ -148,7 +166,7 @@ export function CardFields({ value, onChange, context, demands, present = [] }: 
 export function CloudInitFields({ value, onChange }: Bound<CloudInitForm>) {
   const bind = binder(value, onChange);
   return (
-    <Folded summary="SSH key and address, for images with cloud-init">
+    <Folded summary="SSH key and address, for images with cloud-init or an answer file">
       <TextField label="SSH public key" {...bind('sshKey')} />
       <TextField
         label="Address of the first card"
@@ -162,6 +180,7 @@ export function CloudInitFields({ value, onChange }: Bound<CloudInitForm>) {
           <TextField label="Name servers" {...bind('dns')} />
         </div>
       )}
+      <UnattendField {...bind('unattend')} />
     </Folded>
   );
 }

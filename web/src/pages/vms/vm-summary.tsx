@@ -4,6 +4,7 @@ import { lazy } from 'preact-iso';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
 import { unreadableFix, unreadableText } from '../../../../src/model/text/unreadable-text.ts';
+import { vlanTexts } from '../../../../src/model/vm/nic.ts';
 import { serviceWord } from '../../../../src/model/vm/service-checks.ts';
 import type { MigrationReply } from '../../../../src/schema/vm/migration.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
@@ -65,10 +66,10 @@ function diskText(disk: VmReply['spec']['disks'][number]): string {
 }
 
 function cardText(nic: NonNullable<VmReply['spec']['nics']>[number]): string {
-  const { bridge = 'user network', vlan, mac, filter, firewall } = nic;
+  const { bridge = 'user network', mac, filter, firewall } = nic;
   const filterText = filter && `${filter.toUpperCase()} filter`;
   const network = nic.privateNetwork ? `private network ${nic.privateNetwork}` : bridge;
-  const parts = [network, vlan && `VLAN ${vlan}`, mac, filterText, firewall && 'firewall'];
+  const parts = [network, ...vlanTexts(nic), mac, filterText, firewall && 'firewall'];
   return parts.filter(Boolean).join(', ');
 }
 

@@ -8,7 +8,7 @@ import {
   networksOf,
 } from '../../../../model/network/guest-networks.ts';
 import { isPrivateBridge, isTestBridge } from '../../../../model/network/private-networks.ts';
-import { vlanBounds, vlansText } from '../../../../model/network/vlan-ranges.ts';
+import { namedVlans, vlansText } from '../../../../model/network/vlan-ranges.ts';
 import { append } from '../../../../model/primitives/multimap.ts';
 import { mapInPool } from '../../../../model/primitives/pool.ts';
 import { hostsText } from '../../../../model/qualification/figures.ts';
@@ -25,8 +25,6 @@ interface Network extends GuestNetwork {
   readonly isGuessed: boolean;
 }
 
-/** A wider range on an uplink allows VLANs, and does not say that they exist. */
-const maxRangeVlans = 16;
 /** Several rounds of the large probes. */
 const patienceMs = 40_000;
 
@@ -136,9 +134,8 @@ async function networksToProbe(run: Run, hosts: readonly Member[]): Promise<Netw
   const uplinks = await Promise.all(hosts.map((host) => run.ask(host, 'qualify.uplinks', null)));
   const guessed = uplinks.flat().flatMap(({ bridge, vlans }) => {
     const tagged = vlans.flatMap((range) => {
-      const [first, last] = vlanBounds(range) ?? [1, 0];
-      const length = last - first + 1;
-      if (length <= maxRangeVlans) return Array.from({ length }, (_, index) => first + index);
+      const named = namedVlans(range);
+      if (named.length > 0) return named;
       run.note(`Of ${vlansText([range])}, only those that VMs use or you have named were probed`);
       return [];
     });

@@ -5,7 +5,9 @@ import type { BackupDetail } from '../../../../model/backup/backup.ts';
 import { asHoldfastError, withHint } from '../../../../model/errors.ts';
 import type { VmId } from '../../../../model/ids.ts';
 import type { JsonValue } from '../../../../model/json.ts';
+import { definedOf } from '../../../../model/json.ts';
 import { meetsFilter } from '../../../../model/network/card-security.ts';
+import { hasVlan, vlanRanges } from '../../../../model/network/vlan-ranges.ts';
 import { asksForDevices } from '../../../../model/passthrough/counts.ts';
 import { deviceBuses } from '../../../../model/passthrough/host-device.ts';
 import type { DeviceSettings } from '../../../../model/passthrough/requests.ts';
@@ -67,27 +69,45 @@ export async function planStandby(
     mapped(disk, !disk.scratch && (disk.storage ?? builtInStorage) === builtInStorage),
   );
   const nics =
-    request.nics?.map((nic) => mappedNic(nic, mappingTo(ownNics, nic) ?? settings)) ?? [];
+    request.nics?.map((nic) => placedLike(ownNics, nic) ?? mappedNic(nic, settings)) ?? [];
   return { ...copy, request: { ...mapped(request), disks, nics } };
 }
 
 type NicMapping = Pick<StandbySettings, 'bridges' | 'vlans'>;
 
-/** The mapping that puts a card where the own one with its MAC address is. */
-function mappingTo(ownNics: readonly NicRequest[], nic: NicRequest): NicMapping | undefined {
-  const { bridge, vlan = null } = ownNics.find(({ mac }) => mac === nic.mac) ?? {};
+/** Puts a card where the own one with its MAC address is. */
+function placedLike(ownNics: readonly NicRequest[], nic: NicRequest): NicRequest | undefined {
+  const { bridge, vlan, vlans } = ownNics.find(({ mac }) => mac === nic.mac) ?? {};
   if (bridge === undefined || nic.bridge === undefined) return undefined;
-  return { bridges: { [nic.bridge]: bridge }, vlans: { [nic.vlan ?? 'none']: vlan } };
+  const { vlan: _, vlans: _tagged, ...rest } = nic;
+  return { ...onBridge(rest, bridge), ...definedOf({ vlan, vlans }) };
+}
+
+/** A VLAN that is untagged here leaves the trunk. */
+function mappedTrunk(
+  ranges: readonly string[],
+  vlans: NonNullable<NicMapping['vlans']>,
+): readonly string[] {
+  const moved = Object.entries(vlans).filter(([from]) => hasVlan(ranges, Number(from)));
+  if (moved.length === 0) return ranges;
+  const kept = vlanRanges(
+    ranges,
+    moved.map(([from]) => from),
+  );
+  return vlanRanges([...kept, ...moved.map(([, to]) => String(to))]);
 }
 
 function mappedNic(nic: NicRequest, { bridges = {}, vlans = {} }: NicMapping): NicRequest {
-  const { vlan: own = null, ...rest } = nic;
+  const { vlan: own = null, vlans: trunk = [], ...rest } = nic;
   const { bridge } = nic;
   if (bridge === undefined) return nic;
-  const { [own ?? 'none']: vlan = own } = vlans;
+  // A trunk without `vlan` is not on the untagged network.
+  const { [own ?? (trunk.length > 0 ? '' : 'none')]: vlan = own } = vlans;
+  const tagged = mappedTrunk(trunk.map(String), vlans);
   return {
     ...onBridge(rest, new Map(Object.entries(bridges)).get(bridge) ?? bridge),
     ...(vlan !== null && { vlan }),
+    ...(tagged.length > 0 && { vlans: tagged }),
   };
 }
 

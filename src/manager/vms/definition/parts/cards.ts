@@ -37,6 +37,9 @@ export const cardsPart: Part = {
     // The cloud-init address of a removed card stays, for the next card of that name.
     return withChangedCards(spec, change, { ...spec.cloudInit?.ip, ...change.cloudInit?.ip }, step);
   },
+  check({ nics = [] }, { context }) {
+    if (nics.some((nic) => 'vlans' in nic)) context.upgrade.require('trunks');
+  },
   copy(spec, step) {
     const { origin } = step;
     const nics = spec.nics?.map((nic) => copiedCard(nic, step)) ?? [];
@@ -84,7 +87,7 @@ function copiedCard(whole: Nic, { origin, options, notes }: CopyStep): NicReques
       };
   if (rest.bridge && options.bridge) card = onBridge(card, options.bridge);
   if (options.testNetwork !== undefined) {
-    const { vlan: _, ...untagged } = rest;
+    const { vlan: _, vlans: _tagged, ...untagged } = rest;
     card = onBridge(untagged, testBridge(options.testNetwork, networkOf(whole)));
   }
   if (keeps(origin, 'identity')) card = { ...card, mac };

@@ -19,6 +19,7 @@ import { refused } from '../../../refused.ts';
 import { keeps } from '../origins.ts';
 import type { Part } from '../part.ts';
 import type { WholeChange } from '../partial-change.ts';
+import { assertPlaceholderValues, assertUnattend } from './unattend.ts';
 
 export const cloudInitPart: Part = {
   create(spec, { cloudInit: seed }, { origin }) {
@@ -33,6 +34,19 @@ export const cloudInitPart: Part = {
   change(spec, { cloudInit }) {
     if (cloudInit === undefined) return spec;
     return withChangedCloudInit(spec, cloudInit);
+  },
+  check(spec, { context, origin, before }) {
+    const { unattend, userData = '' } = spec.cloudInit ?? {};
+    if (unattend === undefined) return;
+    context.upgrade.require('unattend');
+    assertSize(
+      userData ? 'user data and answer file' : 'answer file',
+      userData + unattend,
+      maxUserDataBytes,
+    );
+    // Windows has been set up on the disks of any other copy, and may have been on those of a VM that exists.
+    const isNew = origin === 'request' || !keeps(origin, 'instance');
+    if (isNew && unattend !== before?.cloudInit?.unattend) assertPlaceholderValues(spec);
   },
   copy({ cloudInit, nics = [] }, { origin, source, notes }) {
     if (!cloudInit) return {};
@@ -56,7 +70,7 @@ export const cloudInitPart: Part = {
 type CloudInitChange = NonNullable<WholeChange['cloudInit']>;
 
 export function assertCloudInit(
-  { sshKeys = [], ip = {}, userData }: CloudInit,
+  { sshKeys = [], ip = {}, userData, unattend }: CloudInit,
   { nics = [], os }: Pick<VmSpec, 'os'> & { readonly nics?: readonly Nic[] },
 ): void {
   const notKey = sshKeys.findIndex((key) => !isPublicKey(key));
@@ -72,6 +86,7 @@ export function assertCloudInit(
     if (config !== 'dhcp') assertAddress(`ip of ${name}`, config);
   }
   if (userData !== undefined) assertUserData(userData, os);
+  if (unattend !== undefined) assertUnattend(unattend);
 }
 
 /** Returns the same definition if nothing differs, so that a repeated request does not run the user data again. */
@@ -80,22 +95,26 @@ function withChangedCloudInit(spec: VmSpec, change: CloudInitChange): VmSpec {
     sshKeys: oldKeys = [],
     ip: oldIp = {},
     userData: oldData,
+    unattend: oldAnswers,
     ...kept
   } = spec.cloudInit ?? {};
   const sshKeys = changedKeys(oldKeys, change);
   const ip = withoutNulls({ ...oldIp, ...byCardName(change.ip ?? {}, spec.nics ?? []) });
   const userData = change.userData === null ? undefined : (change.userData ?? oldData);
+  const unattend = change.unattend === null ? undefined : (change.unattend ?? oldAnswers);
   const settings: CloudInit = {
     ...(sshKeys.length > 0 && { sshKeys }),
     ...(Object.keys(ip).length > 0 && { ip }),
     ...(userData !== undefined && { userData }),
+    ...(unattend !== undefined && { unattend }),
   };
   // The definition may still have the address of a removed card.
   const hasNewData = userData !== undefined && userData !== oldData;
   const named = { sshKeys, ip: withoutNulls(change.ip ?? {}), ...(hasNewData && { userData }) };
-  assertCloudInit(named, spec);
+  assertCloudInit({ ...named, ...(unattend !== undefined && { unattend }) }, spec);
   const needsHook = userData !== oldData || !sameJson(sshKeys.toSorted(), oldKeys.toSorted());
-  if (spec.cloudInit && !needsHook && sameJson(ip as JsonValue, oldIp as JsonValue)) return spec;
+  const isSame = unattend === oldAnswers && sameJson(ip as JsonValue, oldIp as JsonValue);
+  if (spec.cloudInit && !needsHook && isSame) return spec;
   const removedKeys = [...new Set([...(kept.removedKeys ?? []), ...oldKeys.map(keySuffix)])]
     .filter((suffix) => ![...sshKeys, userData].some((text) => text?.includes(suffix)))
     .slice(-maxRemovedKeys);

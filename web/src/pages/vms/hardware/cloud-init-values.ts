@@ -14,6 +14,7 @@ export interface AddressForm {
 interface SeedForm {
   readonly keys: string;
   readonly userData: string;
+  readonly unattend: string;
   readonly cards: Readonly<Record<string, AddressForm>>;
 }
 
@@ -21,19 +22,20 @@ export function seedFormOf({
   cloudInit = {},
   nics = [],
 }: Pick<VmReply['spec'], 'cloudInit' | 'nics'>): SeedForm {
-  const { sshKeys = [], ip = {}, userData = '' } = cloudInit;
+  const { sshKeys = [], ip = {}, userData = '', unattend = '' } = cloudInit;
   const cards = nics.map(({ name }): [string, AddressForm] => {
     const config = ip[name] ?? '';
     if (typeof config === 'string') return [name, { address: config, gateway: '', dns: '' }];
     const { address, gateway = '', dns = [] } = config;
     return [name, { address, gateway, dns: dns.join(', ') }];
   });
-  return { keys: sshKeys.join('\n'), userData, cards: Object.fromEntries(cards) };
+  return { keys: sshKeys.join('\n'), userData, unattend, cards: Object.fromEntries(cards) };
 }
 
 function configOf(card: AddressForm) {
   if (card.address.trim().toLowerCase() === 'dhcp') return 'dhcp';
-  const config = cloudInitRequest({ ...card, sshKey: '' }).cloudInit?.ip?.['nic0'] ?? null;
+  const config =
+    cloudInitRequest({ ...card, sshKey: '', unattend: '' }).cloudInit?.ip?.['nic0'] ?? null;
   // The form shows all keys, so an empty field removes its key.
   return config === null || config === 'dhcp' ? config : { gateway: null, dns: [], ...config };
 }
@@ -53,5 +55,6 @@ export function seedChanges(
       ip: Object.fromEntries(cards.map(([nic, card]) => [nic, configOf(card)])),
     }),
     ...(form.userData !== before.userData && { userData: form.userData.trimStart() || null }),
+    ...(form.unattend !== before.unattend && { unattend: form.unattend.trimStart() || null }),
   };
 }

@@ -16,6 +16,7 @@ import {
   useForm,
 } from '../../../components/fields.tsx';
 import { reportChange } from '../change-report.ts';
+import { UnattendField } from '../unattend-field.tsx';
 import { type AddressForm, seedChanges, seedFormOf } from './cloud-init-values.ts';
 
 interface AddressProps extends Bound<AddressForm> {
@@ -69,13 +70,14 @@ function CloudInitDialog({ vm }: { vm: VmReply }) {
         hint="A #cloud-config document or a script. After a change the guest runs all of it again."
         {...bind('userData')}
       />
+      <UnattendField {...bind('unattend')} />
       <p class="muted">The guest applies these settings at its next start.</p>
     </Dialog>
   );
 }
 
 export function CloudInitCard({ vm }: { vm: VmReply }) {
-  const { sshKeys = [], ip = {}, userData } = vm.spec.cloudInit ?? {};
+  const { sshKeys = [], ip = {}, userData, unattend } = vm.spec.cloudInit ?? {};
   const edit = (
     <DialogButton icon={Pencil} needs="PATCH /v1/vms/:vm" dialog={<CloudInitDialog vm={vm} />}>
       Edit cloud-init
@@ -93,6 +95,7 @@ export function CloudInitCard({ vm }: { vm: VmReply }) {
               ([nic, config]) => [`Address of ${nic}`, ipText(config)] as const,
             ),
             userData !== undefined && ['User data', 'Yes'],
+            unattend !== undefined && ['Answer file', 'Yes'],
           ]}
         />
       )}

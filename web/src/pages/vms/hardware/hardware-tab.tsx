@@ -63,6 +63,7 @@ function Machine({ vm }: { vm: VmReply }) {
             ['Memory', roundSize(spec.memoryBytes)],
             ...deviceFacts(spec, 'number'),
             ['Operating system', vmSettings.os.form.choices[settingValue(spec, 'os')]],
+            spec.timeZone !== undefined && ['Time zone', spec.timeZone],
             ['Firmware', firmwareText(spec)],
             ['TPM', spec.tpm ? 'TPM 2.0' : 'None'],
           ]}

@@ -1,6 +1,7 @@
 // A VM's network cards. They are added and removed while the guest runs.
 
 import { Pencil, Plus, Trash2 } from 'lucide-preact';
+import { vlanTexts } from '../../../../../src/model/vm/nic.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call, path } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
@@ -16,7 +17,13 @@ import { FoldedSecurity } from '../../firewall/card/folded-security.tsx';
 import { securityFormOf } from '../../firewall/card/security-values.ts';
 import { reportChange } from '../change-report.ts';
 import { cardRequest, userNetwork } from '../form-values.ts';
-import { hasVlans, knownBridges, useNetworkOptions, VlanField } from '../settings-fields.tsx';
+import {
+  hasVlans,
+  knownBridges,
+  TrunkField,
+  useNetworkOptions,
+  VlanField,
+} from '../settings-fields.tsx';
 
 type Nic = NonNullable<VmReply['spec']['nics']>[number];
 
@@ -28,6 +35,7 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
   const [form, bind] = useForm({
     network: bridges[0] ?? userNetwork,
     vlan: '',
+    vlans: '',
     mac: '',
     label: '',
     guestName: '',
@@ -60,6 +68,7 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
       <div class="grid fields">
         <SelectField label="Network" options={networks} {...bind('network')} />
         {hasVlans(form.network) && <VlanField label="VLAN" {...bind('vlan')} />}
+        {hasVlans(form.network) && <TrunkField label="Trunk" {...bind('vlans')} />}
       </div>
       <div class="grid fields">
         <SelectField
@@ -137,11 +146,11 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
     },
     {
       header: 'Network',
-      cell: ({ bridge = 'User-mode network', vlan, privateNetwork }) =>
+      cell: ({ bridge = 'User-mode network', privateNetwork, ...nic }) =>
         privateNetwork ? (
           <a href={path`/private-networks/${bridge}`}>{privateNetwork}</a>
         ) : (
-          `${bridge}${vlan ? `, VLAN ${vlan}` : ''}`
+          [bridge, ...vlanTexts(nic)].join(', ')
         ),
     },
     {
