@@ -1,8 +1,9 @@
 // How long `vm create --disk from=` takes beside `qemu-img convert -n` into `disk serve`, and whether its memory grows
 // with the image. Three real daemons on loopback; the two ways take turns. The part `upload` compares the web UI with
 // that command, and times `disk export`. The part `library` creates the VM from a library image.
+// The part `ova` compares `vm export --ova` with `qemu-img convert` from a local file to a stream-optimized VMDK.
 //
-//   make bench-import ARGS="[convert] [library] [upload] [--sizes 477,1024] [--repetitions 3]"        (MiB of data in a qcow2 image)
+//   make bench-import ARGS="[convert] [library] [upload] [ova] [--sizes 477,1024] [--repetitions 3]"        (MiB of data in a qcow2 image)
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -159,12 +160,42 @@ async function compareUpload(mebibytes: number) {
   }
 }
 
+async function compareOva(mebibytes: number) {
+  // Each grain compresses to about half.
+  for (let done = 0; done < mebibytes; done += 1)
+    appendFileSync(at('text.raw'), randomBytes(2 ** 19).toString('hex'));
+  await holdfast(...create(`from=${at('text.raw')}`));
+  const options = ['-O', 'vmdk', '-o', 'subformat=streamOptimized', '-t', 'writeback'];
+  async function rateOf(file: string, write: () => Promise<unknown>): Promise<number> {
+    const begunMs = performance.now();
+    await write();
+    const seconds = (performance.now() - begunMs) / 1000;
+    rmSync(at(file));
+    return mebibytes / seconds;
+  }
+  const runs: Record<'own' | 'qemu' | 'ratio', number>[] = [];
+  while (runs.length < Number(values.repetitions)) {
+    const own = await rateOf('vm.ova', () => holdfast('vm', 'export', 'vm', '--ova', at('vm.ova')));
+    const qemu = await rateOf('vm.vmdk', () =>
+      run(['qemu-img', 'convert', ...options, at('text.raw'), at('vm.vmdk')]),
+    );
+    runs.push({ own, qemu, ratio: own / qemu });
+  }
+  rmSync(at('text.raw'));
+  await cleanUp();
+  const all = (key: keyof (typeof runs)[number]) => spread(runs.map((one) => one[key]));
+  console.log(
+    `${mebibytes} MiB: an OVA ${all('own')} MiB/s, qemu-img ${all('qemu')} MiB/s, ratio ${all('ratio')} (goal: 0.8)`,
+  );
+}
+
 for (const mebibytes of values.sizes.split(',').map(Number)) {
   await makeImage(mebibytes);
   const parts = {
     convert: () => compareConvert(mebibytes),
     library: () => compareLibrary(mebibytes),
     upload: () => compareUpload(mebibytes),
+    ova: () => compareOva(mebibytes),
   };
   await runParts(parts, positionals, ['convert', 'library']);
 }

@@ -41,6 +41,7 @@ import { storageRoutes } from '../../src/api/routes/storage/storage.ts';
 import { batchRoutes } from '../../src/api/routes/vm/batches.ts';
 import { consoleRoutes } from '../../src/api/routes/vm/console.ts';
 import { definitionRoutes } from '../../src/api/routes/vm/definitions.ts';
+import { exportRoutes } from '../../src/api/routes/vm/exports.ts';
 import { guestAgentRoutes } from '../../src/api/routes/vm/guest-agent.ts';
 import { guestConversionRoutes } from '../../src/api/routes/vm/guest-conversion.ts';
 import { importRoutes } from '../../src/api/routes/vm/imports.ts';
@@ -95,6 +96,12 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
       'Check changes of VMs before you make them, and convert definitions of other products',
     guide: 'apply.md',
     routes: [definitionRoutes],
+  },
+  exports: {
+    title: 'Exports',
+    contents: "Get VM files, OVAs and the cluster's settings",
+    guide: 'export.md',
+    routes: [exportRoutes],
   },
   migrations: {
     title: 'Migrations',

@@ -27,6 +27,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
     repository: '/mnt/backup',
     path: '/disk0p1/etc/fstab',
   },
+  'GET /v1/backups/:backup/ova': { repository: '/mnt/backup' },
   'POST /v1/backups/verify': { repository: '/mnt/backup', vm: 'web' },
   'POST /v1/backups/test': { repository: '/mnt/backup', vm: 'web' },
   'POST /v1/backups/group-test': { repository: '/mnt/backup', vms: ['db', 'web'] },

@@ -76,6 +76,7 @@ import type { ManagerContext } from './shared-context.ts';
 import { RecycleBin } from './vms/bin/recycle-bin.ts';
 import { createCloning } from './vms/clone/cloning.ts';
 import { createConsoles } from './vms/console/consoles.ts';
+import { VmExports } from './vms/export/vm-exports.ts';
 import { GuestAgents } from './vms/guest-agent/guest-agents.ts';
 import { createVmRequests } from './vms/life-cycle/life-cycle.ts';
 import { createVmRecoverer } from './vms/life-cycle/recover.ts';
@@ -227,6 +228,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...createPlanning(context),
     cloneVm: forwarding.routed('cloneVm', createCloning(context)),
     importTrials: new ImportTrials(context, temporaryVms, guestConversions),
+    exports: new VmExports(context),
     snapshots,
     guestConversions,
     migrations: createMigrations(context),

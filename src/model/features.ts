@@ -6,6 +6,7 @@ export const features = {
   fenceAgents: { level: 8, subject: 'A fence agent' },
   relayReconnect: { level: 8, subject: 'Changing a storage whose disks the daemon relays' },
   pathIdentity: { level: 8, subject: 'Recording what the path of a disk names' },
+  ovaExport: { level: 8, subject: 'The export of a VM as an OVA' },
   ring: { level: 8, subject: 'The ring of a replica' },
   overlays: { level: 8, subject: 'An overlay of a snapshot' },
   snapshotExpiry: { level: 8, subject: 'The expiry of a snapshot' },

@@ -1,15 +1,14 @@
-// Files from a backup, as a stream of any length.
+// A reply that is a file, as a stream of any length.
 
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { ErrorReply } from '../../schema/common.ts';
 import { errorTrailer } from '../../schema/protocol.ts';
-import { type InputOf, requestOf } from '../routes/call.ts';
+import { type ApiRequest, requestOf } from '../routes/call.ts';
 import { ApiError } from './errors.ts';
 import { admittedResponse, begin, parseReply, responseTo } from './exchange.ts';
 
-const route = 'GET /v1/backups/:backup/files/content';
-export type DownloadRequest = InputOf<typeof route>;
+export { type ApiRequest, requestOf };
 
 const silenceMs = 600_000;
 
@@ -21,7 +20,7 @@ function brokenOff(cause: unknown): ApiError {
 /** Resolves when the reply begins. The stream throws at its end unless it is complete. */
 export async function download(
   socket: string,
-  request: DownloadRequest,
+  request: ApiRequest,
   signal: AbortSignal,
 ): Promise<AsyncIterable<Buffer>> {
   const response = await admittedResponse(() => ask(socket, request, signal));
@@ -29,13 +28,9 @@ export async function download(
   return contentOf(response);
 }
 
-function ask(
-  socket: string,
-  request: DownloadRequest,
-  signal: AbortSignal,
-): Promise<IncomingMessage> {
+function ask(socket: string, request: ApiRequest, signal: AbortSignal): Promise<IncomingMessage> {
   signal.throwIfAborted();
-  const call = begin(socket, requestOf(route, request)).setHeader('te', 'trailers');
+  const call = begin(socket, request).setHeader('te', 'trailers');
   call.setTimeout(silenceMs, () => call.destroy(new Error('the host is silent')));
   signal.addEventListener('abort', () => call.destroy());
   return responseTo(call).catch((error: unknown) => Promise.reject(brokenOff(error)));

@@ -42,6 +42,7 @@ import { storageRoutes } from './storage/storage.ts';
 import { batchRoutes } from './vm/batches.ts';
 import { consoleRoutes } from './vm/console.ts';
 import { definitionRoutes } from './vm/definitions.ts';
+import { exportRoutes } from './vm/exports.ts';
 import { guestAgentRoutes } from './vm/guest-agent.ts';
 import { guestConversionRoutes } from './vm/guest-conversion.ts';
 import { importRoutes } from './vm/imports.ts';
@@ -73,6 +74,7 @@ export const generalRoutes = {
   ...powerRoutes,
   ...batchRoutes,
   ...definitionRoutes,
+  ...exportRoutes,
   ...recoverRoutes,
   ...binRoutes,
   ...migrationRoutes,

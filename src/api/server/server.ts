@@ -46,6 +46,7 @@ import { storageHandlers } from './storage/storage-handlers.ts';
 import { binHandlers } from './vm/bin-handlers.ts';
 import { consoleHandlers } from './vm/console-handlers.ts';
 import { definitionHandlers } from './vm/definition-handlers.ts';
+import { exportHandlers } from './vm/export-handlers.ts';
 import { guestAgentHandlers } from './vm/guest-agent-handlers.ts';
 import { importHandlers } from './vm/import-handlers.ts';
 import { migrationHandlers } from './vm/migration-handlers.ts';
@@ -144,6 +145,7 @@ export function addRoutes(
     ...powerHandlers(manager),
     ...batchHandlers(manager, closing.signal),
     ...definitionHandlers(manager),
+    ...exportHandlers(manager),
     ...guestAgentHandlers(manager),
     ...shareHandlers(manager),
     ...migrationHandlers(manager),

@@ -12,6 +12,7 @@ const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => lo
 export function serveReads(
   { socketPath: path, exportName, sizeBytes }: Omit<NbdDisk, 'name'>,
   read: (offset: number, target: Buffer, done: (isFilled: boolean) => void) => void,
+  zeroBytes = async (_offset: number, _length: number): Promise<number> => 0,
 ): Promise<NbdServer> {
   const refusal = new HoldfastError('disk-error', 'The backup refuses this request');
   return serveNbd({
@@ -23,7 +24,8 @@ export function serveReads(
         const bytes = Buffer.alloc(length);
         read(offset, bytes, (isFilled) => done(isFilled ? null : refusal, bytes));
       },
-      emptyBytes: (_offset, _length, done) => done(0),
+      emptyBytes: (offset, length, done) =>
+        void zeroBytes(offset, length).then(done, () => done(0)),
       write: (_offset, _bytes, _fua, done) => done(refusal),
       zero: (_offset, _length, _options, done) => done(refusal),
       settled: (then) => then(),

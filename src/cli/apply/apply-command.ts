@@ -4,6 +4,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Command } from '@commander-js/extra-typings';
+import { once } from 'es-toolkit';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { readVmFiles } from '../create/vm-file.ts';
@@ -33,9 +34,11 @@ export function applyCommand(session: Session): Command {
     .action(async ({ file, dryRun = false, allowDegraded }) => {
       const { io, json, format } = session;
       const groupSources: GroupSource[] = [];
+      const present = once(() => session.call('GET /v1/vms', { query: { catchUp: true } }));
       const sources = await readVmFiles(await withDirectoriesExpanded(file), {
         needsImages: false,
         mayExist: true,
+        presentVm: async (name) => (await present()).find((vm) => vm.name === name),
         readGroups: readGroups.bind(null, groupSources),
         note: (text) => session.tell(`note: ${text}`),
       });

@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Command } from '@commander-js/extra-typings';
 import { clusterTime } from '../../api/client/cluster-time.ts';
-import { type DownloadRequest, download } from '../../api/client/download.ts';
+import { type ApiRequest, download, requestOf } from '../../api/client/download.ts';
 import { backupIdPattern } from '../../model/backup/backup.ts';
 import type { FileList } from '../../model/backup/files.ts';
 import { newestBackupOf } from '../../model/backup/lineage.ts';
@@ -108,13 +108,14 @@ function addGet(group: Command, session: Session): void {
       const at = await repositoryKeys(session, from, keyFile);
       const backup = await backupMeant(session, at, given);
       const query = { ...at, path, format: 'tar' } as const;
-      await copy(session, { backup, query }, resolve(dir), outsideLinks === true);
+      const request = requestOf('GET /v1/backups/:backup/files/content', { backup, query });
+      await copy(session, request, resolve(dir), outsideLinks === true);
     });
 }
 
 async function copy(
   session: Session,
-  request: DownloadRequest,
+  request: ApiRequest,
   target: string,
   keepsAllLinks: boolean,
 ): Promise<void> {

@@ -13,6 +13,7 @@ import { clusterText } from './status-text.ts';
 const parts: Parts = {
   init: async () => (await import('../setup/init-command.ts')).addInit,
   status: async () => addStatus,
+  'export apply': async () => (await import('../export/cluster-commands.ts')).addClusterFile,
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addClusterShutdown,
   'what-if': async () => (await import('../capacity/what-if.ts')).addWhatIf,
   rehearse: async () => (await import('../rehearsal/rehearse-command.ts')).addRehearse,

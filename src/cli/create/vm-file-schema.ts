@@ -157,6 +157,8 @@ export const VmFileSchema = closed({
     "TPM state to import at creation: swtpm's `tpm2-00.permall`, or Proxmox's tpmstate0. Implies `tpm`.",
   ),
   nics: api.nics,
+  deviceNames: api.deviceNames,
+  baseCpuFlags: api.baseCpuFlags,
   cloudInit: optional(
     CloudInit,
     'Gives the guest a NoCloud seed, with the name of the VM as host name. Operators can read it.',

@@ -10,11 +10,13 @@ import { limits } from '../../model/limits.ts';
 import { foldName } from '../../model/names.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import { formatDuration } from '../../model/quantities.ts';
+import { hasHiddenSecrets, withSecretsOf } from '../../model/vm/hidden-secrets.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
 import type { SettingType } from '../../model/vm/settings/setting.ts';
 import { settingKeys, settingOf } from '../../model/vm/settings/values.ts';
 import { choiceOf, fileKeyOf } from '../../model/vm/settings/words.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { YamlFile } from '../../yaml/documents.ts';
 import { meantKey, unknownKey } from '../../yaml/nearest.ts';
@@ -44,6 +46,8 @@ export interface VmFileOptions {
   readonly needsImages?: boolean;
   /** The VMs may exist, with user data that a new VM could not have. */
   readonly mayExist?: boolean;
+  /** Finds the VM whose secrets the file hides. */
+  readonly presentVm?: (name: string) => Promise<VmReply | undefined>;
   /** Gets remarks on valid values, such as which size `2GB` was taken for. */
   readonly note?: (text: string) => void;
   /** Reads the value of a document's key `firewallGroups`. Without it, that key is a mistake. */
@@ -130,7 +134,7 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     return near(path);
   };
   const { memory: _, disks, cdrom, cdrom2, cloudInit, policy, storageHosts, ...rest } = spec;
-  const vm: VmSource = {
+  const written: VmSource = {
     ...withApiSettings(place, rest),
     name: batch.name ?? spec.name,
     memoryBytes: memorySizeAt(place.child('memory')) ?? limits.minMemoryBytes,
@@ -145,6 +149,7 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
       cloudInit: cloudInit && (await withFiles(place.child('cloudInit'), cloudInit, near)),
     }),
   };
+  const vm = await withSecrets(written, batch);
   for (const index of policy === undefined ? [] : disks.keys()) {
     const own = place.at(['disks', index, 'policy']);
     if (own.keys().length > 0 && !own.has('failuresToTolerate')) {
@@ -166,6 +171,15 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     at.report(message);
     batch.refusals += 1;
   }
+  return vm;
+}
+
+async function withSecrets(written: VmSource, { presentVm, note }: Batch): Promise<VmSource> {
+  if (!hasHiddenSecrets(written)) return written;
+  const { vm, missing } = withSecretsOf(written, (await presentVm?.(written.name))?.spec);
+  const how = 'Write it into the file, or export the VM with --with-secrets';
+  for (const what of missing)
+    note?.(`VM ${vm.name} does not get ${what}, which its file hides. ${how}`);
   return vm;
 }
 

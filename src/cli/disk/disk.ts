@@ -4,9 +4,8 @@ import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { lackText } from '../../model/backup/losses.ts';
-import { formatOfName } from '../../platform/images/qemu-img.ts';
 import { exportDisk, lacksFileOf } from '../images/export.ts';
-import { formatOption } from '../images/image-file.ts';
+import { formatFor, formatOption } from '../images/image-file.ts';
 import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import { interruption } from '../shell/process/signals.ts';
@@ -93,7 +92,7 @@ function addExport(disk: Command, session: Session): void {
     .action(async (name, target, options) => {
       const place = parseDiskName(name);
       const file = resolve(target);
-      const format = options.format ?? formatOfName(file) ?? 'raw';
+      const format = formatFor(file, options.format);
       const { snapshot, skipUnreadable = false, force: overwrite = false } = options;
       const request = { ...place, snapshot, skipUnreadable, file, format, overwrite };
       const client = await session.hostClient('disk export');

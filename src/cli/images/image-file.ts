@@ -1,9 +1,9 @@
 // Writes an image file, which appears under its name only when it is complete.
 
 import { link, lstat, mkdtemp, open, rename, rm } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, extname, join } from 'node:path';
 import { Option } from '@commander-js/extra-typings';
-import { exportFormats, type ImageFormat } from '../../platform/images/qemu-img.ts';
+import { exportFormats, formatOfName, type ImageFormat } from '../../platform/images/qemu-img.ts';
 import { UsageError } from '../shell/failure.ts';
 
 export interface ImageFile {
@@ -14,13 +14,27 @@ export interface ImageFile {
 }
 
 export const formatOption = () =>
-  new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
-    exportFormats,
-  );
+  new Option(
+    '--format <format>',
+    'image format (default: by extension; raw for .img or none)',
+  ).choices(exportFormats);
+
+/** Refuses an extension that promises another format than the file would get. */
+export function formatFor(file: string, given: ImageFormat | undefined): ImageFormat {
+  const extension = extname(file).toLowerCase();
+  if (extension === '.ova') {
+    const hint = 'Write a whole VM with `holdfast vm export NAME --ova FILE`.';
+    throw new UsageError(`${file} would be an image of one disk, and not an OVA.`, hint);
+  }
+  const format = given ?? formatOfName(file) ?? (['', '.img'].includes(extension) ? 'raw' : null);
+  if (format !== null) return format;
+  const hint = `End it in .${exportFormats.join(', .')} or .img, or give --format.`;
+  throw new UsageError(`The extension of ${file} names no format that can be written.`, hint);
+}
 
 /** `write` gets an empty file, and makes its content durable. */
 export async function writeImageFile<Result>(
-  request: ImageFile,
+  request: Omit<ImageFile, 'format'>,
   write: (partial: string) => Promise<Result>,
 ): Promise<Result> {
   const { file, overwrite } = request;
@@ -44,7 +58,7 @@ export async function syncPath(path: string): Promise<void> {
   await handle.sync();
 }
 
-async function assertWritable({ file, overwrite }: ImageFile): Promise<void> {
+async function assertWritable({ file, overwrite }: Omit<ImageFile, 'format'>): Promise<void> {
   const there = await lstat(file).catch(() => null);
   if (there === null || (overwrite && there.isFile())) return;
   if (!there.isFile()) throw new UsageError(`${file} is not a regular file.`, 'Name a new file.');

@@ -1,10 +1,10 @@
 // Writes an imported VM as a VM file, for `--dry-run`.
 
-import { bandwidthKeys } from '../../model/disk-limits.ts';
+import { withFileLimits } from '../../export/vm-file.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { yamlText } from '../../yaml/yaml-text.ts';
 import type { VmSource } from '../images/import.ts';
 import { defined } from '../shell/settings.ts';
-import { yamlText } from '../shell/yaml-text.ts';
 import type { DiskSource } from '../values/disk-argument.ts';
 import type { ForeignSource } from './source.ts';
 
@@ -23,7 +23,7 @@ export function vmFileOf(vm: VmSource, { unpacked }: ForeignSource): object {
   } = vm;
   const lasting = (path: string | undefined): string | undefined =>
     unpacked.get(path ?? '') ?? path;
-  const diskOf = ({ from, sizeBytes, limits, ...disk }: DiskSource): object => ({
+  const diskOf = ({ from, sizeBytes, ...disk }: DiskSource): object => ({
     ...defined({
       from: lasting(from?.file),
       format: from?.format,
@@ -31,8 +31,7 @@ export function vmFileOf(vm: VmSource, { unpacked }: ForeignSource): object {
       backingFormats: from?.backingFormats,
     }),
     ...(sizeBytes === undefined ? {} : { size: formatSize(sizeBytes) }),
-    ...disk,
-    ...(limits && { limits: Object.fromEntries(Object.entries(limits).map(limitText)) }),
+    ...withFileLimits(disk),
   });
   return {
     name,
@@ -42,10 +41,6 @@ export function vmFileOf(vm: VmSource, { unpacked }: ForeignSource): object {
     disks: disks.map(diskOf),
     ...(nics.length === 0 ? {} : { nics }),
   };
-}
-
-function limitText([key, value]: [string, number]): [string, string | number] {
-  return [key, bandwidthKeys.some((one) => one === key) ? formatSize(value) : value];
 }
 
 /** The list of what was left out, for people. */

@@ -10,7 +10,7 @@ let yamlText: (value: unknown) => string;
 
 /** Must precede output in the format. Few commands need the YAML library, and loading it takes time. */
 export async function loadFormat(format: OutputFormat): Promise<void> {
-  if (format === 'yaml') ({ yamlText } = await import('./yaml-text.ts'));
+  if (format === 'yaml') ({ yamlText } = await import('../../yaml/yaml-text.ts'));
 }
 
 /** The one result of a command. */

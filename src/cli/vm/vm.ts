@@ -21,6 +21,7 @@ import { tagsArgument } from '../values/setting-options.ts';
 const parts: Parts = {
   create: async () => (await import('../create/vm-create.ts')).addCreate,
   import: async () => (await import('../import/import-command.ts')).addImport,
+  export: async () => (await import('../export/vm-export.ts')).addExport,
   convert: async () => (await import('../convert/convert-command.ts')).addConvert,
   clone: async () => (await import('../clone/clone-command.ts')).addClone,
   'start stop': async () => (await import('../power/power-commands.ts')).addPowerCommands,

@@ -4,7 +4,12 @@
 
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type CloudInit, ipText, keySuffix } from '../../model/vm/cloud-init.ts';
-import { addressesByCard, cardNames, matchCards } from '../../model/vm/device-labels/cards.ts';
+import {
+  addressesByCard,
+  byCardName,
+  cardNames,
+  matchCards,
+} from '../../model/vm/device-labels/cards.ts';
 import { withGroupNames } from '../../model/vm/group-names.ts';
 import { type Nic, nicNames } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
@@ -40,7 +45,7 @@ export function diffSettings(
   const seed = diffCloudInit(
     spec.cloudInit,
     cloudInit
-      ? { ...cloudInit, ip: addressesByCard(cloudInit.ip ?? {}, cards.named) }
+      ? { ...cloudInit, ip: addressesOf(request, cards.named) }
       : keptSeed(spec, cards.named),
   );
   return {
@@ -54,6 +59,11 @@ export function diffSettings(
       spec,
     ),
   };
+}
+
+/** A definition that names its cards never means the position of one. */
+function addressesOf({ cloudInit, deviceNames }: VmRequest, cards: readonly Pick<Nic, 'name'>[]) {
+  return (deviceNames ? byCardName : addressesByCard)(cloudInit?.ip ?? {}, cards);
 }
 
 /** The address of a card goes with it, and a new card does not get one that an earlier card has left. */
@@ -93,7 +103,7 @@ function diffNics(
     return { name, ...(label && { label }) };
   });
   const ip = cloudInit
-    ? addressesByCard(cloudInit.ip ?? {}, entries)
+    ? addressesOf(request, entries)
     : (keptSeed(spec, entries)?.ip ?? spec.cloudInit?.ip);
   const owner = { ...spec, ...(project !== undefined && { project }) };
   const cards = { nics: Object.fromEntries(all) };

@@ -75,7 +75,7 @@ const rules = {
     copiesVm: true,
   },
   diskCopy: {
-    title: 'copy of a disk',
+    title: 'copy of a disk, or OVA export',
     busy: 'one of its disks is being copied',
     power: 'any',
     duration: 'long',
@@ -157,7 +157,7 @@ const rules = {
     yields: true,
   },
   snapshotCopy: {
-    title: 'backup, clone or disk copy of a snapshot',
+    title: 'backup, clone, disk copy or OVA of a snapshot',
     busy: 'one of its snapshots is being copied',
     power: 'any',
     duration: 'long',

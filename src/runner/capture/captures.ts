@@ -27,7 +27,7 @@ const closeTimeoutMs = 15_000;
 
 const operationFor = {
   'backed up': 'backup',
-  exported: 'backup',
+  exported: 'diskCopy',
   cloned: 'clone',
   copied: 'diskCopy',
 } as const;

@@ -142,7 +142,7 @@ export class SnapshotReaders {
     await shared.ended;
   }
 
-  #hold(vm: VmId, { purpose, control: first }: SnapshotCaptureRequest): SharedHold {
+  #hold(vm: VmId, { only, control: first }: SnapshotCaptureRequest): SharedHold {
     const { clock } = this.#context;
     const granted = Promise.withResolvers<SnapshotVm>();
     const released = Promise.withResolvers<void>();
@@ -165,7 +165,7 @@ export class SnapshotReaders {
     );
     const work = this.#holdVm(
       vm,
-      purpose === 'exported' ? 'snapshotExport' : 'snapshotCopy',
+      only === undefined ? 'snapshotCopy' : 'snapshotExport',
       control,
       keep,
     );

@@ -2,8 +2,11 @@
 
 import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
+import { diskNames } from '../../model/storage/disk-list.ts';
+import { nicNames } from '../../model/vm/nic.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
 import { vmSettings } from '../../model/vm/settings/table.ts';
+import { cdromNames } from '../../model/vm/vm.ts';
 import {
   closed,
   Flag,
@@ -140,6 +143,19 @@ export const VmRequestSchema = closed({
   baseCpuFlags: optional(
     settingSchemas.cpuFlags,
     'With `cpuModel`, to copy the processor of another VM: its `hardware.baseCpuFlags`.',
+  ),
+  deviceNames: optional(
+    Type.Array(
+      Type.Enum([...diskNames, ...nicNames, ...cdromNames], {
+        description: 'a name such as disk2 or nic1',
+      }),
+      {
+        maxItems: limits.maxDisks + nicNames.length + cdromNames.length,
+        description: 'a list of names of disks and cards',
+      },
+    ),
+    'At creation: the names of all disks and cards, in their order, and of empty CD-ROM drives. A name gives the device its PCI address.',
+    'without gaps',
   ),
   efivars: efivarsKey,
   skipRuleCheck: flag(

@@ -59,6 +59,21 @@ it('operating/apply.md', async () => {
   await page.rest();
 });
 
+it('operating/export.md', async () => {
+  const file = join(testFolder(), 'cluster.yaml');
+  const { prepare, rest } = await manual('operating/export.md', {
+    paths: { 'cluster.yaml': file },
+  });
+  await prepare(
+    'vm create web --memory 2G --disk 20G --boot disk --nic bridge=br0,mac=52:54:00:12:34:56',
+  );
+  writeFileSync(
+    file,
+    'settings: {recycleBin: {keepMs: 0}}\npolicies: [{name: gold, failuresToTolerate: 1}]\n',
+  );
+  await rest();
+});
+
 it('operating/guest-hardware.md', async () => {
   const { prepare, rest } = await manual('operating/guest-hardware.md');
   await prepare('vm create db --memory 8G --cpus 4 --disk 100G');

@@ -204,3 +204,21 @@ it.each(['Holdfast', 'rbd'])(
     for (const name of ['template', 'gold']) await provider.remove(name);
   },
 );
+
+it('exports a running guest as an OVA, through another host', async () => {
+  const [image, ova] = [join(folder, 'ova.raw'), join(folder, 'out.ova')];
+  await writeFile(image, content);
+  const disks = ['--disk', 'size=16MiB,storage=ceph', '--disk', `from=${image},storage=ceph`];
+  await cli('vm', 'create', 'out', '--memory', '96MiB', '--boot', 'counter', ...disks);
+  await cli('vm', 'start', 'out', '--on', 'h2');
+  const least = await counter('out');
+  await cli('vm', 'export', 'out', '--ova', ova);
+  const most = await counter('out');
+  await remove('out');
+  await cli('vm', 'import', ova, '--name', 'in', '--disk-bus', 'virtio');
+  await expectContent('in/disk1');
+  await cli('vm', 'set', 'in', '--boot', 'counter');
+  await cli('vm', 'start', 'in');
+  await expectBootedAt('in', least - 1, most + 1);
+  await remove('in');
+});

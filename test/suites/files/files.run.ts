@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { download } from '../../../src/api/client/download.ts';
+import { download, requestOf } from '../../../src/api/client/download.ts';
 import type { FileEntry } from '../../../src/model/backup/files.ts';
 import { launchBrowser, violations } from '../../e2e/support/browser.ts';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
@@ -120,7 +120,8 @@ it('keeps answering beside a download that is not read, and after its end', asyn
   const before = appliances();
   const stop = new AbortController();
   const query = { repository, path: '/vg-home/data/large' };
-  await download(cluster.socket('host-1'), { backup, query }, stop.signal);
+  const request = requestOf('GET /v1/backups/:backup/files/content', { backup, query });
+  await download(cluster.socket('host-1'), request, stop.signal);
   expect(await list('/disk0p2/data')).toHaveLength(3);
   stop.abort();
   expect(await list('/vg-home/data')).toHaveLength(4);

@@ -1,8 +1,9 @@
 // Reads a disk of a backup for a guest: several reads at once, each sequence of them with its own read-ahead.
 
+import { chunkBytes } from '../../../model/backup/backup.ts';
 import { Mutex } from '../../../model/primitives/mutex.ts';
 import { Semaphore } from '../../../model/primitives/semaphore.ts';
-import { MapReader } from '../disk-map.ts';
+import { chunksPerSegment, MapReader, segmentBytes } from '../disk-map.ts';
 import { DiskReader } from '../disk-reader.ts';
 import type { StoredBackup } from '../manifest.ts';
 
@@ -19,22 +20,35 @@ interface Lane {
 
 export class ParallelReader {
   readonly #newReader: () => DiskReader;
+  readonly #entriesOf: MapReader['entriesOf'];
   readonly #reads = new Semaphore(maxLanes);
   /** The least recently used is the first. */
   readonly #idle: Lane[];
 
   constructor(backup: StoredBackup, disk: number) {
     const [map, lookups] = [new MapReader(backup, disk, cachedSegments), new Mutex()];
+    this.#entriesOf = (index) => lookups.run(() => map.entriesOf(index));
     const shared = {
-      map: {
-        disk: map.disk,
-        entriesOf: (index: number) => lookups.run(() => map.entriesOf(index)),
-      },
+      map: { disk: map.disk, entriesOf: this.#entriesOf },
       cache: new Map<number, Buffer>(),
       maxChunksAhead,
     };
     this.#newReader = () => new DiskReader(backup, disk, shared);
     this.#idle = Array.from({ length: maxLanes }, () => ({ reader: this.#newReader(), end: -1 }));
+  }
+
+  /** How many bytes from `offset` on are known to be zeros. */
+  async zeroBytes(offset: number, length: number): Promise<number> {
+    const end = offset + Math.min(length, cachedSegments * segmentBytes);
+    let chunk = Math.floor(offset / chunkBytes);
+    while (chunk * chunkBytes < end) {
+      const first = chunk % chunksPerSegment;
+      const entries = await this.#entriesOf((chunk - first) / chunksPerSegment);
+      const data = entries.findIndex((entry, at) => at >= first && entry !== null);
+      chunk += (data < 0 ? chunksPerSegment : data) - first;
+      if (data >= 0) break;
+    }
+    return Math.max(0, Math.min(end, chunk * chunkBytes) - offset);
   }
 
   /** As `DiskReader.readInto`. */

@@ -65,23 +65,27 @@ export class GuestReads {
     const index = manifest.disks.findIndex(({ name }) => name === disk.name);
     if (index < 0) throw new HoldfastError('backup-damaged', `${id} has no ${disk.name}`);
     const reader = new ParallelReader(this.#backup, index);
-    return serveReads(disk, (offset, bytes, done) => {
-      this.#count(1);
-      reader
-        .readInto(offset, bytes)
-        .then(
-          () => null,
-          () => this.#readAfresh(index, offset, bytes),
-        )
-        .then(
-          (damage) => {
-            this.#count(-1);
-            if (damage !== null) this.#damage ??= damageText(disk.name, offset, damage);
-            done(damage === null);
-          },
-          (error: unknown) => (this.#failure ??= { error }),
-        );
-    });
+    return serveReads(
+      disk,
+      (offset, bytes, done) => {
+        this.#count(1);
+        reader
+          .readInto(offset, bytes)
+          .then(
+            () => null,
+            () => this.#readAfresh(index, offset, bytes),
+          )
+          .then(
+            (damage) => {
+              this.#count(-1);
+              if (damage !== null) this.#damage ??= damageText(disk.name, offset, damage);
+              done(damage === null);
+            },
+            (error: unknown) => (this.#failure ??= { error }),
+          );
+      },
+      reader.zeroBytes.bind(reader),
+    );
   }
 
   #count(change: 1 | 0 | -1): void {

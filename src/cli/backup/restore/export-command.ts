@@ -1,4 +1,4 @@
-// `holdfast backup export`: a disk of a backup as an image file. The command runs the backup worker itself, so it needs
+// `holdfast backup export`: a backup as an OVA, or one of its disks as an image file. The command runs the backup worker itself, so it needs
 // neither a cluster nor a daemon.
 
 import { resolve } from 'node:path';
@@ -14,8 +14,13 @@ import { newestBackupOf } from '../../../model/backup/lineage.ts';
 import type { Losses } from '../../../model/backup/losses.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { diskNames } from '../../../model/storage/disk-list.ts';
-import { formatOfName } from '../../../platform/images/qemu-img.ts';
-import { formatOption, type ImageFile, writeImageFile } from '../../images/image-file.ts';
+import { saveOva } from '../../export/ova-file.ts';
+import {
+  formatFor,
+  formatOption,
+  type ImageFile,
+  writeImageFile,
+} from '../../images/image-file.ts';
 import { progressBar } from '../../images/progress.ts';
 import { withServedImage } from '../../images/served-image.ts';
 import { UsageError } from '../../shell/failure.ts';
@@ -33,9 +38,11 @@ interface Export extends ImageFile {
 
 export function addExportCommand(group: Command, session: Session): void {
   withS3Options(group.command('export'))
-    .description('Write a disk of a backup to an image file, without a cluster')
+    .description(
+      'Write a backup to an OVA, or one of its disks to an image file, without a cluster',
+    )
     .argument('<backup>', 'id of the backup, or the name of a VM for its newest one')
-    .argument('<file>', 'the image to write')
+    .argument('<file>', 'the OVA or the image to write')
     .requiredOption('--from <repository>', 'a directory on this machine, or s3://BUCKET/PREFIX')
     .option('--key-file <file>', 'the key of an encrypted repository: a file on this machine')
     .option('--disk <disk>', 'which disk, such as disk1 or efivars (default: the only hard disk)')
@@ -47,13 +54,20 @@ export function addExportCommand(group: Command, session: Session): void {
     .option('--force', 'replace the file if it exists')
     .examples(
       'holdfast backup export web web.qcow2 --from /mnt/backup',
+      'holdfast backup export web web.ova --from /mnt/backup',
       'holdfast backup export 20270131-020000-5f3a9c1e data.raw --disk disk1 --from /mnt/backup',
     )
     .action(async (backup, target, options) => {
       const file = resolve(target);
-      const format = options.format ?? formatOfName(file) ?? 'raw';
       const { disk, salvage = false, force: overwrite = false } = options;
+      const isOva = /\.ova$/i.test(file);
+      if (isOva && (disk ?? options.format ?? options.salvage) !== undefined)
+        throw new UsageError(
+          '--disk, --format and --salvage are for an image, and not for an OVA.',
+        );
+      const format = isOva ? null : formatFor(file, options.format);
       const at = await directAccess(session.io, options.from, options);
+      if (format === null) return exportOva(session, { at, backup, file, overwrite });
       const result = await exportDisk(session, {
         at,
         backup,
@@ -68,12 +82,28 @@ export function addExportCommand(group: Command, session: Session): void {
     });
 }
 
+async function findBackup(session: Session, { at, backup: wanted }: Pick<Export, 'at' | 'backup'>) {
+  const repositories = createBackupRepositories({ onStderr: (text) => session.io.err(text) });
+  const backup = new RegExp(backupIdPattern).test(wanted)
+    ? (await repositories.read(at, wanted)).backup
+    : newestOf(session, (await repositories.list(at)).backups, wanted);
+  return { repositories, backup };
+}
+
+async function exportOva(session: Session, request: Omit<Export, 'disk' | 'format' | 'salvage'>) {
+  const { repositories, backup } = await findBackup(session, request);
+  const { ovaParts } = await import('../../../export/ova/archive.ts');
+  const { withBackupSource } = await import('../../../export/ova/backup-source.ts');
+  await saveOva(session, { ...request, what: `backup ${backup.id}` }, (_signal, write) =>
+    withBackupSource(repositories, request.at, backup.id, (source) =>
+      write(ovaParts(source, false)),
+    ),
+  );
+}
+
 async function exportDisk(session: Session, request: Export) {
   const { at, file, format, salvage } = request;
-  const repositories = createBackupRepositories({ onStderr: (text) => session.io.err(text) });
-  const backup = new RegExp(backupIdPattern).test(request.backup)
-    ? (await repositories.read(at, request.backup)).backup
-    : newestOf(session, (await repositories.list(at)).backups, request);
+  const { repositories, backup } = await findBackup(session, request);
   const disk = diskOf(backup, request.disk);
   using stop = interruption('The export', `${file} was not written.`);
   const { signal } = stop;
@@ -106,9 +136,9 @@ async function exportDisk(session: Session, request: Export) {
   }
 }
 
-function newestOf({ io }: Session, backups: readonly Backup[], request: Export): Backup {
+function newestOf({ io }: Session, backups: readonly Backup[], vm: string): Backup {
   try {
-    const { backup, problem } = newestBackupOf(backups, request.backup, Date.now());
+    const { backup, problem } = newestBackupOf(backups, vm, Date.now());
     if (problem !== null) io.err(`warning: ${problem}. Exporting ${backup.id}.\n`);
     return backup;
   } catch (error) {

@@ -13,7 +13,7 @@ import { externalDisksOf, identityOf, sourceValuesOf } from '../../services/iden
 import { knownFacts, sizedVm } from '../../services/images/lookup.ts';
 import type { VmContext } from '../../services/vm/context.ts';
 import { assertFitsOtherRules } from './contradictions.ts';
-import type { DeviceLayout } from './layout.ts';
+import { type DeviceLayout, requestedLayout } from './layout.ts';
 import { needs, type Origin } from './origins.ts';
 import { parts } from './parts.ts';
 import { assertUnowned, withDefaultStorage } from './rbd-disks.ts';
@@ -99,7 +99,7 @@ function marksOf({ idempotency, origin, source, follows }: VmRequest): Partial<V
 
 async function define(context: VmContext, draft: Draft, vm: VmId): Promise<VmSpec> {
   const { runner, policies, identities } = context;
-  const { origin, layout } = draft;
+  const { origin, layout = requestedLayout(draft.request) } = draft;
   const sized = sizedVm(draft.request, knownFacts(context));
   const request = withDefaultStorage(sized, runner.cephPools.defaultStorage());
   let spec = await toSpec(request, policies);

@@ -8,6 +8,7 @@ import type { Nic } from '../../../model/vm/nic.ts';
 import { changedNics } from '../../network/cards/nics.ts';
 import type { VmRequest } from '../../requests.ts';
 import { type Owner } from '../../services/identity/identity.ts';
+import { type DeviceLayout, requestedLayout, withDiskLayout } from './layout.ts';
 import { assertBootOrder } from './parts/boot.ts';
 import { assertCloudInit } from './parts/cloud-init.ts';
 import { assertStartOrder } from './parts/rules.ts';
@@ -47,7 +48,12 @@ export class OfflineCheck {
     };
     const { name, boot = 'disk', cloudInit = {}, disks } = request;
     const requested = request.nics ?? [];
-    const nics = requested.map((nic, index) => ({ ...nic, name: `nic${index}` }) as Nic); // only names and labels matter here
+    let layout: DeviceLayout | undefined;
+    await attempt(null, () => (layout = requestedLayout(request)));
+    // Only names and labels matter here.
+    const nics = requested.map(
+      (nic, at) => ({ ...nic, name: layout?.nics[at] ?? `nic${at}` }) as Nic,
+    );
     for (const [index, disk] of disks.entries()) {
       await attempt(null, () => toDisk(disk, index, defaultPolicy, anyPolicy));
     }
@@ -55,16 +61,21 @@ export class OfflineCheck {
     if (problems.length === 0) {
       await attempt(null, async () => {
         const spec = await toSpec({ ...request, name: 'any' }, anyPolicy); // the schema checks names
-        assertBootOrder({ ...spec, boot, nics });
+        assertBootOrder({ ...withDiskLayout(spec, layout), boot, nics });
       });
     }
     await attempt(null, () => assertStartOrder(request));
     for (const [index, nic] of requested.entries()) {
       await attempt(['nics', index], () => {
+        // Only a host knows the bridge of a private network.
+        const unknown = {
+          ...(nic.privateNetwork && { bridge: 'any' }),
+          ...(nic.filter === 'ip' && { addresses: [] }),
+        };
         const [card] = changedNics(
           vmId(name),
           [],
-          { addNics: [{ ...(nic.filter === 'ip' && { addresses: [] }), ...nic }] },
+          { addNics: [{ ...unknown, ...nic }] },
           this.#macOwners,
         );
         if (card === undefined || nic.mac === undefined) return;

@@ -68,6 +68,7 @@ const request = adjusted(routeAttributes('POST /v1/vms', 'body'), {
   'cdrom2.sizeBytes': null,
   efivars: null,
   skipRuleCheck: null,
+  deviceNames: null,
   'cloudInit.userDataRevision': null,
   'cloudInit.removedKeys': null,
 });

@@ -57,6 +57,7 @@ const plain: Readonly<Record<string, string>> = {
   'PUT /v1/vms/:vm/backup-schedules/:schedule': 'calendar verify',
   'GET /v1/backups/:backup/files': '?path ?after',
   'GET /v1/backups/:backup/files/content': '?path',
+  'GET /v1/vms/:vm/ova': '?snapshot',
   'POST /v1/shares': `${cards('nic')} ip.address ip.gateway ip.dns clients sshKeys userData`,
   'PATCH /v1/shares/:vm': 'clients addClients removeClients',
   'POST /v1/private-networks': 'name',

@@ -4,6 +4,7 @@ import {
   Archive,
   ArchiveRestore,
   Copy,
+  Download,
   FolderOpen,
   FolderSearch,
   HardDriveDownload,
@@ -15,6 +16,7 @@ import {
 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { requestOf } from '../../../../src/api/routes/call.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { BackupListReply, BackupReply } from '../../../../src/schema/backup/backups.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
@@ -27,6 +29,7 @@ import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { openDialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
+import { saveReply } from '../../components/download.ts';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
 import { actionsColumn, type Column, Table } from '../../components/table.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
@@ -95,6 +98,10 @@ function Backups(props: {
     const name = props.isVmShown ? `${backup.vmName}-restored` : backup.vmName;
     const restore = () => openDialog(<RestoreDialog backup={backup} name={name} at={at} />);
     const browse = () => openDialog(<FilesDialog backup={backup} at={at} />);
+    const ova = requestOf('GET /v1/backups/:backup/ova', {
+      backup: backup.id,
+      query: repositoryKeys(at),
+    });
     const addDisk = () => openDialog(<BackupDiskDialog backup={backup} at={at} />);
     const test = () => openDialog(<TestDialog backup={backup} at={at} />);
     return (
@@ -104,6 +111,12 @@ function Backups(props: {
         </Button>
         <Button {...common('Add a disk to a VM from')} icon={HardDriveDownload} onClick={addDisk} />
         <Button {...common('Files of')} icon={FolderSearch} onClick={browse} />
+        <Button
+          {...common('Download an OVA of')}
+          icon={Download}
+          needs="GET /v1/backups/:backup/ova"
+          onClick={() => saveReply(`${backup.vmName}.ova`, ova.path)}
+        />
         {refusal('POST /v1/backups/verify') === null && (
           <>
             <Button {...common('Verify')} icon={ShieldCheck} onClick={check} />

@@ -1,6 +1,10 @@
 // The settings of the cluster, a tab for each subject.
 
+import { Download } from 'lucide-preact';
 import { useRoute } from 'preact-iso';
+import { call } from '../../api/client.ts';
+import { Button } from '../../components/button.tsx';
+import { saveFile } from '../../components/download.ts';
 import { Page, Tabs } from '../../components/page.tsx';
 import { Admission } from './admission.tsx';
 import { DiskBalancing, VmBalancing } from './balancing.tsx';
@@ -27,11 +31,22 @@ const tabs = [
   { key: 'login', label: 'Login', cards: [SignIn, CertificateAuthority] },
 ] as const;
 
+async function saveClusterFile(): Promise<void> {
+  saveFile('cluster.yaml', (await call('GET /v1/cluster/file')).text);
+}
+
 export function SettingsPage() {
   const { tab } = useRoute().params;
   const current = tabs.find(({ key }) => key === tab) ?? tabs[0];
   return (
-    <Page title="Settings">
+    <Page
+      title="Settings"
+      actions={
+        <Button icon={Download} needs="GET /v1/cluster/file" onClick={saveClusterFile}>
+          Export
+        </Button>
+      }
+    >
       <Tabs
         label="Settings"
         tabs={tabs.map(({ key, label }) => ({

@@ -3,6 +3,7 @@
 import {
   ArrowRightLeft,
   Copy,
+  Download,
   Pause,
   Pencil,
   Play,
@@ -24,6 +25,7 @@ import { offeringPurge, removalEffect, toastUndo } from '../bin/bin-actions.tsx'
 import { immobility } from '../pools/request-words.ts';
 import { reportTask } from './change-report.ts';
 import { CloneDialog } from './clone/clone-dialog.tsx';
+import { ExportDialog } from './export-dialog.tsx';
 import { restoring } from './live-restore.tsx';
 import { lockReason } from './removal-lock.tsx';
 import { EditDialog, MigrateDialog } from './vm-dialogs.tsx';
@@ -213,6 +215,9 @@ export function VmActions({ vm }: { vm: VmReply }) {
         dialog={<CloneDialog vm={vm} />}
       >
         Clone
+      </DialogButton>
+      <DialogButton icon={Download} needs="GET /v1/vms/:vm/file" dialog={<ExportDialog vm={vm} />}>
+        Export
       </DialogButton>
       <DialogButton icon={Pencil} needs="PATCH /v1/vms/:vm" dialog={<EditDialog vm={vm} />}>
         Edit

@@ -91,7 +91,7 @@ function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hyperviso
   const cpu = chooseCpu(spec, wanted, hosts);
   const bare = newHardware(machineType, cpu.cpuModel, { disks: diskNames(spec), nics: [] });
   const hardware = { ...withCards(withCpu(bare, cpu), spec.nics ?? []), nicQueueLimit: 8 };
-  return { ...spec, hardware, drives: ['cdrom'] };
+  return { ...spec, hardware, drives: [...new Set(['cdrom' as const, ...(spec.drives ?? [])])] };
 }
 
 /** The newest of the machine types that most hosts have; null if no host runs virtual machines. */

@@ -8,6 +8,7 @@ import { Dialog, openDialog } from '../../../components/dialog.tsx';
 import { TextField } from '../../../components/fields.tsx';
 import { plural } from '../../../format.ts';
 import { shownRepository } from '../../backups/chosen-repository.ts';
+import { ExportButton } from '../export-dialog.tsx';
 import { type BatchButton, type BatchForm, batchButtons } from './batch-actions.tsx';
 import { startBatch } from './batches.tsx';
 
@@ -90,6 +91,7 @@ export function SelectionBar({ vms }: { vms: readonly VmReply[] }) {
           {button.name}
         </Button>
       ))}
+      <ExportButton vms={vms} />
     </div>
   );
 }

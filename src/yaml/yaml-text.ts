@@ -1,7 +1,7 @@
 // A value as YAML.
 
 import { Document, visit } from 'yaml';
-import { printableLines } from '../../model/text/printable.ts';
+import { printableLines } from '../model/text/printable.ts';
 
 /** Quotes what a YAML 1.1 reader, such as Ansible's, would misread: `power: off` would be false. */
 export function yamlText(value: unknown): string {
