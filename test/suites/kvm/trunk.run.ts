@@ -26,10 +26,10 @@ it('boots a host whose uplink leads to a client in three VLANs', async () => {
   await machine.install('single');
   await machine.boot();
   await machine.sh(`bridge vlan add vid 30-32 dev uplink
-    ip address add 10.1.0.1/16 dev client
+    for n in 0 1; do ip address add 10.1.$n.1/24 dev client; done
     for vlan in 30 31 32; do
       ip link add client.$vlan up link client type vlan id $vlan
-      ip address add 10.$vlan.0.1/16 dev client.$vlan
+      for n in 0 1; do ip address add 10.$vlan.$n.1/24 dev client.$vlan; done
     done`);
   await machine.until('the host is ready', async () =>
     (await api.hosts()).every(({ capabilities }) => Boolean(capabilities?.machineTypes.length)),
