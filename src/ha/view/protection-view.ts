@@ -88,7 +88,8 @@ export class ProtectionView {
       const { text: reason } = view.accessible;
       return here === 'pending' ? { status: 'pending', reason } : unprotected(reason);
     }
-    if (view.lock.holder === null) return offAndUnprotected;
+    // A lock with a `use` is held for work on the disks, such as a backup, and not for a guest.
+    if (view.lock.holder === null || view.lock.use !== undefined) return offAndUnprotected;
     return { status: 'pending', reason: 'the HA master has not recorded it yet' };
   }
 }
